@@ -43,11 +43,11 @@ def _is_tool(arguments: Sequence[str]) -> bool:
 def _elsewhere(missing: str) -> str:
     """What to type when this Python has not the packages: `./run` puts them into .venv."""
     top = os.path.dirname(_HERE)
-    told = f"{sys.executable} has no package {missing!r}, which trio-dynomite needs"
+    message = f"{sys.executable} has no package {missing!r}, which trio-dynomite needs"
     if not os.path.isfile(os.path.join(top, "run")):
-        return f"{told}: install trio-dynomite with its dependencies, with pip for instance"
+        return f"{message}: install trio-dynomite with its dependencies, with pip for instance"
     run = os.path.relpath(os.path.join(top, "run"))
-    return f"{told}: start it with {run if os.sep in run else f'./{run}'}, which installs all into .venv"
+    return f"{message}: start it with {run if os.sep in run else f'./{run}'}, which installs all into .venv"
 
 
 def _open_standard_streams() -> None:

@@ -100,11 +100,11 @@ class LineLogger:
 def _logger_class(written: int) -> type[FilteringBoundLogger]:
     """A logger that passes on what is kept, too, and says that it is enabled for what is written."""
     passing = structlog.make_filtering_bound_logger(min(written, logging.INFO))
-    told = {
+    methods = {
         "is_enabled_for": lambda _, level: level >= written,
         "get_effective_level": lambda _: written,
     }
-    return type("Logger", (passing,), told)
+    return type("Logger", (passing,), methods)
 
 
 def _keep(written: int) -> Processor:

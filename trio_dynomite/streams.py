@@ -27,7 +27,7 @@ class Background(io.TextIOBase):
         self._fd, self._waiting_max = fd, waiting_max
         self._queue: SimpleQueue[str | Callable[[], object]] = SimpleQueue()
         # Each is changed by one side only, so neither needs a lock.
-        self._put = self._taken = self._refused = self._failed = self._told = 0
+        self._put = self._taken = self._refused = self._failed = self._reported = 0
         threading.Thread(target=self._write_on, name=f"stream {fd}", daemon=True).start()
 
     @property
@@ -37,10 +37,10 @@ class Background(io.TextIOBase):
 
     def newly_dropped(self) -> int:
         """The number since the last call; 0 while the queue is too full to report it."""
-        new = self.dropped - self._told
+        new = self.dropped - self._reported
         if not new or self._put - self._taken > self._waiting_max // 2:
             return 0
-        self._told += new
+        self._reported += new
         return new
 
     def fileno(self) -> int:

@@ -46,9 +46,9 @@ class OnRedis(Subject):
 
     def _fetch(self, row: Row, args: list[bytes]) -> None:
         self.engine.at_hand(self.store, row.keys(args))
-        if row.leads_to is not None:
+        if row.more_keys is not None:
             try:
-                self.engine.at_hand(self.store, [*row.keys(args), *row.leads_to(self.ks, args)])
+                self.engine.at_hand(self.store, [*row.keys(args), *row.more_keys(self.ks, args)])
             except CommandError:
                 pass  # which the command will say, too
 

@@ -106,9 +106,11 @@ async def test_a_managed_redis_with_a_library_of_the_engines(
     async def use() -> None:
         await connected(store.connection)
         assert await asked(hub, store.connection, packed("FCALL", "hello", 0)) == b"$5\r\nworld\r\n"
-        told_of = await asked(hub, store.connection, packed("CONFIG", "GET", "appendfsync", "maxmemory"))
-        assert b"always" in told_of
-        assert b"1073741824" in told_of
+        fingerprint_of = await asked(
+            hub, store.connection, packed("CONFIG", "GET", "appendfsync", "maxmemory")
+        )
+        assert b"always" in fingerprint_of
+        assert b"1073741824" in fingerprint_of
 
     await run_while(hub, store, use)
     facts = facts_of(store.connection, store.managed)

@@ -40,9 +40,10 @@ def are_serving(simulation: Simulation, *names: str) -> bool:
     rings = {node.engine.table.view.ring for node in nodes}
     return len(rings) == 1 and all(
         node.engine.own.state is NodeState.NORMAL
-        and node.engine.own.is_warm
+        and node.engine.own.has_all_data
         and all(
-            peer.is_serving and peer.is_warm and peer.is_kin for peer in node.engine.roster.peers.values()
+            peer.is_serving and peer.has_all_data and peer.has_same_ring
+            for peer in node.engine.roster.peers.values()
         )
         and not any(route.formers or route.cold for route in node.engine.table.routes)
         for node in nodes

@@ -225,7 +225,7 @@ def test_a_node_that_was_given_another_address_is_found_there() -> None:
     assert simulation.nodes["b"].engine.roster.peers["c"].node.host == "c-elsewhere"
     assert view.ring == before.ring
     assert node_a.engine.table.view.epoch == before.epoch + 1
-    assert simulation.nodes["a"].engine.own.is_warm
+    assert simulation.nodes["a"].engine.own.has_all_data
 
 
 @pytest.mark.parametrize("command", [b"SCAN", b"KEYS", b"DBSIZE"])

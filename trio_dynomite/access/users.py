@@ -2,7 +2,7 @@
 
 Every node starts with the users of its configuration, which is the same on all nodes and is not replicated.
 Later changes form one map for the whole cluster, from the name to a timestamp and the user's definition.
-Nodes send the whole map, and the larger timestamp wins (`told`, `merge`).
+Nodes send the whole map, and the larger timestamp wins (`changes`, `merge`).
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,7 +19,7 @@ from trio_dynomite.errors import CommandError
 _NOBODY = (hashed(b""),)
 """The hash that the password of an unknown user is compared with, so that it takes the same time."""
 
-Told = list[tuple[bytes, bytes, Definition | None]]
+Changes = list[tuple[bytes, bytes, Definition | None]]
 """For each changed user: the name, the packed timestamp, the definition or None if it was deleted."""
 
 
@@ -95,7 +95,7 @@ class Users:
             self._changes[user.name] = (since, None)
         return gone
 
-    def told(self) -> Told:
+    def changes(self) -> Changes:
         """Return all changes, made here or elsewhere, for another node."""
         return [(name, stamp.pack(since), definition) for name, (since, definition) in self._changes.items()]
 
@@ -104,14 +104,14 @@ class Users:
         """Return the largest timestamp of a change; 0 if there was none."""
         return max([since for since, _ in self._changes.values()], default=0)
 
-    def merge(self, told: Told) -> list[User]:
+    def merge(self, changes: Changes) -> list[User]:
         """Apply the newer changes of another node, and return the users that changed or were deleted.
 
         A deleted user has no permissions any more, and `find` does not return it. A user whose definition
         this node does not understand has none either, but is still replicated as it is.
         """
         changed = []
-        for name, packed, definition in told:
+        for name, packed, definition in changes:
             since = stamp.unpack(packed)
             if since > self._changes.get(name, (0, None))[0]:
                 self._changes[name] = (since, definition)

@@ -32,7 +32,7 @@ def cluster_of(server: Server) -> dict[str, Any]:
         "hash_tag": view.partitioner.hash_tag,
         "ring_size": view.partitioner.ring_size,
         "ring": f"{view.ring:016x}",
-        "is_agreed": all([peer.is_kin for peer in peers if peer.is_open]),
+        "is_agreed": all([peer.has_same_ring for peer in peers if peer.is_open]),
     }
 
 
@@ -199,7 +199,7 @@ def hints_of(reports: Mapping[str, Report]) -> list[dict[str, Any]]:
             "hints_refused": owed.refused,
         }
         for name, report in reports.items()
-        for owed in report.owed
+        for owed in report.peer_hints
     ]
     return sorted(hints, key=lambda one: (one["peer"], -one["hints"]))
 

@@ -90,7 +90,7 @@ class Others:
         self._asked_s = engine.turn.mono_s
         speakers = self._speakers(peers, silent)
         for peer in peers:
-            engine.broadcasts.tell(peer, REPORT, [peer in speakers], partial(self._answered, peer.name))
+            engine.broadcasts.send(peer, REPORT, [peer in speakers], partial(self._answered, peer.name))
 
     def _speakers(self, peers: list[Peer], silent: set[str]) -> list[Peer]:
         """One node of every other datacenter tells how the copies there stand: the same one, if it can."""

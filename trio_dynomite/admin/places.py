@@ -53,7 +53,7 @@ class Places:
         if state is None:
             state = self._states[replicas, now] = {
                 "replicas": list(replicas),
-                "leader": None if now.leader == NOBODY else replicas[now.leader],
+                "leader": None if now.primary == NOBODY else replicas[now.primary],
                 "serving": now.serving,
                 "is_readable": bool(now.readable >> self.levels.read & 1),
                 "is_writable": bool(now.writable >> self.levels.write & 1),
@@ -150,7 +150,7 @@ def _is_in(engine: Engine, name: str, datacenter: str) -> bool:
 
 def _stopped(now: Standing) -> Standing:
     """Its leader has said that it may not write yet."""
-    return Standing(now.leader, now.serving, now.readable, 0)
+    return Standing(now.primary, now.serving, now.readable, 0)
 
 
 def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:
@@ -166,9 +166,9 @@ def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:
 
     for route in engine.table.routes:
         peers, own = route.remote.get(datacenter, []), {engine.node.datacenter: len(route.order)}
-        leader = next((at for at, peer in enumerate(peers) if peer.may_lead), NOBODY)
+        leader = next((at for at, peer in enumerate(peers) if peer.may_be_primary), NOBODY)
         alive = own | {name: sum([peer.is_open for peer in others]) for name, others in route.remote.items()}
         serving = own | {name: sum(map(route.knows, others)) for name, others in route.remote.items()}
-        is_led = leader != NOBODY and peers[leader].is_open
-        writable = reachable(route, alive) if is_led else 0
+        has_primary = leader != NOBODY and peers[leader].is_open
+        writable = reachable(route, alive) if has_primary else 0
         yield Standing(leader, serving.get(datacenter, 0), reachable(route, serving), writable)

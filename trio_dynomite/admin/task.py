@@ -80,13 +80,13 @@ class AdminTask:
     async def _listen(self, port: Port) -> socket.socket:
         """A socket that listens. Another program may have the port: configurations from before it was used
         have one that nobody was meant to need."""
-        pause_s, was_told = _AGAIN_FIRST_S, False
+        pause_s, synced_view = _AGAIN_FIRST_S, False
         address = port.address
         while True:
             try:
                 sock = await _listening(*address)
             except OSError as why:
-                if not was_told:
+                if not synced_view:
                     taken = why.errno == errno.EADDRINUSE
                     log.warning(
                         "no admin port yet: it is tried again from time to time",
@@ -95,11 +95,11 @@ class AdminTask:
                         if taken
                         else why.strerror or why,
                     )
-                was_told = True
+                synced_view = True
                 await trio.sleep(pause_s)
                 pause_s = min(2 * pause_s, _AGAIN_MOST_S)
                 continue
-            if was_told:
+            if synced_view:
                 log.info("the admin port is served now", address=endpoint(address))
             return sock
 

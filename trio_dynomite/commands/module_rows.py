@@ -25,10 +25,10 @@ _SEARCH, _SUGGESTIONS = "ft.", "ft.sug"
 _NAME, _ARITY, _FLAGS_AT, _FIRST, _LAST, _STEP, _CATEGORIES, _TIPS, _SPECS, _CHILDREN = range(10)
 
 
-def rows_of(told: Iterable[Any]) -> list[Row]:
+def rows_of(reply: Iterable[Any]) -> list[Row]:
     """The rows of all modules' commands in COMMAND's answer, those of subcommands as `parent|child`."""
     rows: list[Row] = []
-    for entry in told:
+    for entry in reply:
         if MODULE in _words(entry[_FLAGS_AT]):
             rows.append(_row(entry))
             rows += [_row(child) for child in entry[_CHILDREN] or ()]
@@ -65,30 +65,30 @@ def knows_its_keys(row: Row) -> bool:
     return "movablekeys" not in row.flags or row.keys_of is not None
 
 
-def _spec(told: list[Any], flags: frozenset[str]) -> dict[str, Any]:
+def _spec(reply: list[Any], flags: frozenset[str]) -> dict[str, Any]:
     """A key specification as `reference` keeps them. A command that only reads may not say so of its keys."""
-    spec: dict[str, Any] = _named(told)
+    spec: dict[str, Any] = _named(reply)
     if "readonly" in flags and "not_key" not in spec["flags"]:
         spec["flags"] = _READ_ONLY
     return spec
 
 
-def _named(told: Any) -> Any:
+def _named(reply: Any) -> Any:
     """Turn the flat list that RESP2 sends for a map into a dictionary with text keys."""
-    if isinstance(told, bytes):
-        return told.decode("utf-8", "replace")
-    if not isinstance(told, list):
-        return told
-    words = [_named(word) for word in told[::2]]
+    if isinstance(reply, bytes):
+        return reply.decode("utf-8", "replace")
+    if not isinstance(reply, list):
+        return reply
+    words = [_named(word) for word in reply[::2]]
     values = [
         [_named(word) for word in value] if name == "flags" else _named(value)
-        for name, value in zip(words, told[1::2], strict=True)
+        for name, value in zip(words, reply[1::2], strict=True)
     ]
     return dict(zip(words, values, strict=True))
 
 
-def _words(told: Iterable[bytes]) -> frozenset[str]:
-    return frozenset([word.decode("utf-8", "replace") for word in told])
+def _words(reply: Iterable[bytes]) -> frozenset[str]:
+    return frozenset([word.decode("utf-8", "replace") for word in reply])
 
 
 def _not_here(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -64,7 +64,7 @@ class Row:
     COMMAND GETKEYS. It never raises: for bad arguments it returns the keys it finds, and the handler reports
     the error."""
     gather: Gather = Gather.NO
-    leads_to: Callable[[Keyspace, list[bytes]], list[bytes]] | None = None
+    more_keys: Callable[[Keyspace, list[bytes]], list[bytes]] | None = None
     """Finds more keys to read that depend on the values of the others (SORT's weights), once these were
     fetched. It never raises, like `keys_of`."""
     blocking: Callable[[list[bytes]], float] | None = None
@@ -85,7 +85,7 @@ class Row:
         self.fixed_arity = max(self.arity, 0)
         self.least_arity = -self.arity if self.arity < 0 else 1 << 30
         one_key = self.spread is Spread.KEY and self.first == self.last > 0
-        self.has_one_key = one_key and not (self.keys_of or self.blocking or self.leads_to or self.is_module)
+        self.has_one_key = one_key and not (self.keys_of or self.blocking or self.more_keys or self.is_module)
 
     def takes(self, count: int) -> bool:
         """Whether the command accepts `count` arguments, including its name."""
@@ -117,7 +117,7 @@ def row(
     spread: Spread = Spread.KEY,
     keys_of: Callable[[list[bytes]], list[bytes]] | None = None,
     gather: Gather = Gather.NO,
-    leads_to: Callable[[Keyspace, list[bytes]], list[bytes]] | None = None,
+    more_keys: Callable[[Keyspace, list[bytes]], list[bytes]] | None = None,
     blocking: Callable[[list[bytes]], float] | None = None,
 ) -> Row:
     """A row, with flags and categories as words, and `keys` the first, the last and the step between."""
@@ -134,7 +134,7 @@ def row(
         categories=tuple(categories.split()),
         keys_of=keys_of,
         gather=gather,
-        leads_to=leads_to,
+        more_keys=more_keys,
         blocking=blocking,
     )
 

@@ -85,8 +85,8 @@ def check_admin(admin: Admin, peers: Peers, nodes: Sequence[tuple[int, NodeSetti
         if first != index:
             yield ("admin", "tokens", index, "name"), f"{each.name!r} is the name of tokens[{first}] too"
         if (owner := owners.setdefault(each.token, each.name)) != each.name:
-            told = f"is the token of {owner!r} too: the log could not tell them apart"
-            yield ("admin", "tokens", index, "token"), told
+            why = f"is the token of {owner!r} too: the log could not tell them apart"
+            yield ("admin", "tokens", index, "token"), why
     has_port = any(node.admin_port or node.admin_tls_port for _, node in nodes)
     if has_port and not admin.known and admin.guards_reading(has_secret=peers.secret is not None):
         yield (

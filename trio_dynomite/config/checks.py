@@ -66,8 +66,8 @@ def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
         how = _installs("rocksdict")
         yield ("storage", "engine"), f'"rocksdb" needs the package rocksdict, which is not installed: {how}'
     if kinds.MEMCACHED in engines and len(engines) > 1:
-        told = "memcached keeps strings only, and others could not rely on it: all nodes use it, or none"
-        yield ("storage", "engine"), told
+        why = "memcached keeps strings only, and others could not rely on it: all nodes use it, or none"
+        yield ("storage", "engine"), why
     if storage.snapshot_every and not in_memory:
         yield (
             ("storage", "snapshot_every"),

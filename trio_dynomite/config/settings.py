@@ -199,10 +199,12 @@ class Access:
     @property
     def definitions(self) -> list[tuple[bytes, list[bytes]]]:
         """Name and rules of every user."""
-        told = [(user.name.encode(), [*user.rules, *_password_rule(user.password)]) for user in self.users]
+        definitions = [
+            (user.name.encode(), [*user.rules, *_password_rule(user.password)]) for user in self.users
+        ]
         if self.requirepass is None:
-            return told
-        return [*told, (DEFAULT, [*ALL_RIGHTS, *_password_rule(self.requirepass)])]
+            return definitions
+        return [*definitions, (DEFAULT, [*ALL_RIGHTS, *_password_rule(self.requirepass)])]
 
 
 @frozen(kw_only=True)

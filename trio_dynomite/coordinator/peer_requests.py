@@ -17,7 +17,7 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.model import Level
 from trio_dynomite.peers.acceptor import Answer
-from trio_dynomite.peers.broadcast import TELL_HOPS
+from trio_dynomite.peers.broadcast import MESSAGE_HOPS
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -41,7 +41,7 @@ def serve(engine: Engine, acceptor: Acceptor, asked: list[Any]) -> None:
         answer = Answer(acceptor, number)
         if hops == SURVEY_HOPS:
             perform(engine, args, answer.done)
-        elif hops == TELL_HOPS:
+        elif hops == MESSAGE_HOPS:
             _hear(engine, answer, args)
         else:
             _run(engine, answer, (Level(read), Level(write), resp, None), args)
@@ -137,7 +137,7 @@ def _lanes_of(acceptor: Acceptor, lane: int) -> Lanes:
     return lanes
 
 
-def _hear(engine: Engine, call: Answer, told: list[Any]) -> None:
+def _hear(engine: Engine, call: Answer, message: list[Any]) -> None:
     """Pass on a message from a peer. It may make effects, and its answer may come later, like a command's."""
     before, is_now = engine.keyspace.clock.last, True
 
@@ -146,6 +146,6 @@ def _hear(engine: Engine, call: Answer, told: list[Any]) -> None:
             call.made(before)
         call.done(value)
 
-    engine.broadcasts.hear(call.acceptor, told, answer)
+    engine.broadcasts.hear(call.acceptor, message, answer)
     is_now = False
     call.made(before)

@@ -340,8 +340,8 @@ def unpack_cells(packed: Any) -> Cells:
     return body
 
 
-def _counts(told: Any) -> tuple[Count, ...] | None:
-    return None if told is None else tuple([(unpack(origin), seq, total) for origin, seq, total in told])
+def _counts(packed: Any) -> tuple[Count, ...] | None:
+    return None if packed is None else tuple([(unpack(origin), seq, total) for origin, seq, total in packed])
 
 
 def score_of(cell: Record) -> float:

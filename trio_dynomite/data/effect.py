@@ -1,4 +1,4 @@
-"""Effects: what a write did, ready to be joined by every other replica.
+"""Effects: what a write did, ready to be merged by every other replica.
 
 The primary executes a command once and sends its effects. An effect is six values; the effects of a turn
 stand one after another in a flat list, which is encoded once and sent to every replica:
@@ -6,26 +6,26 @@ stand one after another in a flat list, which is encoded once and sent to every 
     kind, slot, key, clock, payload, expires_ms
 
 `slot` is the key's, so that it is hashed once in the cluster; `clock` is the stamp without the node's id
-(64 bits), which the frame tells once for all.
+(64 bits), which the frame has once.
 
-| kind   | payload                        | joins as                                                |
-| ------ | ------------------------------ | ------------------------------------------------------- |
-| PUT    | value, or None for a delete    | a whole new record under the stamp                      |
-| EXPIRE | None                           | the expiry cell                                         |
-| COUNT  | [base, origin, sequence, total]| that origin's total, if the cell is still under `base`  |
-| PATCH  | [parent, operation, …]         | the operation, if the cell is under `parent`            |
-| RECORD | the packed record              | the record                                              |
-| FLUSH  | [first slot, last slot]        | kills everything older in those slots                   |
-| WHOLE  | the packed body                | a whole new list or stream under the stamp              |
-| CELLS  | [type, element, value, …]      | cells under the stamp, all with that expires_ms           |
-| GONE   | [type, element, …]             | tombstones under the stamp                              |
-| DATES  | [type, field, …]               | the fields' expiry cells                                |
-| TALLY  | [type, element, base, …]       | COUNT for one element                                   |
-| SAID   | an encoded request             | nothing: a server below runs it (`passthrough/store.py`)    |
+| kind    | payload                         | is merged as                                               |
+| ------- | ------------------------------- | ---------------------------------------------------------- |
+| PUT     | value, or None for a delete     | a whole new record under the stamp                         |
+| EXPIRE  | None                            | the expiry cell                                            |
+| COUNT   | [base, origin, sequence, total] | that origin's total, if the cell is still under `base`     |
+| PATCH   | [parent, operation, …]          | the operation, if the cell is under `parent`               |
+| RECORD  | the packed record               | the record                                                 |
+| FLUSH   | [first slot, last slot]         | deletes everything older in those slots                    |
+| WHOLE   | the packed body                 | a whole new list or stream under the stamp                 |
+| CELLS   | [type, element, value, …]       | cells under the stamp, all with that expires_ms            |
+| GONE    | [type, element, …]              | tombstones under the stamp                                 |
+| DATES   | [type, field, …]                | the fields' expiry cells                                   |
+| TALLY   | [type, element, base, …]        | COUNT for one element                                      |
+| REQUEST | an encoded request              | nothing: a server below runs it (`passthrough/store.py`)   |
 
-Every effect but SAID is idempotent. All but COUNT, PATCH and TALLY also commute. Those build on a cell: a
+Every effect but REQUEST is idempotent. All but COUNT, PATCH and TALLY also commute. Those build on a cell: a
 replica that has not got it yet reports a **gap**, and the sender answers with the whole record. What cannot
-be joined exactly, because the body of an expired record is gone, is a gap as well.
+be merged exactly, because the body of an expired record is gone, is a gap as well.
 """
 
 from collections.abc import Iterable
@@ -54,7 +54,7 @@ from trio_dynomite.data.record import (
 from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
 from trio_dynomite.errors import ProtocolError
 
-PUT, EXPIRE, COUNT, PATCH, RECORD, FLUSH, WHOLE, CELLS, GONE, DATES, TALLY, SAID = range(12)
+PUT, EXPIRE, COUNT, PATCH, RECORD, FLUSH, WHOLE, CELLS, GONE, DATES, TALLY, REQUEST = range(12)
 FIELDS = 6
 """Values per effect in a flat list."""
 
@@ -115,8 +115,8 @@ def apply(
 
 
 def _changed(record: Record, other: Record) -> Record:
-    joined = merge(record, other)
-    return record if joined == record else joined
+    merged = merge(record, other)
+    return record if merged == record else merged
 
 
 def _apply_expire(record: Record, stamp: int, expires_ms: int) -> Record | None:

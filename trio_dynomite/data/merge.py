@@ -144,7 +144,7 @@ def unpack_body(packed: Any) -> Cells | ListBody | StreamBody | OpaqueBody:
     return unpack_cells(packed)
 
 
-def told_of(record: Record) -> tuple[int, int]:
+def fingerprint_of(record: Record) -> tuple[int, int]:
     """Return the digest and the number of live elements, to detect changes of a body in place.
 
     An expired field may return with its value from a node with a slower clock, under the same digest.

@@ -40,7 +40,7 @@ class HybridClock:
     """How far the time of stamps is ahead of the wall clock."""
     _mono_ms: int = 0
     """Monotonic time of the last turn."""
-    _owed: int = 0
+    _remainder: int = 0
     """The fraction of a millisecond that stamps have not lost yet."""
 
     def __attrs_post_init__(self) -> None:
@@ -57,7 +57,7 @@ class HybridClock:
         if base > self.last:
             self.last = base
         elif 0 < passed_ms < mono_ms:  # else it is the first time
-            grown_ms, self._owed = divmod(self._owed + passed_ms * (_PARTS - 1), _PARTS)
+            grown_ms, self._remainder = divmod(self._remainder + passed_ms * (_PARTS - 1), _PARTS)
             self.last += grown_ms << (COUNTER_BITS + NODE_BITS)
 
     def next(self) -> int:

@@ -189,8 +189,8 @@ class HintLog:
         self.write_errors += 1
         if not self._has_failed:
             self._has_failed = True
-            told = "hints are kept in memory only until it can be written again"
-            self.log("hints.log_failed", target=self.target, reason=str(why), told=told)
+            consequence = "hints are kept in memory only until it can be written again"
+            self.log("hints.log_failed", target=self.target, reason=str(why), told=consequence)
         self._wait_ms = min(2 * self._wait_ms or 500, _RETRY_MS_MAX)
         self._retry_ms = self.queue.budget.now_ms + self._wait_ms
 

@@ -64,7 +64,7 @@ class HintQueue:
     """Whether hints were dropped, so that anti-entropy must compare this replica."""
     is_logged: bool = False
     """Whether the queue has a log."""
-    away_ms: int | None = None
+    down_ms: int | None = None
     """Since when the replica is down; None: it is up."""
     is_over: bool = False
     """Whether it is down for too long: no hints are kept for it any more."""
@@ -162,7 +162,7 @@ class HintQueue:
         if not self._times or self.budget.now_ms - self._times[-1][1] >= _MARK_MS:
             self._times.append((self._next, self.budget.now_ms))
         if self.is_logged:
-            self._tell().keys.append(key)
+            self._unwritten_block().keys.append(key)
         self._next += 1
 
     def add_flush(self, place: Place, clock: int) -> None:
@@ -171,7 +171,7 @@ class HintQueue:
             return
         self._flushes[place] = clock
         if self.is_logged:
-            self._tell().flushes.append((*place, clock))
+            self._unwritten_block().flushes.append((*place, clock))
 
     # Delivery
 
@@ -240,22 +240,22 @@ class HintQueue:
         if first == self._next:
             self._times.clear()
         if self.is_logged:
-            self._tell()
+            self._unwritten_block()
 
     # The target's absence
 
     def left(self) -> None:
         """Note that the replica is down."""
-        if self.away_ms is None:
-            self.away_ms = self.budget.now_ms
+        if self.down_ms is None:
+            self.down_ms = self.budget.now_ms
 
     def returned(self) -> None:
         """Note that the replica is up."""
-        self.away_ms, self.is_over = None, False
+        self.down_ms, self.is_over = None, False
 
     def expire(self) -> int:
         """Drop all hints if the replica is down for too long. Return how many keys were dropped."""
-        if self.away_ms is None or not 0 < self.budget.window_ms < self.budget.now_ms - self.away_ms:
+        if self.down_ms is None or not 0 < self.budget.window_ms < self.budget.now_ms - self.down_ms:
             return 0
         self.is_over = self.is_incomplete = True
         count = self._next - self.first
@@ -275,7 +275,7 @@ class HintQueue:
 
     # The log
 
-    def _tell(self) -> Block:
+    def _unwritten_block(self) -> Block:
         if self._news is None:
             self._news = Block(self.budget.now_ms, self._next)
             self.budget.touched.append(self)
@@ -311,4 +311,4 @@ class HintQueue:
             for origin, first, last, clock in block.flushes:
                 self.add_flush((origin, first, last), clock)
         self.budget.now_ms, self.is_logged = now_ms, logged
-        self.away_ms = self.oldest_ms or now_ms
+        self.down_ms = self.oldest_ms or now_ms

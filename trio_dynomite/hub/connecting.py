@@ -39,14 +39,14 @@ def is_unknown_host(error: OSError) -> bool:
 
 async def until_resolved(host: str, stop: trio.Event, say: Callable[..., None]) -> bool:
     """Wait until `host` resolves; False if `stop` is set before. `say` is called once with the `reason`."""
-    is_told = False
+    is_logged = False
     while not stop.is_set():
         try:
             await trio.socket.getaddrinfo(host, 0, type=trio.socket.SOCK_STREAM)
         except (OSError, UnicodeError) as error:
-            if not is_told:
+            if not is_logged:
                 say(reason=getattr(error, "strerror", None) or str(error))
-            is_told = True
+            is_logged = True
             with trio.move_on_after(_AGAIN_S):
                 await stop.wait()
         else:

@@ -39,7 +39,7 @@ cdef class Keyspace:
         self, int kind, int slot, const uint8_t* key, size_t size, uint64_t clock, uint32_t node,
         Packed payload, int64_t expires_ms
     ) except -1
-    cdef int _join_count(
+    cdef int _merge_count(
         self, int slot, const uint8_t* key, size_t size, Entry* entry, Packed payload
     ) except -1
     cdef uint64_t _weight(self, Stamp origin) noexcept

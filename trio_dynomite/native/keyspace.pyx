@@ -357,7 +357,7 @@ cdef class Keyspace:
         if entry != NULL and entry.form & IS_OBJECT:
             return 0
         if kind == COUNT:
-            return self._join_count(slot, key, size, entry, payload)
+            return self._merge_count(slot, key, size, entry, payload)
         date = Date(0, 0, 0) if entry == NULL else date_of(entry)
         if entry != NULL and not _is_newer(clock, node, entry.clock, entry.node):
             # An older effect changes nothing. One with the same timestamp may restore a value that expired by
@@ -376,7 +376,7 @@ cdef class Keyspace:
         self.write(slot, key, size, clock, node, value, value_size, expires_ms)
         return 1
 
-    cdef int _join_count(
+    cdef int _merge_count(
         self, int slot, const uint8_t* key, size_t size, Entry* entry, Packed payload
     ) except -1:
         """Merge the running total of an origin, if no other origin has counted the key."""

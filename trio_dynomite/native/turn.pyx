@@ -197,7 +197,7 @@ cdef class Core:
                 has_come = True
                 self.ready_ns = now_ns = _now_ns(CLOCK_MONOTONIC)
                 if now_ns - self.begun_ns > STAY_NS:
-                    self._tell_clock()
+                    self._store_clock()
                     self.begin()
                     self.begun_ns = now_ns
                     self._look_at_clock()
@@ -222,7 +222,7 @@ cdef class Core:
                 if rest or self.resumed or once or now_ns > until_ns:
                     return rest
         finally:
-            self._tell_clock()
+            self._store_clock()
 
     cdef int _look_at_clock(self) except -1:
         """Read Python's clock, which may have generated timestamps or received newer ones from peers."""
@@ -238,7 +238,7 @@ cdef class Core:
         keyspace.now_ms = now_ms
         keyspace.clock = max(keyspace.clock, <uint64_t>(now_ms + self.lead_ms) << 16)
 
-    cdef int _tell_clock(self) except -1:
+    cdef int _store_clock(self) except -1:
         """Write the last timestamp back to Python's clock."""
         self.clock.last = stamp_as_int(self.keyspace.clock, self.keyspace.node)
         return 0
@@ -635,7 +635,7 @@ cdef class Core:
                 pack_bytes(&replies.buffer, out.data, out.size)
                 replies.count += 1
         finally:
-            self._tell_clock()
+            self._store_clock()
             release(&out)
         return requests.count
 

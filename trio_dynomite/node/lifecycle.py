@@ -82,11 +82,11 @@ async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: t
     """Run the node again and again, until `stop` is set."""
     while not stop.is_set():
         began_s = trio.current_time()
-        life = begin()
-        await life.run(stop, status)
-        if life.service is not None and life.service.lost:
+        process = begin()
+        await process.run(stop, status)
+        if process.service is not None and process.service.lost:
             log.warning(
-                "the storage server is lost, and this life of the node with it", why=life.service.lost
+                "the storage server is lost, and this life of the node with it", why=process.service.lost
             )
         if trio.current_time() < began_s + _SHORT_S:
             with trio.move_on_after(_PAUSE_S):
@@ -98,10 +98,10 @@ class _FirstTime:
     """A task status that ignores later calls."""
 
     status: trio.TaskStatus[None]
-    is_told: bool = False
+    is_reported: bool = False
 
     def started(self, value: None = None) -> None:
         """Report the first start; ignore later calls."""
-        if not self.is_told:
-            self.is_told = True
+        if not self.is_reported:
+            self.is_reported = True
             self.status.started()

@@ -38,12 +38,12 @@ log = get_logger()
 async def wait_free(settings: Settings, name: str, stop: trio.Event) -> None:
     """Wait until the ports and data of node `name` are free, or `stop` is set. Raises TakenError."""
     until_s = trio.current_time() + settings.timeouts.stop + MARGIN_S
-    is_told = False
+    is_logged = False
     while not stop.is_set() and (taken := next(_taken(settings, name), None)) is not None:
         if trio.current_time() >= until_s:
             raise TakenError(f"{taken} is in use: {await _by_whom(settings, name)}")
-        if not is_told:
-            is_told = True
+        if not is_logged:
+            is_logged = True
             log.info("waiting for what an earlier process may still have", taken=taken)
         with trio.move_on_after(_LOOK_S):
             await stop.wait()

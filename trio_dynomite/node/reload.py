@@ -61,14 +61,14 @@ class Reload:
             log.error("configuration not read again: all stays as it is", reason=str(mistake))
             return
         before, self.settings = self.settings, settings
-        told: list[tuple[Change, str]] = []
+        outcomes: list[tuple[Change, str]] = []
         if self.node is not None:
             if self.node.certificates is not None:
                 self.node.certificates.wake.set()
             server = self.node.server
-            self.node.hub.turn(lambda: told.extend(put_in_force(server, before, settings)))
-        log.info("configuration read again", changes=len(told))
-        for change, why in told:
+            self.node.hub.turn(lambda: outcomes.extend(put_in_force(server, before, settings)))
+        log.info("configuration read again", changes=len(outcomes))
+        for change, why in outcomes:
             shown = {} if change.is_secret else {"before": change.before, "now": change.now}
             if why:
                 log.warning("setting not changed", setting=change.setting, **shown, reason=why)

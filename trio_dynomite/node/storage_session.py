@@ -155,10 +155,10 @@ def _endpoint(section: Redis | Memcached, managed: ManagedServer | None) -> Endp
 
 def facts_of(connection: Connection, managed: ManagedServer | None) -> dict[str, int | str]:
     """Return the fields for INFO."""
-    told, pipe = connection.greeted, connection.pipe
+    greeting, pipe = connection.greeted, connection.pipe
     facts: dict[str, int | str] = {
         "storage_server": connection.address,
-        "storage_server_version": f"{told.kind} {shown(told.version)}" if told.kind else "",
+        "storage_server_version": f"{greeting.kind} {shown(greeting.version)}" if greeting.kind else "",
         "storage_server_up": int(pipe is not None),
         "storage_server_problem": connection.mistake,
         "storage_server_connections": connection.times_up,

@@ -20,10 +20,10 @@ from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding import forward
 from trio_dynomite.coordinator.multi_key import scatter
-from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, leads_on
+from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, reads_more_keys
 from trio_dynomite.coordinator.requests.request import made
 from trio_dynomite.coordinator.routing.routes import VERIFIED
-from trio_dynomite.data.effect import SAID
+from trio_dynomite.data.effect import REQUEST
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.model import Level
 from trio_dynomite.passthrough.outcomes import builds, outcome, probe
@@ -146,7 +146,7 @@ class PassthroughEngine(Engine):
             return _SCRIPTS
         if row.blocking is not None and (row.name not in _MAY_WAIT or b"BLOCK" in map(bytes.upper, args)):
             return _BLOCKS
-        return CROSS_SLOT if leads_on(self, row, args) else None
+        return CROSS_SLOT if reads_more_keys(self, row, args) else None
 
     def _are_here(self, row: Row, routes: list[Route], caller: Caller) -> bool:
         """Whether this node's server can answer a read whose keys have different primaries."""
@@ -223,8 +223,8 @@ class PassthroughEngine(Engine):
         found: Sequence[bytes],
     ) -> None:
         """Send the other replicas what our server has run, if it had any effect."""
-        said = outcome(row, args, reply, keys, found)
-        if said is None:
+        request = outcome(row, args, reply, keys, found)
+        if request is None:
             return
         route = self._now(route, row, args)
         effects = route.batch.effects
@@ -232,7 +232,7 @@ class PassthroughEngine(Engine):
             self.sender.dirty.append(route)
         key = args[row.first] if row.first else row.keys(args)[0]
         clock = self.keyspace.clock.next() >> NODE_BITS
-        effects += (SAID, self.passthrough.slot_of(key), key, clock, said, 0)
+        effects += (REQUEST, self.passthrough.slot_of(key), key, clock, request, 0)
 
     def _now(self, route: Route, row: Row, args: list[bytes]) -> Route:
         """Return the current route, in case the ring has changed since the request was sent."""

@@ -66,7 +66,7 @@ class Group(Place):
     client: PassthroughSession = field(kw_only=True)
     engine: PassthroughEngine = field(kw_only=True)
     size: int = field(kw_only=True)
-    told: Sequence[Replicated] = field(kw_only=True)
+    replicated: Sequence[Replicated] = field(kw_only=True)
     flushes: int = field(kw_only=True)
 
     def __init__(
@@ -74,11 +74,11 @@ class Group(Place):
         client: PassthroughSession,
         engine: PassthroughEngine,
         size: int,
-        told: Sequence[Replicated],
+        replicated: Sequence[Replicated],
         requests: int,
     ) -> None:
         # By hand, for it is made for every request: only what anybody looks at in a group.
-        self.client, self.engine, self.size, self.told = client, engine, size, told
+        self.client, self.engine, self.size, self.replicated = client, engine, size, replicated
         self.flushes = engine.passthrough.flushes
         self.reply = self.batch = None
         self.is_blocked = self.is_unheard = False
@@ -86,7 +86,7 @@ class Group(Place):
 
     def replied_one(self, reply: Any) -> None:
         """Take the reply to a single command."""
-        if self.told or reply is LOST or reply[0] in ERRORS:
+        if self.replicated or reply is LOST or reply[0] in ERRORS:
             self.replied(LOST if reply is LOST else [reply])
             return
         engine = self.engine
@@ -99,24 +99,26 @@ class Group(Place):
         engine.load.end(self.size)
         if replies is LOST:
             return
-        if self.told:
-            self._tell(replies)
+        if self.replicated:
+            self._replicate(replies)
         reply = b"".join(replies)
         if b"-" in reply:
             self._count_errors(replies)
         self._answer(reply)
 
-    def _tell(self, replies: list[bytes]) -> None:
+    def _replicate(self, replies: list[bytes]) -> None:
         """Send the writes to the other replicas, and remove the replies about keys."""
         engine, is_flushed = self.engine, self.flushes != self.engine.passthrough.flushes
-        for told in self.told:
-            reply = replies[told.at]
+        for replicated in self.replicated:
+            reply = replies[replicated.at]
             if reply[0] not in ERRORS and not is_flushed:
-                found = replies[told.at - len(told.keys) : told.at]
-                engine.pass_on(told.route, told.row, told.args, reply, told.keys, found)
-        for told in reversed(self.told):
-            if told.keys:
-                del replies[told.at - len(told.keys) : told.at]
+                found = replies[replicated.at - len(replicated.keys) : replicated.at]
+                engine.pass_on(
+                    replicated.route, replicated.row, replicated.args, reply, replicated.keys, found
+                )
+        for replicated in reversed(self.replicated):
+            if replicated.keys:
+                del replies[replicated.at - len(replicated.keys) : replicated.at]
 
     def _answer(self, reply: bytes) -> None:
         client = self.client
@@ -164,11 +166,11 @@ class PassthroughSession(Session):
         if row is None or not ((size := len(args)) == row.fixed_arity or size >= row.least_arity):
             return False
         route = server.engine.table.locate(args[row.first])
-        told: Sequence[Replicated] = ()
+        replicated: Sequence[Replicated] = ()
         if row.write:
             is_ours = route.is_ready and not route.acks[self.write_level]
             if not route.is_alone:
-                is_ours, told = is_ours and not builds(row, args), (Replicated(0, route, row, args),)
+                is_ours, replicated = is_ours and not builds(row, args), (Replicated(0, route, row, args),)
         else:
             is_ours = route.serves
         if not is_ours or not self._may_pass or len(self._queue) > QUEUE_MAX:
@@ -178,7 +180,7 @@ class PassthroughSession(Session):
         server.commands += 1
         server.tallies.of(row.name).calls += 1
         whole = self.reader.take_whole()  # type: ignore[attr-defined]
-        self._pass_on(whole or bytes(pack(tuple(args))), 1, told)  # type: ignore[arg-type]
+        self._pass_on(whole or bytes(pack(tuple(args))), 1, replicated)  # type: ignore[arg-type]
         return True
 
     def _run(self, commands: list[list[bytes]]) -> None:
@@ -189,12 +191,12 @@ class PassthroughSession(Session):
             Session._run(self, commands)
             return
         whole = reader.take_whole()
-        told: list[Replicated] = []
-        count = self._count_ours(commands, told)
+        replicated: list[Replicated] = []
+        count = self._count_ours(commands, replicated)
         if count:
-            if not whole or count < len(commands) or any([each.keys for each in told]):
-                whole = _encoded(commands[:count], told)
-            self._pass_on(whole, count, told)
+            if not whole or count < len(commands) or any([each.keys for each in replicated]):
+                whole = _encoded(commands[:count], replicated)
+            self._pass_on(whole, count, replicated)
         if count < len(commands):
             Session._run(self, commands[count:])
         elif len(self._queue) > QUEUE_MAX or self.server.engine.load.is_high:
@@ -208,7 +210,7 @@ class PassthroughSession(Session):
             return False
         return engine.load.in_flight < engine.load.in_flight_max and not engine.load.is_high
 
-    def _count_ours(self, commands: list[list[bytes]], told: list[Replicated]) -> int:
+    def _count_ours(self, commands: list[list[bytes]], replicated: list[Replicated]) -> int:
         """Return how many commands, from the first, this node's server may run now."""
         row_of, locate, level = QUICK.get, self.server.engine.table.locate, self.write_level
         counts: dict[str, int] = {}
@@ -222,7 +224,7 @@ class PassthroughSession(Session):
                 if not route.is_ready or route.acks[level]:
                     break
                 if not route.is_alone:
-                    told.append(
+                    replicated.append(
                         Replicated(at, route, row, args, [args[row.first]] if builds(row, args) else ())
                     )
             elif not route.serves:
@@ -240,27 +242,27 @@ class PassthroughSession(Session):
                 self.server.tallies.of(name).calls += calls
         return at
 
-    def _pass_on(self, data: bytes, count: int, told: Sequence[Replicated]) -> None:
+    def _pass_on(self, data: bytes, count: int, replicated: Sequence[Replicated]) -> None:
         engine: PassthroughEngine = self.server.engine  # type: ignore[assignment]
         store, size = engine.passthrough, len(data)
-        group = Group(self, engine, size, told, count)
+        group = Group(self, engine, size, replicated, count)
         self._queue.append(group)
         engine.load.begin(size)
         store.speak(self.resp)
         store.passed += count
-        if told:
-            count += sum([len(each.keys) for each in told])
+        if replicated:
+            count += sum([len(each.keys) for each in replicated])
         if count == 1:
             store.connection.send(data, group.replied_one)
         else:
             store.connection.send_all(data, count, group.replied)
 
 
-def _encoded(commands: list[list[bytes]], told: list[Replicated]) -> bytes:
-    """Encode commands for the server, with checks of the keys before writes that build. Updates `told`."""
+def _encoded(commands: list[list[bytes]], replicated: list[Replicated]) -> bytes:
+    """Encode commands for the server, with key checks before writes that build. Updates `replicated`."""
     data = [bytes(pack(tuple(args))) for args in commands]  # type: ignore[arg-type]
     moved = 0
-    for each in told:
+    for each in replicated:
         if each.keys:
             data[each.at] = probe(each.keys) + data[each.at]
             moved += len(each.keys)

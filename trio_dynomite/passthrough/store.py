@@ -1,9 +1,9 @@
 """The store of the mode without stamps: the server keeps values, and the node knows nothing about them.
 
 Requests go to the server as bytes, and its replies come back as bytes. The primary sends each write to the
-other replicas as a SAID effect. They acknowledge it when their servers have run it (the gate `told`). If a
-replica may have missed a part of a key, or its server refused a write, the key is deleted there. The database
-is emptied whenever the node starts. A mark in it proves that it belongs to a node.
+other replicas as a REQUEST effect. They acknowledge it when their servers have run it (the gate `applied`).
+If a replica may have missed a part of a key, or its server refused a write, the key is deleted there. The
+database is emptied whenever the node starts. A mark in it proves that it belongs to a node.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -15,7 +15,7 @@ import hiredis
 from attrs import define, field
 
 from trio_dynomite.commands.table import find
-from trio_dynomite.data.effect import FIELDS, FLUSH, RECORD, SAID
+from trio_dynomite.data.effect import FIELDS, FLUSH, RECORD, REQUEST
 from trio_dynomite.data.record import Record
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import PASSTHROUGH, Capabilities
@@ -65,7 +65,7 @@ class PassthroughStore(Store):
     expiry_index: ExpiryIndex = field(factory=NoExpiryIndex)
     records: Sequence[Records] = field(init=False, factory=lambda: [{}] * SLOTS)
     connection: Connection = field(init=False)
-    told: Gate = field(factory=Gate)
+    applied: Gate = field(factory=Gate)
     """Closed until the server has run the effects from peers."""
     passed: int = 0
     """Number of clients' requests that were sent to the server."""
@@ -84,7 +84,7 @@ class PassthroughStore(Store):
     @property
     def peer_gate(self) -> Gate:
         """The gate for acknowledgements: they mean that the server has run the writes."""
-        return self.told
+        return self.applied
 
     # A life begins
 
@@ -141,7 +141,7 @@ class PassthroughStore(Store):
         """Run what a peer has sent on the server. The keys of refused writes are deleted."""
         requests: list[bytes] = []
         for kind, key, payload in zip(effects[::FIELDS], effects[2::FIELDS], effects[4::FIELDS], strict=True):
-            if kind == SAID:
+            if kind == REQUEST:
                 requests.append(payload)
             elif kind == RECORD:  # a hint: something of it was missed
                 self.dropped += 1
@@ -152,8 +152,8 @@ class PassthroughStore(Store):
                 raise ProtocolError(f"an effect of kind {kind} has no meaning without stamps")
         if requests:
             self.relayed += len(requests)
-            self.told.made += 1
-            ran = partial(self._ran, self.told.made, requests)
+            self.applied.made += 1
+            ran = partial(self._ran, self.applied.made, requests)
             self.connection.send_all(b"".join(requests), len(requests), ran)
         return []
 
@@ -163,7 +163,7 @@ class PassthroughStore(Store):
         for request, reply in zip(requests, replies, strict=True):
             if reply[0] in ERRORS:
                 self._drop(request)
-        self.told.settle(number)
+        self.applied.settle(number)
 
     def _drop(self, request: bytes) -> None:
         """Delete the keys of a write that the primary's server accepted and ours refused."""

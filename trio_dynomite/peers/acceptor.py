@@ -12,7 +12,7 @@ from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.peers.frame_queue import FrameQueue, frame_queue_of
-from trio_dynomite.peers.identity import TOLD, Refusal, Told, told_in
+from trio_dynomite.peers.identity import REPORT_FIELDS, Claim, Refusal, claim_in
 from trio_dynomite.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, FrameReader, Kind, encode
 
@@ -68,7 +68,7 @@ class Acceptor:
     _acked: int = 0
     _gaps: set[bytes] = field(factory=set)
     """Keys whose records this node has requested. Nothing is acknowledged before they arrive."""
-    _doubted: list[int] = field(factory=list)
+    _rejected: list[int] = field(factory=list)
     """Frames to reject in the next acknowledgement: their sender is not primary in this node's view."""
     refused: dict[int, int] = field(factory=dict)
     """Lane → its number of retries when a request of it was last refused here."""
@@ -148,30 +148,30 @@ class Acceptor:
     def _on_sync(self, number: int, slots: list[int], digests: list[int]) -> None:
         replica = self.roster.replica
         differ = replica.first_that_differ(slots, digests)
-        if not self.roster.store.when_open(differ, lambda: self._tell_slots(number, slots, digests)):
+        if not self.roster.store.when_open(differ, lambda: self._send_slots(number, slots, digests)):
             return
-        self._tell_slots(number, slots, digests)
+        self._send_slots(number, slots, digests)
 
-    def _tell_slots(self, number: int, slots: list[int], digests: list[int]) -> None:
-        told = self.roster.replica.slots_that_differ(slots, digests)
+    def _send_slots(self, number: int, slots: list[int], digests: list[int]) -> None:
+        page = self.roster.replica.slots_that_differ(slots, digests)
         if self.is_closed:
             return
-        if slots and not told[0]:  # other slots differ by now
+        if slots and not page[0]:  # other slots differ by now
             self._on_sync(number, slots, digests)
         else:
-            self.pipe.write(encode(Kind.SLOTS, number, *told))
+            self.pipe.write(encode(Kind.SLOTS, number, *page))
             if self.peer is not None:
-                self.peer.was_told = self.roster.own.view_number
+                self.peer.synced_view = self.roster.own.view_number
 
     def _on_effects(self, origin: int, effects: list[Any], token: int, *, relay: bool) -> None:
         self._frames += 1
         roster = self.roster
         if token and token != roster.own.view_number and not roster.coordinator.counts(token, effects):
-            self._doubted.append(self._frames)
-        gaps = roster.replica.join_effects(origin, effects)
+            self._rejected.append(self._frames)
+        gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.merged(origin, effects, token, relay=relay)
         if self._gaps:
-            self._gaps.difference_update(_told(effects))
+            self._gaps.difference_update(_keys_of_records(effects))
         if gaps:
             missing = list(dict.fromkeys(gaps))
             self._gaps.update(missing)
@@ -181,16 +181,16 @@ class Acceptor:
     def _on_ping(self, fields: list[Any]) -> None:
         assert self.peer is not None
         self.pinged_s = self.roster.turn.mono_s
-        self.roster.peer_said(self.peer, *fields[:TOLD])
-        if len(fields) > TOLD:
-            self.roster.identity.hear(self, told_in(fields[TOLD:]))
+        self.roster.peer_reported(self.peer, *fields[:REPORT_FIELDS])
+        if len(fields) > REPORT_FIELDS:
+            self.roster.identity.hear(self, claim_in(fields[REPORT_FIELDS:]))
         self.pipe.write(encode(Kind.PONG, *self.roster.report()))
 
     def _on_hello(self, fields: list[Any]) -> None:
         protocol, cluster, fingerprint, name, datacenter, rack, *theirs = fields[:11]
         roster = self.roster
-        members, told = fields[11:12], told_in(fields[14:15])
-        refusal = self._why_stranger((protocol, cluster, fingerprint), members, told)
+        members, claim = fields[11:12], claim_in(fields[14:15])
+        refusal = self._why_stranger((protocol, cluster, fingerprint), members, claim)
         if refusal is None and (lie := self._why_not_it(name, (datacenter, rack), members)) is not None:
             refusal = (lie,)
         if refusal is None:
@@ -199,21 +199,21 @@ class Acceptor:
         if refusal is not None:
             self._refuse(name, *refusal)
             return
-        self.peer, self.run = roster.peers[name], told.run
+        self.peer, self.run = roster.peers[name], claim.run
         self.peer.called_from = self.caller
         roster.introduced(self)
-        roster.identity.join(told.founders)
+        roster.identity.join(claim.founders)
         self._reader.frame_max = FRAME_MAX
         report = self.roster.report()
-        self.pipe.write(encode(Kind.WELCOME, self.roster.node.name, *report, *roster.identity.told()))
-        roster.peer_said(self.peer, *theirs, *fields[12:14])
+        self.pipe.write(encode(Kind.WELCOME, self.roster.node.name, *report, *roster.identity.claim()))
+        roster.peer_reported(self.peer, *theirs, *fields[12:14])
         roster.peer_called(self.peer)
 
     def _on_members(self, fields: list[Any]) -> None:
         """Answer a node that asks for the members."""
         protocol, cluster, fingerprint, members = fields[:4]
         roster = self.roster
-        refusal = self._why_stranger((protocol, cluster, fingerprint), members, told_in(fields[4:5]))
+        refusal = self._why_stranger((protocol, cluster, fingerprint), members, claim_in(fields[4:5]))
         if refusal is None and (lie := self._why_not_it(None, ("", ""), members)) is not None:
             refusal = (lie,)
         if refusal is None and (reason := roster.members.introduce(members, asks=True)) is not None:
@@ -221,30 +221,31 @@ class Acceptor:
         if refusal is not None:
             self._refuse("?", *refusal)
             return
-        packed, identity = roster.members.packed(), roster.identity.told()
+        packed, identity = roster.members.packed(), roster.identity.claim()
         self.pipe.write(encode(Kind.MEMBERS, self.roster.node.name, packed, *identity))
         self.pipe.close_when_sent()
 
     def _why_stranger(
-        self, cluster: tuple[int, str, str], members: list[bytes], told: Told
+        self, cluster: tuple[int, str, str], members: list[bytes], claim: Claim
     ) -> Refusal | None:
         """Why a caller belongs to another cluster, or is not the node of that name; None if it is fine."""
         roster = self.roster
         reason = roster.members.why_foreign(*cluster)
-        return (reason,) if reason else roster.identity.why_refuse(members, told)
+        return (reason,) if reason else roster.identity.why_refuse(members, claim)
 
     def _why_not_it(self, name: str | None, place: tuple[str, str], members: list[bytes]) -> str | None:
         """Why the caller's data does not match its certificate; None if it does."""
-        said = [decode_member(packed) for packed in members]
-        if not said:
+        claimed = [decode_member(packed) for packed in members]
+        if not claimed:
             peer = self.roster.peers.get(name or "")
             return self.why_not(name or "?", "" if peer is None else peer.node.host, place)
-        if name not in (None, said[0].name):
-            return f"you say that you are {name}, and that you are {said[0].name}"
+        if name not in (None, claimed[0].name):
+            return f"you say that you are {name}, and that you are {claimed[0].name}"
         known = self.roster.members.known
         # Its host is where it is known to be: anybody may say that it has moved to wherever he is.
         reasons = (
-            self.why_not(one.name, known.get(one.name, one).host, (one.datacenter, one.rack)) for one in said
+            self.why_not(one.name, known.get(one.name, one).host, (one.datacenter, one.rack))
+            for one in claimed
         )
         return next((reason for reason in reasons if reason is not None), None)
 
@@ -253,7 +254,7 @@ class Acceptor:
         refusals.log("peer.refused", peer=str(name), address=self.caller, reason=reason)
         self._end(Kind.REFUSE, reason, *code)
 
-    def tell_report(self) -> None:
+    def send_report(self) -> None:
         """Report the new ring; later answers are based on it."""
         if self.peer is not None and not self.is_closed:
             self.pipe.write(encode(Kind.REPORT, *self.roster.report()))
@@ -287,8 +288,8 @@ class Acceptor:
             self._result_bytes = 0
         if not self._gaps and self._acked < self._frames and not self.roster.store.is_behind:
             self._acked = self._frames
-            self.pipe.write(encode(Kind.ACK, self._acked, self._doubted))
-            self._doubted = []
+            self.pipe.write(encode(Kind.ACK, self._acked, self._rejected))
+            self._rejected = []
         if self._results:
             self.pipe.write(encode(Kind.RESULTS, self._results))
             self._results = []
@@ -308,6 +309,6 @@ class Acceptor:
         self.roster.coordinator.caller_gone(self)
 
 
-def _told(effects: list[Any]) -> set[bytes]:
+def _keys_of_records(effects: list[Any]) -> set[bytes]:
     """The keys whose whole records are among the effects."""
     return {effects[at + 2] for at in range(0, len(effects), FIELDS) if effects[at] == RECORD}

@@ -37,7 +37,7 @@ class Batch:
     on_settled: Callable[[bool], None] | None = None
     """Called when no replica is outstanding, with whether all have acknowledged."""
     losses: int = 0
-    is_owed: bool = False
+    is_hinted: bool = False
     """Its effects are in the hints already, so a loss adds none."""
 
     def acked(self) -> None:

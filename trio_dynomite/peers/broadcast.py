@@ -20,7 +20,7 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.peer import Peer
 
 
-TELL_HOPS = -2
+MESSAGE_HOPS = -2
 """Marks a message in a RUN frame, in the field that has the hops of a command."""
 
 Answers = Callable[[list[Any]], None]
@@ -40,12 +40,12 @@ class Broadcasts:
     late: dict[bytes, LateListener] = field(factory=dict)
     """By name, the functions that answer later."""
 
-    def tell(self, peer: Peer, what: bytes, values: list[Any], answer: Callable[[Any], None]) -> None:
+    def send(self, peer: Peer, what: bytes, values: list[Any], answer: Callable[[Any], None]) -> None:
         """Send a message to a connected peer. `answer` is called with its answer, or with LOST."""
         assert peer.link is not None
-        peer.link.run([0, 0, 2, TELL_HOPS, [what, values]], lambda value, clock=0: answer(value))
+        peer.link.run([0, 0, 2, MESSAGE_HOPS, [what, values]], lambda value, clock=0: answer(value))
 
-    def tell_all(self, what: bytes, values: list[Any], answer: Answers) -> None:
+    def send_all(self, what: bytes, values: list[Any], answer: Answers) -> None:
         """Send a message to all connected peers. `answer` is called with the list of their answers."""
         peers = [peer for peer in self.peers.values() if peer.is_open]
         answers: list[Any] = []
@@ -60,14 +60,14 @@ class Broadcasts:
                 answer(answers)
 
         for peer in peers:
-            self.tell(peer, what, values, answered)
+            self.send(peer, what, values, answered)
         if not peers:
             answer(answers)
 
-    def hear(self, acceptor: Acceptor, told: list[Any], answer: Callable[[Any], None]) -> None:
+    def hear(self, acceptor: Acceptor, message: list[Any], answer: Callable[[Any], None]) -> None:
         """Pass a peer's message to its listener. Unknown names, from newer versions, are answered with
         None."""
-        what, values = told[0], told[1]
+        what, values = message[0], message[1]
         if what in self.late:
             self.late[what](acceptor, values, answer)
         elif what in self.listeners:
@@ -76,7 +76,7 @@ class Broadcasts:
             answer(None)
 
 
-COMMON, ALL_TOLD = b"common", b"all told"
+COMMON, ALL_SENT = b"common", b"all told"
 Entries = list[Any]
 """Entries of a topic, as they are packed in a frame."""
 
@@ -105,18 +105,18 @@ class Common:
 
     def __attrs_post_init__(self) -> None:
         self.broadcasts.late[COMMON] = self._heard
-        self.broadcasts.late[ALL_TOLD] = self._heard_all
+        self.broadcasts.late[ALL_SENT] = self._heard_all
 
-    def tell(self, topic: bytes, told: Entries, then: Callable[[], None] = lambda: None) -> None:
+    def send(self, topic: bytes, message: Entries, then: Callable[[], None] = lambda: None) -> None:
         """Send a change to all connected peers. `then` is called when all of them have it."""
-        self.broadcasts.tell_all(COMMON, [topic, told], lambda answers: then())
+        self.broadcasts.send_all(COMMON, [topic, message], lambda answers: then())
 
     def peer_opened(self, peer: Peer) -> None:
         """Send everything to a peer that has connected."""
-        tell = self.broadcasts.tell
+        send = self.broadcasts.send
         for name, topic in self.topics.items():
-            tell(peer, COMMON, [name, topic.everything()], lambda answer: None)
-        tell(peer, ALL_TOLD, [], lambda answer: None)
+            send(peer, COMMON, [name, topic.everything()], lambda answer: None)
+        send(peer, ALL_SENT, [], lambda answer: None)
 
     def _heard(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
         topic = self.topics.get(values[0])
@@ -126,5 +126,5 @@ class Common:
 
     def _heard_all(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
         assert acceptor.peer is not None
-        acceptor.peer.has_told = True
+        acceptor.peer.has_sent_common = True
         answer(1)

@@ -77,28 +77,28 @@ class Clocks:
     """The difference is too large to be primary or serve reads."""
     _follow_ms: int = 0
     _offsets: dict[str, Offset] = field(factory=dict)
-    _told: list[tuple[Offset, int, bool]] = field(factory=list)
+    _readings: list[tuple[Offset, int, bool]] = field(factory=list)
     """(clock, reading, whether it was prompt) of this turn."""
 
     def of(self, peer: str) -> Offset:
         """A peer's wall clock."""
         return self._offsets.setdefault(peer, Offset())
 
-    def told(self, clock: Offset, their_ms: int, mono_s: float, *, is_prompt: bool) -> None:
+    def add_reading(self, clock: Offset, their_ms: int, mono_s: float, *, is_prompt: bool) -> None:
         """Add a reading that arrived in the turn that began at `mono_s`.
 
         Raises ValueError when no clock reads so."""
         if type(their_ms) is not int or not 0 <= their_ms < _READING_MAX_MS:
             raise ValueError(f"a clock that reads {their_ms!r}")
         clock.guess(their_ms, mono_s)
-        self._told.append((clock, their_ms, is_prompt))
+        self._readings.append((clock, their_ms, is_prompt))
 
     def hear(self, mono_s: float) -> None:
         """Evaluate the last turn's readings, which were made before `mono_s`."""
-        if self._told:
-            for clock, their_ms, is_prompt in self._told:
+        if self._readings:
+            for clock, their_ms, is_prompt in self._readings:
                 clock.heard(their_ms, mono_s, is_prompt=is_prompt)
-            self._told = []
+            self._readings = []
 
     def look(self, now_ms: int, mono_s: float) -> bool:
         """Compare this node's clock, which reads `now_ms`, with the others; whether `is_off` has changed."""

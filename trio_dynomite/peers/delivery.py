@@ -49,7 +49,7 @@ class Delivery:
             hints = peer.hints
             if peer.is_open:
                 self.deliver(peer)
-            elif hints.away_ms is None:
+            elif hints.down_ms is None:
                 hints.left()
             elif not hints.is_over and (count := hints.expire()):
                 self.roster.log("hints.expired", peer=peer.name, hints=count)
@@ -71,10 +71,10 @@ class Delivery:
         link, hints, replica = peer.link, peer.hints, self.roster.replica
         peer.is_delivering = True
         for origin, effects in hints.take_flushes():
-            self._send(link, origin, effects, Batch(is_owed=True))
+            self._send(link, origin, effects, Batch(is_hinted=True))
         keys = hints.take(HINTS_A_FRAME, PAGE_BYTES, replica.weight_of)
         effects = replica.records_of(keys, hints.part_of)
-        batch = Batch(is_owed=True, on_settled=lambda _: self._settled(peer, link))
+        batch = Batch(is_hinted=True, on_settled=lambda _: self._settled(peer, link))
         self._send(link, self.roster.node.id, effects, batch)
 
     def _may_send(self, peer: Peer) -> bool:

@@ -66,9 +66,9 @@ def frame_queue_of(store: Store, pipe: Pipe, handle: Callable[[int, list[Any]], 
 def keys_of(kind: int, fields: list[Any]) -> list[bytes]:
     """The keys whose records are needed to handle a frame."""
     if kind in (Kind.EFFECTS, Kind.RELAY, Kind.RECORDS):
-        return _told(fields[1])
+        return _keys_of_records(fields[1])
     if kind == Kind.SLOTS:
-        return _told(fields[3])
+        return _keys_of_records(fields[3])
     if kind == Kind.FETCH:
         return list(fields[1])
     if kind == Kind.GAP:
@@ -78,6 +78,6 @@ def keys_of(kind: int, fields: list[Any]) -> list[bytes]:
     return []
 
 
-def _told(effects: Flat) -> list[bytes]:
+def _keys_of_records(effects: Flat) -> list[bytes]:
     """The keys of effects; a flush has none."""
     return [key for key in effects[2::FIELDS] if key]

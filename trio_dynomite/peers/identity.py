@@ -32,7 +32,7 @@ if TYPE_CHECKING:
 
 TAKEN = 1
 """Code of a REFUSE frame: another node with your name is running, so stop."""
-TOLD = 7
+REPORT_FIELDS = 7
 """Number of fields of a report, which an identity may follow."""
 LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
@@ -43,7 +43,7 @@ Refusal = tuple[str] | tuple[str, int]
 
 
 @frozen
-class Told:
+class Claim:
     """The identity that a node has sent; the defaults mean an older version."""
 
     run: int = 0
@@ -51,15 +51,15 @@ class Told:
     founders: Founders = frozenset()
 
 
-def told_in(fields: Sequence[Any]) -> Told:
+def claim_in(fields: Sequence[Any]) -> Claim:
     """Read the identity from the last fields of a frame."""
-    told = fields[0] if fields else None
-    if not isinstance(told, list) or len(told) < 3:
-        return Told()
-    run, data, founders = told[:3]
+    claim = fields[0] if fields else None
+    if not isinstance(claim, list) or len(claim) < 3:
+        return Claim()
+    run, data, founders = claim[:3]
     if not all(isinstance(number, int) for number in (run, data, *founders)):
         raise ValueError("an identity that is no numbers")
-    return Told(run, data, frozenset(founders))
+    return Claim(run, data, frozenset(founders))
 
 
 @define(eq=False)
@@ -96,13 +96,13 @@ class Identity:
             self._keep()
 
     def _keep(self) -> None:
-        told = {
+        stored = {
             "cluster": self._cluster_name,
             "node": self.roster.node.name,
             "data": self.data,
             "founders": sorted(self.founders),
         }
-        self.roster.store.keep_identity(_encode(told))
+        self.roster.store.keep_identity(_encode(stored))
 
     @property
     def _cluster_name(self) -> str:
@@ -113,14 +113,14 @@ class Identity:
         """The id of this node's cluster; 0 before it has founders."""
         return min(self.founders, default=0)
 
-    def told(self) -> list[list[Any]]:
+    def claim(self) -> list[list[Any]]:
         """The identity as the last field of a frame."""
-        is_told = self.run and self.roster.own.abilities
-        return [[self.run, self.data, sorted(self.founders)]] if is_told else []
+        is_sent = self.run and self.roster.own.abilities
+        return [[self.run, self.data, sorted(self.founders)]] if is_sent else []
 
     # Who calls
 
-    def why_refuse(self, members: Sequence[bytes], told: Told) -> Refusal | None:
+    def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refusal | None:
         """Why the caller cannot be the first of `members`; None if it can."""
         if not members:
             return None
@@ -128,22 +128,22 @@ class Identity:
         name, address = member.name, (member.host, member.peer_port)
         peer = self.roster.peers.get(name)
         is_expected = peer is not None and (peer.node.host, peer.node.peer_port) == address
-        foreign = self.why_foreign(told, is_expected=is_expected)
+        foreign = self.why_foreign(claim, is_expected=is_expected)
         if foreign is not None:
             return (foreign,)
-        if told.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
+        if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
             return (f"this node has yet to meet its own cluster, in which {name!r} is at another address",)
-        return self._why_second(name, peer, told.run)
+        return self._why_second(name, peer, claim.run)
 
-    def why_foreign(self, told: Told, *, is_expected: bool) -> str | None:
+    def why_foreign(self, claim: Claim, *, is_expected: bool) -> str | None:
         """Why a node belongs to another cluster of the same name; None if it does not.
 
         `is_expected`: it has the address from this node's configuration."""
-        if not told.founders or not self.founders or told.founders & self.founders:
+        if not claim.founders or not self.founders or claim.founders & self.founders:
             return None
         if is_expected and not self.keepers:
             return None
-        name, theirs = self._cluster_name, min(told.founders)
+        name, theirs = self._cluster_name, min(claim.founders)
         return f"your cluster {name!r} is {theirs:016x}, this node's is {self.cluster:016x}: they are two"
 
     def _takes_anybody(self, peer: Peer | None) -> bool:
@@ -165,19 +165,19 @@ class Identity:
         if peer.rival != run:
             peer.rival, peer.rival_s = run, self.roster.turn.mono_s
             peer.link.ping()
-        lives = peer.vouched_s >= peer.rival_s and peer.state is not NodeState.STANDBY
-        return _taken(name, peer.node.host, peer.node.peer_port, is_sure=lives)
+        is_alive = peer.vouched_s >= peer.rival_s and peer.state is not NodeState.STANDBY
+        return _taken(name, peer.node.host, peer.node.peer_port, is_sure=is_alive)
 
     # Whom this node calls
 
-    def met(self, peer: Peer, told: Told) -> None:
+    def met(self, peer: Peer, claim: Claim) -> None:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
-        peer.run, peer.data, peer.refusal = told.run, told.data, ""
+        peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
         for acceptor in list(self.roster.acceptors):
-            if acceptor.peer is peer and acceptor.run and told.run and acceptor.run != told.run:
+            if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
-        self.join(told.founders)
+        self.join(claim.founders)
 
     def refused(self, peer: Peer | None, reason: str, code: int = 0, *_: Any) -> None:
         """Handle a refusal by a peer or a seed."""
@@ -211,13 +211,13 @@ class Identity:
         if link.founders == self.founders:
             return []
         link.founders = self.founders
-        return self.told()
+        return self.claim()
 
-    def hear(self, acceptor: Acceptor, told: Told) -> None:
+    def hear(self, acceptor: Acceptor, claim: Claim) -> None:
         """Process a peer's new founders."""
-        foreign = self.why_foreign(told, is_expected=True)
+        foreign = self.why_foreign(claim, is_expected=True)
         if foreign is None:
-            self.join(told.founders)
+            self.join(claim.founders)
         else:
             acceptor.pipe.close(foreign)
 

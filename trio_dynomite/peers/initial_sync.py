@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.peer import Peer
     from trio_dynomite.peers.roster import Roster
 
-_TELL_S = 2.0
+_LOG_S = 2.0
 """Between two log lines about progress."""
 
 
@@ -19,23 +19,23 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     """Start serving once all data is here, or no peer has any.
 
     A node that already serves does the same for the slots that it got when the ring changed."""
-    _tell(roster)
+    _log_progress(roster)
     unheard = [peer for peer in roster.peers.values() if _may_know(roster, peer)]
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
     if not unheard or (is_time and _may_begin(roster, unheard)):
-        roster.own.is_warm = True
+        roster.own.has_all_data = True
         roster.replica.regained.clear()
         if roster.own.state is not NodeState.NORMAL:
             roster.coordinator.set_state(NodeState.NORMAL)
         else:
             roster.coordinator.routes_changed()
-            roster.tell_state()
+            roster.report_state()
 
 
-def _tell(roster: Roster) -> None:
+def _log_progress(roster: Roster) -> None:
     now_s, syncs = roster.turn.mono_s, roster.syncs
-    if syncs and now_s >= roster.told_s + _TELL_S:
-        roster.told_s = now_s
+    if syncs and now_s >= roster.sync_logged_s + _LOG_S:
+        roster.sync_logged_s = now_s
         left, records = (sum(each) for each in zip(*[(s.slots_left, s.records) for s in syncs], strict=True))
         roster.log("warm_up", slots_left=left, records=records, peers=len(syncs))
 
@@ -45,7 +45,9 @@ def _may_know(roster: Roster, peer: Peer) -> bool:
 
     If its connection is refused, its data in memory is lost, but not its data on disk."""
     if peer.is_open:
-        return peer.state is NodeState.NORMAL and not (peer.synced and peer.has_told and peer.is_kin)
+        return peer.state is NodeState.NORMAL and not (
+            peer.synced and peer.has_sent_common and peer.has_same_ring
+        )
     is_gone = peer.liveness is Liveness.DOWN and peer.was_refused
     return not is_gone or (peer.name in roster.identity.keepers and not roster.store.is_restored)
 

@@ -20,7 +20,7 @@ from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
 from trio_dynomite.peers.clocks import Offset
 from trio_dynomite.peers.frame_queue import FrameQueue, frame_queue_of
-from trio_dynomite.peers.identity import TOLD, told_in
+from trio_dynomite.peers.identity import REPORT_FIELDS, claim_in
 from trio_dynomite.peers.packed import entries_reader, raw
 from trio_dynomite.protocol.frames import (
     MISTAKES,
@@ -136,7 +136,7 @@ class Link:
                 *report[:_REPORT],
                 encode_member(roster.members.own),
                 *report[_REPORT:],
-                *roster.identity.told(),
+                *roster.identity.claim(),
             )
         )
 
@@ -285,9 +285,9 @@ class Link:
         elif kind == Kind.PONG:
             self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()
             self.roster.vouch(self.peer, asked_s)
-            self.roster.peer_said(self.peer, *fields, asked_s=asked_s)
+            self.roster.peer_reported(self.peer, *fields, asked_s=asked_s)
         elif kind == Kind.REPORT:
-            self.roster.peer_said(self.peer, *fields)
+            self.roster.peer_reported(self.peer, *fields)
         elif kind == Kind.WELCOME:
             self._on_welcome(fields)
         elif kind in (Kind.REFUSE, Kind.GOODBYE):
@@ -300,24 +300,24 @@ class Link:
         if name != self.peer.name:
             self.close(f"expected {self.peer.name} there, found {name}")
             return
-        roster, told = self.roster, told_in(report[TOLD:])
-        if (foreign := roster.identity.why_foreign(told, is_expected=True)) is not None:
+        roster, claim = self.roster, claim_in(report[REPORT_FIELDS:])
+        if (foreign := roster.identity.why_foreign(claim, is_expected=True)) is not None:
             self.close(foreign)
             return
         self.is_open = self.was_welcome = True
         self.peer.clock = Offset()  # it may be another process
         asked_s = self._asked_s.popleft()
         roster.vouch(self.peer, asked_s)
-        roster.peer_said(self.peer, *report[:TOLD], asked_s=asked_s)
+        roster.peer_reported(self.peer, *report[:REPORT_FIELDS], asked_s=asked_s)
         roster.link_opened(self.peer)
-        roster.identity.met(self.peer, told)
+        roster.identity.met(self.peer, claim)
 
-    def _on_ack(self, frames: int, doubted: list[int]) -> None:
+    def _on_ack(self, frames: int, rejected: list[int]) -> None:
         while self._acked < frames:
             self._acked += 1
             batch, _, _, size = self._unacked.popleft()
             self.unacked_bytes -= size
-            if doubted and self._acked in doubted:
+            if rejected and self._acked in rejected:
                 # It merged them, but may have followed another primary that did not have them.
                 self.roster.disagree(self.peer)
                 batch.lost()
@@ -350,7 +350,7 @@ class Link:
         lost = list(self._unacked)
         self._unacked.clear()
         for batch, effects, origin, _ in lost:
-            if not batch.is_owed:
+            if not batch.is_hinted:
                 self.peer.hints.append(origin, effects)
             batch.lost()
         asked, self._asked = self._asked, {}

@@ -100,27 +100,27 @@ class Members:
     @property
     def digest(self) -> int:
         """A hash that is equal on nodes that know the same members."""
-        told = sorted([(member.name, *member.precedence) for member in self.known.values()])
-        return int(xxhash.xxh3_64_intdigest(repr(told).encode()))
+        members = sorted([(member.name, *member.precedence) for member in self.known.values()])
+        return int(xxhash.xxh3_64_intdigest(repr(members).encode()))
 
     def exchange(self, peer: Peer) -> None:
         """Compare members with a peer, and exchange them if they differ."""
         if self.is_open and peer.is_open:
-            self._tell(peer, [])
+            self._send(peer, [])
 
-    def _tell(self, peer: Peer, told: list[bytes]) -> None:
+    def _send(self, peer: Peer, members: list[bytes]) -> None:
         def answered(answer: Any) -> None:
             if not isinstance(answer, list):
                 return  # the link has ended
             self.hear(map(decode_member, answer[1]))
-            if not told and answer[0] != self.digest and peer.is_open:
-                self._tell(peer, self.packed())
+            if not members and answer[0] != self.digest and peer.is_open:
+                self._send(peer, self.packed())
 
-        self.roster.broadcasts.tell(peer, ALL, [self.digest, told], answered)
+        self.roster.broadcasts.send(peer, ALL, [self.digest, members], answered)
 
     def _on_all(self, values: list[Any]) -> list[Any]:
-        digest, told = values
-        self.hear(map(decode_member, told))
+        digest, members = values
+        self.hear(map(decode_member, members))
         return [self.digest, [] if digest == self.digest else self.packed()]
 
     def _on_news(self, values: list[Any]) -> int:
@@ -128,26 +128,26 @@ class Members:
         return 1
 
     def _spread(self, news: Iterable[Member]) -> None:
-        told = [encode_member(self._now(member)) for member in news]
+        members = [encode_member(self._now(member)) for member in news]
         for peer in list(self.roster.peers.values()):
             if peer.is_open:
-                self.roster.broadcasts.tell(peer, NEWS, told, lambda answer: None)
+                self.roster.broadcasts.send(peer, NEWS, members, lambda answer: None)
 
     def ring_differs(self, peer: Peer) -> None:
         """Exchange members with a peer whose ring has changed and differs from this node's."""
-        if not peer.is_kin:
+        if not peer.has_same_ring:
             self.exchange(peer)
 
     # Receiving
 
-    def hear(self, told: Iterable[Member]) -> None:
+    def hear(self, members: Iterable[Member]) -> None:
         """Merge members that another node has sent."""
         if not self.is_open:
             return
-        news = [member for member in told if self._is_news(member)]
+        news = [member for member in members if self._is_news(member)]
         if news:
             self.known.update({member.name: member for member in news})
-            self._settle()
+            self._update_ring()
             self._spread(news)
 
     def _is_news(self, member: Member) -> bool:
@@ -157,7 +157,7 @@ class Members:
         known = self.known.get(member.name)
         if known is not None and member.precedence <= known.precedence:
             return False
-        if member.status is Status.FORGOTTEN and self._contradicts(member):
+        if member.status is Status.FORGOTTEN and self._will_refute(member):
             return False
         return is_on_ring(member, self._ring_size)
 
@@ -165,12 +165,12 @@ class Members:
     def _ring_size(self) -> int:
         return self.roster.own.view.partitioner.ring_size
 
-    def _contradicts(self, member: Member) -> bool:
+    def _will_refute(self, member: Member) -> bool:
         """Whether a member that should be forgotten is connected; it is informed, and refutes that."""
         peer = self.roster.peers.get(member.name)
         if peer is None or not peer.is_open:
             return False
-        self.roster.broadcasts.tell(peer, NEWS, [encode_member(member)], lambda answer: None)
+        self.roster.broadcasts.send(peer, NEWS, [encode_member(member)], lambda answer: None)
         return True
 
     def _hear_of_us(self, member: Member) -> None:
@@ -181,7 +181,7 @@ class Members:
             self.known[self.own.name] = evolve(self.own, incarnation=after(member.incarnation))
             self._spread([self.own])
 
-    def _settle(self) -> None:
+    def _update_ring(self) -> None:
         """Rebuild the ring if its nodes have changed."""
         nodes = nodes_of(self.known.values())
         if {node.name: node for node in nodes} != dict(self.roster.own.view.nodes):
@@ -210,11 +210,11 @@ class Members:
             return f"{name!r} is in {node.datacenter}/{node.rack} here, you say {datacenter}/{rack}"
         return None
 
-    def introduce(self, told: Iterable[bytes], *, asks: bool = False) -> str | None:
+    def introduce(self, members: Iterable[bytes], *, asks: bool = False) -> str | None:
         """Add the members that a caller sends about itself. Returns why one cannot be a member, or None.
 
         With `asks`, a forgotten member is accepted: the answer informs it, so that it can refute that."""
-        for packed in told:
+        for packed in members:
             member = decode_member(packed)
             reason = self._why_not(member) or (None if asks else self._why_gone(member))
             if reason is not None:
@@ -274,13 +274,13 @@ class Members:
         self.has_nobody = not found
         return found
 
-    def answered(self, address: Address, name: str, told: Iterable[bytes]) -> None:
+    def answered(self, address: Address, name: str, members: Iterable[bytes]) -> None:
         """Merge the answer of the seed `name`."""
         if name == self.own.name:
             self._ourselves.add(address)
         else:
             self._is_refused = False
-            self.hear(map(decode_member, told))
+            self.hear(map(decode_member, members))
             self._introduced("a seed told who is there")
 
     def _wait_for_seeds(self, waited_s: float) -> None:

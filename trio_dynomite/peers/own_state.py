@@ -19,7 +19,7 @@ class OwnState:
     state: NodeState = NodeState.INIT
     state_ms: int = 0
     """Wall-clock time at which the node entered `state`."""
-    is_warm: bool = False
+    has_all_data: bool = False
     """Initial sync is complete for the slots that this node has in the current ring."""
     view_number: int = 1
     """Grows whenever this node sees another primary on any route. 0 is never used."""
@@ -32,7 +32,7 @@ class OwnState:
         """Return what every heartbeat has: state, clock, view number, ring, and whether initial sync is
         complete; for newer nodes also abilities and the steady clock."""
         newer = (self.abilities, int(turn.steady_ms)) if self.abilities else ()
-        return int(self.state), turn.now_ms, self.view_number, self.view.ring, self.is_warm, *newer
+        return int(self.state), turn.now_ms, self.view_number, self.view.ring, self.has_all_data, *newer
 
     def opinion(self) -> tuple[int, list[str], int]:
         """Return the view number, each route's primary in that view, and the ring that the routes

@@ -48,11 +48,11 @@ class Peer:
     """This node has all of its data, and neither its state nor the primaries have changed since."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
-    has_told: bool = False
+    has_sent_common: bool = False
     """This node has received the cluster-wide data (users, scripts) from it."""
     token: int = 0
     """Its view number at the last sync. It accepts this node's writes as primary while the number stays."""
-    was_told: int = 0
+    synced_view: int = 0
     """This node's view number when the peer last synced with it."""
     vouched_s: float = 0.0
     """When the last ping (or HELLO) that it answered was sent; the lease starts then."""
@@ -68,9 +68,9 @@ class Peer:
     """How far its wall clock is ahead of this node's, by its last report."""
     ring: int = 0
     """The digest of its ring."""
-    is_kin: bool = True
+    has_same_ring: bool = True
     """It has the same ring as this node, so route and view numbers mean the same to both."""
-    is_warm: bool = True
+    has_all_data: bool = True
     """It has all data of its part of the ring."""
     abilities: int = 0
     """Protocol features that it supports (`frames.Ability`)."""
@@ -135,7 +135,7 @@ class Peer:
         return self.synced and self.vouches and number in self.agreed
 
     @property
-    def may_lead(self) -> bool:
+    def may_be_primary(self) -> bool:
         """Whether it can be primary. In limbo it still is: no node has taken over yet."""
         return self.liveness != Liveness.DOWN and self.state == NodeState.NORMAL
 

@@ -57,11 +57,11 @@ class Proof:
         """What to answer to these bytes. Raises ProofError, whose second argument the other end must get."""
         self._data += data
         answer = b""
-        if self._theirs is None and (said := self._take(len(MAGIC) + NONCE_BYTES)) is not None:
-            self._theirs = said[len(MAGIC) :]
+        if self._theirs is None and (piece := self._take(len(MAGIC) + NONCE_BYTES)) is not None:
+            self._theirs = piece[len(MAGIC) :]
             answer = self._mac(_CALLER) if self.is_caller else MAGIC + self.nonce
-        if self._theirs is not None and (said := self._take(_MAC_BYTES)) is not None:
-            if not hmac.compare_digest(said, self._mac(_ANSWERER if self.is_caller else _CALLER)):
+        if self._theirs is not None and (piece := self._take(_MAC_BYTES)) is not None:
+            if not hmac.compare_digest(piece, self._mac(_ANSWERER if self.is_caller else _CALLER)):
                 raise ProofError("its peers.secret is another one", b"" if self.is_caller else _NO)
             self.is_done, self.rest = True, bytes(self._data)
             answer += b"" if self.is_caller else self._mac(_ANSWERER)

@@ -8,7 +8,7 @@ from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import encode_member
-from trio_dynomite.peers.identity import told_in
+from trio_dynomite.peers.identity import claim_in
 from trio_dynomite.peers.security import why_not
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 
@@ -44,7 +44,7 @@ class Question:
         roster = self.roster
         cluster = roster.settings.cluster, roster.settings.fingerprint
         who = [encode_member(roster.members.own)]
-        self.pipe.write(encode(Kind.MEMBERS, PROTOCOL, *cluster, who, *roster.identity.told()))
+        self.pipe.write(encode(Kind.MEMBERS, PROTOCOL, *cluster, who, *roster.identity.claim()))
 
     def received(self, data: bytes) -> None:
         """Bytes from the seed."""
@@ -58,13 +58,13 @@ class Question:
     def _handle(self, kind: int, fields: list[Any]) -> None:
         roster, self.is_answered = self.roster, True
         if kind == Kind.MEMBERS:
-            told = told_in(fields[2:3])
-            self.failure = roster.identity.why_foreign(told, is_expected=True)
+            claim = claim_in(fields[2:3])
+            self.failure = roster.identity.why_foreign(claim, is_expected=True)
             if self.failure is None and self.certificate is not None:
                 others = roster.members.known.keys() - {fields[0]}
                 self.failure = why_not(self.certificate, (fields[0], self.address[0]), others)
             if self.failure is None:
-                roster.identity.join(told.founders)
+                roster.identity.join(claim.founders)
                 roster.members.answered(self.address, fields[0], fields[1])
         elif kind in (Kind.REFUSE, Kind.GOODBYE):
             self.failure = f"it refused: {fields[0]}"

@@ -59,20 +59,20 @@ class Replica:
         """The node's store."""
         return self.keyspace.store
 
-    def join_effects(self, origin: int, effects: Flat) -> list[bytes]:
+    def merge_effects(self, origin: int, effects: Flat) -> list[bytes]:
         """Merge the effects of a frame. Return the keys for which an earlier version is missing here."""
         if effects:
             self.keyspace.clock.hear(newest_clock(effects) << NODE_BITS | origin)
         return self.keyspace.store.apply(origin, effects)
 
-    def join_floor(self, slot: int, floor: int) -> None:
+    def merge_floor(self, slot: int, floor: int) -> None:
         """Apply a peer's last flush of a slot."""
         keyspace = self.keyspace
         if floor > keyspace.store.floors[slot]:
             keyspace.clock.hear(floor)
             keyspace.store.flush(slot, slot, floor)
 
-    def join_records(self, effects: Flat, cutoffs: Mapping[int, int] = _NO_CUTOFFS) -> int:
+    def merge_records(self, effects: Flat, cutoffs: Mapping[int, int] = _NO_CUTOFFS) -> int:
         """Merge whole records from a peer, with its cutoffs of their slots. Return how many were new here."""
         store, clock = self.store, self.keyspace.clock
         if effects:

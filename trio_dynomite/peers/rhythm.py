@@ -70,9 +70,11 @@ class Rhythm:
         """When the roster has work again; a past time means as soon as possible."""
         roster = self.roster
         peers = roster.peers.values()
-        if roster.own.state is not NodeState.NORMAL or not roster.own.is_warm:
+        if roster.own.state is not NodeState.NORMAL or not roster.own.has_all_data:
             return 0.0
-        if any([p.is_open and (p.hints or (p.is_serving and p.is_kin and not p.synced)) for p in peers]):
+        if any(
+            [p.is_open and (p.hints or (p.is_serving and p.has_same_ring and not p.synced)) for p in peers]
+        ):
             return 0.0
         if not peers and not roster.strangers:
             return inf

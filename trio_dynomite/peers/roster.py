@@ -81,7 +81,7 @@ class Roster:
     _started_s: float | None = None
     _warming_s: float = 0.0
     """When the ring last changed."""
-    told_s: float = 0.0
+    sync_logged_s: float = 0.0
     """When the progress of an initial sync was last logged."""
     _leapt_s: float = 0.0
     """When this node's wall clock last jumped."""
@@ -182,14 +182,14 @@ class Roster:
         if refused and peer.liveness is Liveness.LIMBO:
             self._declare_down(peer, reason)
 
-    def peer_said(
+    def peer_reported(
         self,
         peer: Peer,
         state: int,
         now_ms: int,
         view_number: int,
         ring: int,
-        is_warm: bool,
+        has_all_data: bool,
         *newer: int,
         asked_s: float = -inf,
     ) -> None:
@@ -197,11 +197,11 @@ class Roster:
 
         `asked_s` is when this node asked for the report, if it did."""
         is_prompt = self.turn.mono_s - asked_s <= PROMPT_S
-        self.clocks.told(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
+        self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
         peer.abilities = int(newer[0]) if newer else 0
         if len(newer) > 1:
-            self.clocks.told(peer.clock, int(newer[1]), self.turn.mono_s, is_prompt=is_prompt)
+            self.clocks.add_reading(peer.clock, int(newer[1]), self.turn.mono_s, is_prompt=is_prompt)
         if peer.synced and peer.token != view_number:
             self.disagree(peer)
         has_moved = peer.ring != ring
@@ -209,11 +209,11 @@ class Roster:
             peer.ring = ring
             self._compare_rings(peer)
             self.members.ring_differs(peer)
-        if peer.state != state or peer.is_warm is not is_warm:
+        if peer.state != state or peer.has_all_data is not has_all_data:
             if peer.state != state:
                 peer.changed_ms = self.turn.now_ms
                 self.log("peer.state", peer=peer.name, state=NodeState(state).name)
-            peer.state, peer.is_warm = NodeState(state), is_warm
+            peer.state, peer.has_all_data = NodeState(state), has_all_data
             has_moved = True
         if has_moved:
             self.coordinator.routes_changed()
@@ -224,11 +224,11 @@ class Roster:
         for peer in self.peers.values():
             self._compare_rings(peer)
         for acceptor in self.acceptors:
-            acceptor.tell_report()
+            acceptor.send_report()
 
     def _compare_rings(self, peer: Peer) -> None:
         """Note whether the peer has the same ring, and drop answers that depend on the old one."""
-        peer.is_kin = peer.ring == self.own.view.ring
+        peer.has_same_ring = peer.ring == self.own.view.ring
         peer.synced, peer.agreed = False, frozenset()
         if peer.link is not None:
             peer.link.forget_digests()
@@ -262,7 +262,7 @@ class Roster:
         self.delivery.tick(self.peers.values())
         self.members.tick()
         state = self.own.state
-        has_all = state is NodeState.STANDBY or (state is NodeState.NORMAL and self.own.is_warm)
+        has_all = state is NodeState.STANDBY or (state is NodeState.NORMAL and self.own.has_all_data)
         if not has_all and self.members.is_introduced and not self.clocks.is_off:
             initial_sync.warm_up(self, now - max(self._started_s, self._warming_s))
 
@@ -335,7 +335,7 @@ class Roster:
         self._leapt_s = self.turn.mono_s
         self.look_at_clocks()
         self.check_vouchers()
-        self.tell_state()
+        self.report_state()
 
     def look_at_clocks(self) -> None:
         """Stop being primary and serving reads while this node's clock is wrong."""
@@ -365,9 +365,9 @@ class Roster:
         if self.own.state is NodeState.NORMAL:
             self.has_served = True
             self.wind_clock()
-        self.tell_state()
+        self.report_state()
 
-    def tell_state(self) -> None:
+    def report_state(self) -> None:
         """Report this node's state and view to all peers.
 
         Pending effects are sent first: replicas reject them once they know that this node is not primary."""

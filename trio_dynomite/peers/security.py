@@ -58,8 +58,8 @@ def why_not(certificate: bytes | None, names: Sequence[str], others: Collection[
         domains = {name.partition(".")[2] for name in wanted}
         if wanted & shown or any(name.startswith("*.") and name[2:] in domains for name in shown):
             return None
-    told = f"for {', '.join(found)}" if found else "no node's"
-    return f"the certificate is {told}, not for {' or '.join(names)}"
+    owner = f"for {', '.join(found)}" if found else "no node's"
+    return f"the certificate is {owner}, not for {' or '.join(names)}"
 
 
 def _names_in(certificate: bytes) -> tuple[str, ...]:

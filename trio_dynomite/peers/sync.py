@@ -70,31 +70,31 @@ class Sync:
         if answer is LOST:
             self.on_done(False)
             return
-        told, floors, effects, token, primaries, ring = answer[:6]
+        covered, floors, effects, token, primaries, ring = answer[:6]
         if self.token not in (None, token):
             self.on_done(False)
             return
         self.token, self.primaries, self.ring = token, primaries, ring
         store = self.roster.store
         higher = [slot for slot, _, cutoff in floors if unpack(cutoff) > store.cutoffs[slot]]
-        if not self.roster.store.when_open(higher, lambda: self._learn_bars(told, floors, effects)):
+        if not self.roster.store.when_open(higher, lambda: self._learn_bars(covered, floors, effects)):
             return
-        self._learn_bars(told, floors, effects)
+        self._learn_bars(covered, floors, effects)
 
-    def _learn_bars(self, told: int, floors: list[Any], effects: Flat) -> None:
+    def _learn_bars(self, covered: int, floors: list[Any], effects: Flat) -> None:
         cutoffs: dict[int, int] = {}
         for slot, floor, cutoff in floors:
-            self.roster.replica.join_floor(slot, unpack(floor))
+            self.roster.replica.merge_floor(slot, unpack(floor))
             cutoffs[slot] = unpack(cutoff)
             self._raise_cutoff(slot, unpack(cutoff))
-        self._learn(told, effects, cutoffs)
+        self._learn(covered, effects, cutoffs)
 
-    def _learn(self, told: int, effects: Flat, cutoffs: dict[int, int]) -> None:
+    def _learn(self, covered: int, effects: Flat, cutoffs: dict[int, int]) -> None:
         keys = effects[2::FIELDS]
-        if not self.roster.store.when_here(keys, lambda: self._learn(told, effects, cutoffs)):
+        if not self.roster.store.when_here(keys, lambda: self._learn(covered, effects, cutoffs)):
             return
-        self.records += self.roster.replica.join_records(effects, cutoffs)
-        self._at += max(told, 1)
+        self.records += self.roster.replica.merge_records(effects, cutoffs)
+        self._at += max(covered, 1)
         self.roster.turn.soon(self._next)
 
     def _raise_cutoff(self, slot: int, cutoff: int) -> None:
@@ -126,7 +126,7 @@ class Syncs:
     def tick(self) -> None:
         """Start a sync with every serving peer that this node is not in sync with."""
         roster = self.roster
-        wanted = [p for p in roster.peers.values() if p.is_serving and p.is_kin and not p.synced]
+        wanted = [p for p in roster.peers.values() if p.is_serving and p.has_same_ring and not p.synced]
         if roster.own.state.is_warming:
             # Copy from the local datacenter first; little is left to fetch from others then.
             here = roster.node.datacenter
@@ -156,7 +156,7 @@ class Syncs:
         They start at a different one for each peer. So each sends a part, and the rest is already there when
         it is compared."""
         roster = self.roster
-        is_moving = not roster.own.is_warm or roster.coordinator.is_changing
+        is_moving = not roster.own.has_all_data or roster.coordinator.is_changing
         slots = sorted(roster.replica.own_slots()) if is_moving else roster.replica.slots_shared_with(peer)
         near = [name for name, other in roster.peers.items() if other.node.datacenter == peer.node.datacenter]
         first = len(slots) * near.index(peer.name) // len(near)

@@ -164,7 +164,9 @@ class AntiEntropy:
         """Return the peer with the oldest comparison, among those that serve and have the same slots."""
         shared_with, known = self.roster.replica.slots_shared_with, self.roster.peers.values()
         peers = [
-            peer for peer in known if peer.is_serving and peer.synced and peer.is_kin and shared_with(peer)
+            peer
+            for peer in known
+            if peer.is_serving and peer.synced and peer.has_same_ring and shared_with(peer)
         ]
         return min(peers, key=lambda peer: self._asked_s.get(peer.name, 0.0), default=None)
 
@@ -190,7 +192,7 @@ class AntiEntropy:
     def _on_branches(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
         """Return the number of each group that differs, with the digests of its slots."""
         assert acceptor.peer is not None
-        if not acceptor.peer.is_kin:
+        if not acceptor.peer.has_same_ring:
             answer(None)  # by its ring we share other slots
             return
         slots = self.roster.replica.slots_shared_with(acceptor.peer)
@@ -221,14 +223,14 @@ class AntiEntropy:
         if self.tombstones.is_busy or not (acceptor.peer and acceptor.peer.synced):
             answer(None)
             return
-        for slot, floor, cutoff, told in values:
-            replica.join_floor(slot, unpack(floor))
+        for slot, floor, cutoff, remote in values:
+            replica.merge_floor(slot, unpack(floor))
             self.tombstones.adopt(slot, unpack(cutoff))
             heights = [slot, pack(store.floors[slot]), pack(store.cutoffs[slot])]
             if store.cutoffs[slot] > unpack(cutoff):
                 answers.append([*heights, [], 0, [], False])
                 continue
-            theirs = dict(zip(told[::2], told[1::2], strict=True))
+            theirs = dict(zip(remote[::2], remote[1::2], strict=True))
             effects, wanted, weight = differing(self.roster, slot, theirs, room)
             room -= weight
             answers.append([*heights, effects, weight, wanted, room > 0])
@@ -262,10 +264,10 @@ def differing(roster: Roster, slot: int, theirs: dict[int, int], room: int) -> t
     weight = 0
     for key, record in roster.store.scan(slot):
         hashed = hash_of(key)
-        told = theirs.pop(hashed, None)
-        if told != digest(record) & DIGEST_MASK:
+        remote = theirs.pop(hashed, None)
+        if remote != digest(record) & DIGEST_MASK:
             effects += record_effect(slot, key, record)
-            if told is not None:
+            if remote is not None:
                 wanted.append(hashed)
             weight += weight_of_any(key, record)
             if weight > room:

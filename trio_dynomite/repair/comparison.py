@@ -149,7 +149,7 @@ class Comparison:
                 self.whole.roster.turn.soon(self.go_on)
 
         if self.peer.link is self.link and self.peer.is_open:
-            self.whole.roster.broadcasts.tell(self.peer, what, values, answered)
+            self.whole.roster.broadcasts.send(self.peer, what, values, answered)
         else:
             self._end()
 
@@ -169,10 +169,10 @@ class Comparison:
         roster = self.whole.roster
         slots = self.left[-roster.store.slots_at_once(_SLOTS_A_PAGE) :]
         self._is_waiting = True
-        if roster.store.when_open(slots, lambda: self._tell_keys(slots), is_full=False):
-            self._tell_keys(slots)
+        if roster.store.when_open(slots, lambda: self._send_keys(slots), is_full=False):
+            self._send_keys(slots)
 
-    def _tell_keys(self, slots: list[int]) -> None:
+    def _send_keys(self, slots: list[int]) -> None:
         if self.is_over:
             return
         store, page, size = self.whole.roster.store, [], 0
@@ -187,35 +187,35 @@ class Comparison:
 
     def _keys(self, answer: list[Any]) -> None:
         roster = self.whole.roster
-        keys = [key for told in answer for key in told[3][2::FIELDS]]
+        keys = [key for part in answer for key in part[3][2::FIELDS]]
         self._is_waiting = True
         if not roster.store.when_here(keys, lambda: self._keys(answer)):
             return
         roster.store.pin(keys)
-        if roster.store.when_open([told[0] for told in answer], lambda: self._learn(answer, keys)):
+        if roster.store.when_open([part[0] for part in answer], lambda: self._learn(answer, keys)):
             self._learn(answer, keys)
 
     def _learn(self, answer: list[Any], keys: list[bytes]) -> None:
         """Merge the answer: all records that it is about are in memory."""
         if not self.is_over:
-            self._join(answer)
+            self._merge(answer)
         self.whole.roster.store.unpin(keys)
         self._is_waiting = False
         self.whole.roster.turn.soon(self.go_on)
 
-    def _join(self, answer: list[Any]) -> None:
+    def _merge(self, answer: list[Any]) -> None:
         replica = self.whole.roster.replica
         for slot, floor, cutoff, effects, weight, wanted, is_all in answer:
-            replica.join_floor(slot, unpack(floor))
+            replica.merge_floor(slot, unpack(floor))
             self.whole.tombstones.adopt(slot, unpack(cutoff))
-            self.records += replica.join_records(effects, {slot: unpack(cutoff)})
+            self.records += replica.merge_records(effects, {slot: unpack(cutoff)})
             self._pace(weight)
             if wanted:
-                self._tell(slot, set(wanted))
+                self._send_records(slot, set(wanted))
             if is_all:
                 self.left.remove(slot)
 
-    def _tell(self, slot: int, wanted: set[int]) -> None:
+    def _send_records(self, slot: int, wanted: set[int]) -> None:
         """Send the peer the records that it lacks, as hints."""
         roster = self.whole.roster
         for key, record in roster.store.scan(slot):

@@ -31,7 +31,7 @@ class Handoff:
     """The slots that one node has to hand over."""
 
     repair: AntiEntropy
-    shed: int = 0
+    handed_over: int = 0
     """Number of records that were handed over."""
     _comparison: Comparison | None = None
     _compared: Comparison | None = None
@@ -95,11 +95,11 @@ class Handoff:
         roster = self.roster
         if (
             roster.own.state is not NodeState.NORMAL
-            or not roster.own.is_warm
+            or not roster.own.has_all_data
             or roster.coordinator.is_changing
         ):
             return False
-        return all([p.is_serving and p.is_kin and p.is_warm for p in roster.peers.values()])
+        return all([p.is_serving and p.has_same_ring and p.has_all_data for p in roster.peers.values()])
 
     def _begin(self) -> None:
         if self._foreign is None:
@@ -130,7 +130,7 @@ class Handoff:
             for key in [key for key, _ in store.scan(slot)]:
                 store.forget(slot, key)
                 gone += 1
-        self.shed += gone
+        self.handed_over += gone
         if not self._leaving:
             self._next_s = 0.0
-            self.roster.log("ring.shed", records=self.shed)
+            self.roster.log("ring.shed", records=self.handed_over)

@@ -53,7 +53,7 @@ class Participant:
     def is_whole(self) -> bool:
         """Whether it has everything that was sent since the round began, or will get it."""
         hints = self.peer.hints
-        is_same = self.peer.link is self.link and self.peer.is_serving and self.peer.is_kin
+        is_same = self.peer.link is self.link and self.peer.is_serving and self.peer.has_same_ring
         return is_same and (hints.refused, hints.expired) == self.lost
 
     @property
@@ -173,16 +173,16 @@ class TombstoneCollection:
         absent: list[str] = []
         for peer, slots in shared.items():
             common = garbage.intersection(slots)
-            if common and peer.is_serving and peer.is_kin and peer.link is not None:
+            if common and peer.is_serving and peer.has_same_ring and peer.link is not None:
                 lost = (peer.hints.refused, peer.hints.expired)
                 participants[peer.name] = Participant(peer, peer.link, common, lost)
             elif common:
                 absent.append(peer.name)
                 garbage -= common
-        self._tell_held(absent)
+        self._log_held(absent)
         return Round(cutoff, garbage, participants, roster.turn.mono_s) if garbage else None
 
-    def _tell_held(self, absent: list[str]) -> None:
+    def _log_held(self, absent: list[str]) -> None:
         """Log which replicas prevent a collection, since it may last forever."""
         if absent != self.held_by:
             self.held_by = absent
@@ -196,8 +196,8 @@ class TombstoneCollection:
         self.round = None
         self.rounds += 1
         for participant in ended.participants.values():
-            told = [pack(ended.cutoff), sorted(ended.slots & participant.slots)]
-            self.roster.broadcasts.tell(participant.peer, CUTOFF, told, lambda answer: None)
+            message = [pack(ended.cutoff), sorted(ended.slots & participant.slots)]
+            self.roster.broadcasts.send(participant.peer, CUTOFF, message, lambda answer: None)
         self._slots.extend([(slot, ended.cutoff) for slot in sorted(ended.slots)])
 
     def _on_cutoff(self, values: list[Any]) -> bool:

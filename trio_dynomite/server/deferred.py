@@ -15,8 +15,8 @@ def ask_everybody(
 ) -> bytes | None:
     """Ask every peer `what`. Return the reply that `finish` makes of their answers, or None if it comes
     later."""
-    tell_all = session.server.engine.broadcasts.tell_all
-    return reply_of(session, lambda done: tell_all(what, values, lambda answers: done(finish(answers))))
+    send_all = session.server.engine.broadcasts.send_all
+    return reply_of(session, lambda done: send_all(what, values, lambda answers: done(finish(answers))))
 
 
 def reply_of(session: Session, ask: Callable[[Callable[[bytes], None]], None]) -> bytes | None:

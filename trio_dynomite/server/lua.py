@@ -72,19 +72,19 @@ def host_scripts(server: Server) -> ScriptHost:
         is_full=lambda: engine.eviction.is_full,
         in_cluster=engine.table.view.partitioner.name == SLOTS,
         log=lambda level, text: engine.log("script.log", level=level, text=text.decode("utf-8", "replace")),
-        on_new_script=lambda change: tell(server, change, lambda: None),
+        on_new_script=lambda change: share(server, change, lambda: None),
     )
     engine.keyspace.scripts = host
     everything = lambda: _packed(host.shared.entries)  # noqa: E731 - half of a topic
-    engine.common.topics[SCRIPTS] = Topic(everything, lambda told: _join(host, told))
+    engine.common.topics[SCRIPTS] = Topic(everything, lambda received: _merge(host, received))
     return host
 
 
-def tell(server: Server, change: Change, then: Callable[[], None]) -> None:
+def share(server: Server, change: Change, then: Callable[[], None]) -> None:
     """Apply a change of scripts or libraries, send it to all nodes, and call `then` when they have it."""
     stamp = server.engine.keyspace.clock.next()
     server.scripts.learn(change, stamp)
-    server.engine.common.tell(SCRIPTS, [[name, pack(stamp), value] for name, value in change], then)
+    server.engine.common.send(SCRIPTS, [[name, pack(stamp), value] for name, value in change], then)
 
 
 def for_nodes(session: Session, row: Row, args: list[bytes], database: int) -> tuple[Row, list[bytes]]:
@@ -103,8 +103,8 @@ def _packed(entries: Any) -> Entries:
     return [[name, pack(stamp), value] for name, (stamp, value) in entries.items()]
 
 
-def _join(host: ScriptHost, told: Entries) -> int:
-    entries = {name: (unpack(stamp), value) for name, stamp, value in told}
+def _merge(host: ScriptHost, received: Entries) -> int:
+    entries = {name: (unpack(stamp), value) for name, stamp, value in received}
     host.merge(entries)
     return max([stamp for stamp, _ in entries.values()], default=0)
 
@@ -123,9 +123,9 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK
         case "publish":
-            server.engine.broadcasts.tell_all(b"publish", args[1:], lambda answers: None)
+            server.engine.broadcasts.send_all(b"publish", args[1:], lambda answers: None)
             return integer(server.pubsub.publish(args[1], args[2]))
         case "spublish":
-            server.engine.broadcasts.tell_all(b"spublish", args[1:], lambda answers: None)
+            server.engine.broadcasts.send_all(b"spublish", args[1:], lambda answers: None)
             return integer(server.pubsub.publish_to_shard(args[1], args[2]))
     raise CommandError(NOT_ALLOWED)

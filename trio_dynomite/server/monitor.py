@@ -52,19 +52,19 @@ class Monitors:
         if not self.sessions:
             self.server.modes &= ~MONITORED
 
-    def tell(self, session: Session, row: Row, args: list[bytes], database: int) -> None:
+    def show(self, session: Session, row: Row, args: list[bytes], database: int) -> None:
         """`session` runs a command. Those of administrators are not shown."""
-        self._tell(session.address, row, args, database)
+        self._show(session.address, row, args, database)
 
-    def tell_script(self, row: Row, args: list[bytes], database: int) -> None:
+    def show_script(self, row: Row, args: list[bytes], database: int) -> None:
         """Show a command of a script."""
-        self._tell("lua", row, args, database)
+        self._show("lua", row, args, database)
 
-    def _tell(self, who: str, row: Row, args: list[bytes], database: int) -> None:
+    def _show(self, who: str, row: Row, args: list[bytes], database: int) -> None:
         if "admin" not in row.flags:
-            self.tell_line(who, redacted(row.name, args), database)
+            self.show_line(who, redacted(row.name, args), database)
 
-    def tell_line(self, who: str, args: list[bytes], database: int = 0) -> None:
+    def show_line(self, who: str, args: list[bytes], database: int = 0) -> None:
         """Show a command of `who`."""
         words = " ".join([quoted_bytes(word) for word in args])
         line = f"+{time():.6f} [{database} {who}] {words}\r\n".encode()

@@ -71,14 +71,14 @@ class Notifications:
     """The enabled classes, with K for channels of keys and E for channels of events."""
     since: int = 0
     """The timestamp of the CONFIG SET that enabled them."""
-    _untold: list[bytes] = field(factory=list)
+    _unsent: list[bytes] = field(factory=list)
     """Event, key, event, key… that the peers have not received yet."""
 
     def listen(self) -> None:
         """Receive the events of peers from now on."""
         self.engine.broadcasts.listeners[EVENTS] = self._heard
         self.engine.broadcasts.listeners[NOTIFY] = lambda values: self.want(parse_classes(values[0]))
-        self.engine.common.topics[NOTIFY] = Topic(self._told, self._join)
+        self.engine.common.topics[NOTIFY] = Topic(self._entries, self._merge)
 
     def want(self, letters: frozenset[str], since: int = 0) -> None:
         """From now on these are wanted of this node: since the stamp `since`, or since now."""
@@ -95,30 +95,30 @@ class Notifications:
         """
         for peer in self.engine.roster.peers.values():
             if peer.is_open and not peer.takes_groups:
-                self.engine.broadcasts.tell(peer, NOTIFY, [self._word], lambda answer: None)
-        self.engine.common.tell(NOTIFY, self._told(), then)
+                self.engine.broadcasts.send(peer, NOTIFY, [self._word], lambda answer: None)
+        self.engine.common.send(NOTIFY, self._entries(), then)
 
     @property
     def _word(self) -> bytes:
         """Return every letter. CONFIG GET omits "n" beside A."""
         return "".join(sorted(self.letters)).encode()
 
-    def _told(self) -> Entries:
+    def _entries(self) -> Entries:
         return [self._word, pack(self.since)]
 
-    def _join(self, told: Entries) -> int:
-        since = unpack(told[1])
+    def _merge(self, entries: Entries) -> int:
+        since = unpack(entries[1])
         if since > self.since:
-            self.want(parse_classes(told[0]), since)
+            self.want(parse_classes(entries[0]), since)
         return since
 
     def _happened(self, name: str, key: bytes) -> None:
         if class_of(name) not in self.letters:
             return
-        if not self._untold:
-            self.engine.turn.soon(self._tell)
+        if not self._unsent:
+            self.engine.turn.soon(self._send_events)
         word = name.encode()
-        self._untold += (word, key)
+        self._unsent += (word, key)
         self._publish(word, key, self.letters)
 
     def _is_new(self, key: bytes) -> None:
@@ -133,10 +133,10 @@ class Notifications:
         if "E" in letters:
             self.pubsub.publish(b"__keyevent@%d__:%b" % (database, event), key)
 
-    def _tell(self) -> None:
-        untold, self._untold = self._untold, []
+    def _send_events(self) -> None:
+        unsent, self._unsent = self._unsent, []
         ways = b"".join([letter.encode() for letter in "KE" if letter in self.letters])
-        self.engine.broadcasts.tell_all(EVENTS, [ways, *untold], lambda answers: None)
+        self.engine.broadcasts.send_all(EVENTS, [ways, *unsent], lambda answers: None)
 
     def _heard(self, values: list[Any]) -> None:
         letters = frozenset(values[0].decode())

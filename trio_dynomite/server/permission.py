@@ -140,11 +140,11 @@ def _end(session: Session, asking: Session | None, why: str) -> None:
 def share(server: Server) -> None:
     """Replicate changes of users to and from all nodes from now on."""
 
-    def merge_users(told: Entries) -> int:
-        changed = server.users.merge(told)
+    def merge_users(changes: Entries) -> int:
+        changed = server.users.merge(changes)
         after_change(server, changed)
         return server.users.newest
 
     common = server.engine.common
-    common.topics[USERS] = Topic(server.users.told, merge_users)
-    server.share_users = lambda then: common.tell(USERS, server.users.told(), then)
+    common.topics[USERS] = Topic(server.users.changes, merge_users)
+    server.share_users = lambda then: common.send(USERS, server.users.changes(), then)

@@ -138,7 +138,7 @@ class Server:
     tallies: Tallies = field(init=False)
     slowlog: SlowLog = field(factory=SlowLog)
     latency: LatencyMonitor = field(factory=LatencyMonitor)
-    tells_latency: bool = True
+    tracks_latency: bool = True
     """How long each command takes is told by INFO latencystats and LATENCY HISTOGRAM."""
     percentiles: tuple[float, ...] = (50.0, 99.0, 99.9)
     """Which of them INFO latencystats tells."""
@@ -333,7 +333,7 @@ class Server:
         self.tallies.of(row.name).calls += 1
         self.tracking.script_runs(row, args)
         if self.modes & MONITORED:
-            self.monitors.tell_script(row, args, self.scripts.calls.database)
+            self.monitors.show_script(row, args, self.scripts.calls.database)
 
     def check_output(self, session: Outbox, unread: int) -> None:
         """Disconnect `session` when it leaves too many bytes unread of what it is sent."""

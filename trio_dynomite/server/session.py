@@ -295,7 +295,7 @@ class Session(Paced):
         if reply is None:
             is_late = row.name == "exec" and self.transaction is not None and not self.transaction.is_dirty
             if modes & MONITORED and not is_late:  # EXEC is shown after what it runs
-                self.server.monitors.tell(self, row, args, databases_of(self, [(row, args)])[0])
+                self.server.monitors.show(self, row, args, databases_of(self, [(row, args)])[0])
             reply = self._execute_tracked(row, args) if modes & TRACKING else self.execute(row, args)
         if self.modes & QUIET and row.name not in guards.ALWAYS_HEARD:
             reply = self._unless_muted(reply)

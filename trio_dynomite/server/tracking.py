@@ -80,7 +80,7 @@ class TrackingTable:
     _saw_script: bool = False
     _flushes: int = 0
     """The number of ranges flushed so far by the current flush."""
-    _told: Counter[bytes] = field(factory=Counter)
+    _notified: Counter[bytes] = field(factory=Counter)
     """Writes of this turn whose sender is known and that were already reported."""
     following: Invalidation = field(init=False)
 
@@ -184,7 +184,7 @@ class TrackingTable:
             return
         written = self.server.engine.store.written
         if tracking.no_loop and written is not None and len(written) > before:
-            self._tell_others(session, written[before:])
+            self._notify_others(session, written[before:])
         if not session.modes & MULTI and not row.name.startswith("client|"):
             tracking.caching = None
 
@@ -193,31 +193,31 @@ class TrackingTable:
         session: Any = waiter.session if isinstance(waiter, Place) else None
         tracking = getattr(session, "tracking", None)  # sessions of other protocols have none
         if tracking is not None and tracking.no_loop:
-            self._tell_others(session, own)
+            self._notify_others(session, own)
 
-    def _tell_others(self, session: Session, own: list[bytes]) -> None:
-        self._told.update(own)
-        self._tell(dict.fromkeys(own), session.id)
+    def _notify_others(self, session: Session, own: list[bytes]) -> None:
+        self._notified.update(own)
+        self._notify(dict.fromkeys(own), session.id)
 
     # What was written
 
     def written(self, keys: Iterable[bytes]) -> None:
         """Report the keys that were written or expired in this turn. A key that was written twice appears
         twice."""
-        told, self._told = self._told, Counter()
+        notified, self._notified = self._notified, Counter()
         news: dict[bytes, None] = {}
         for key in keys:
-            if told and told[key] > 0:
-                told[key] -= 1
+            if notified and notified[key] > 0:
+                notified[key] -= 1
             else:
                 news[key] = None
-        self._tell(news, 0)
+        self._notify(news, 0)
 
-    def _tell(self, names: dict[bytes, None], author: int) -> None:
+    def _notify(self, names: dict[bytes, None], author: int) -> None:
         """Notify all clients that read a key with this name, in any database, as in Valkey."""
         keys = dict.fromkeys(map(key_of, names))
         if keys.pop(FLUSHED, 0) is None:
-            self._tell_flush()
+            self._notify_flush()
         for key in keys:
             self._invalidate(key, author)
         for prefix, ids in self.prefixes.items():
@@ -230,7 +230,7 @@ class TrackingTable:
             # Clients that have changed to BCAST mode meanwhile are notified by prefix.
             self._send(ids - self._broadcast, b"*1\r\n" + bulk(key), author)
 
-    def _tell_flush(self) -> None:
+    def _notify_flush(self) -> None:
         """Notify clients that a range of keys was flushed: they must drop all keys.
 
         A flush reports range by range. Clients in BCAST mode are notified of the first one, and again at the
@@ -241,10 +241,10 @@ class TrackingTable:
         for number in ids:
             self._send((number,), None, 0)
         if not self._flushes:
-            self._tell_broadcast_flush()
+            self._notify_broadcast_flush()
         self._flushes += 1
 
-    def _tell_broadcast_flush(self) -> None:
+    def _notify_broadcast_flush(self) -> None:
         self._send(self._broadcast, None, 0)
         seen = self._flushes
 
@@ -252,7 +252,7 @@ class TrackingTable:
             if seen == self._flushes:
                 self._flushes = 0
             else:
-                self._tell_broadcast_flush()
+                self._notify_broadcast_flush()
 
         self.server.after(_QUIET_S, look)
 

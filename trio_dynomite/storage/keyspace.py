@@ -160,7 +160,7 @@ class StoreKeyspace(Reads):
         if record[EXPIRES] <= self.clock.now_ms or is_stripped(record):
             record = tombstone(newest(record) + 1)
             self.store.set(slot, key, record)
-            self.tell(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
+            self.add_effect(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
         elif record[VALUE] is None:
             self._move_expiry(key, 0)
             record = self.store.get(slot, key)
@@ -254,7 +254,7 @@ class StoreKeyspace(Reads):
         slot, stamp = self.store.slot_of(key), self.clock.next()
         record = written(stamp, value, expires_ms, flags_count(number))
         self.store.set(slot, key, record)
-        self.tell(RECORD, slot, key, stamp >> NODE_BITS, pack_record(record), 0)
+        self.add_effect(RECORD, slot, key, stamp >> NODE_BITS, pack_record(record), 0)
 
     def change_flags(self, key: bytes, number: int) -> None:
         """Change only the client flags of the string at `key`."""
@@ -264,9 +264,9 @@ class StoreKeyspace(Reads):
         sequence = now[0] + 1 if now else 1
         self.store.set(slot, key, effect.counted(record, FLAGS_ORIGIN, sequence, number))
         payload = [pack(record[STAMP]), pack(FLAGS_ORIGIN), sequence, number]
-        self.tell(COUNT, slot, key, self.clock.next() >> NODE_BITS, payload, 0)
+        self.add_effect(COUNT, slot, key, self.clock.next() >> NODE_BITS, payload, 0)
 
-    def tell(self, *effect: Any) -> None:
+    def add_effect(self, *effect: Any) -> None:
         """Add an effect of the running command."""
         if self.effects is not None:
             self.effects.extend(effect)
@@ -281,7 +281,7 @@ class StoreKeyspace(Reads):
         """Set `key` to a module's value. `stamp`: its timestamp, if it has one already."""
         slot, stamp, body = self.store.slot_of(key), stamp or self.clock.next(), OpaqueBody(type_, payload)
         self.store.set(slot, key, with_body(stamp, body, expires_ms))
-        self.tell(WHOLE, slot, key, stamp >> NODE_BITS, body.pack(), expires_ms)
+        self.add_effect(WHOLE, slot, key, stamp >> NODE_BITS, body.pack(), expires_ms)
 
     def patch(self, key: bytes, value: bytes, *op: bytes | int) -> None:
         """Change the existing string at `key` to `value`."""
@@ -292,7 +292,7 @@ class StoreKeyspace(Reads):
             return
         stamp = self.clock.next()
         self.store.put(slot, key, stamp, value, old[EXPIRES])
-        self.tell(PATCH, slot, key, stamp >> NODE_BITS, [pack(old[STAMP]), *op], old[EXPIRES])
+        self.add_effect(PATCH, slot, key, stamp >> NODE_BITS, [pack(old[STAMP]), *op], old[EXPIRES])
 
     def count(self, key: bytes, delta: int) -> int:
         """Add to the integer at `key`."""
@@ -322,7 +322,7 @@ class StoreKeyspace(Reads):
             return number
         self.store.set(slot, key, effect.counted(record, self.origin, sequence, running))
         payload = [pack(record[STAMP]), pack(self.origin), sequence, running]
-        self.tell(COUNT, slot, key, self.clock.next() >> NODE_BITS, payload, 0)
+        self.add_effect(COUNT, slot, key, self.clock.next() >> NODE_BITS, payload, 0)
         return number
 
     def expire(self, key: bytes, expires_ms: int) -> None:
@@ -341,7 +341,7 @@ class StoreKeyspace(Reads):
         if is_there or 0 < expires_ms <= self.clock.now_ms < expires_ms + _CLOCKS_MS:
             stamp = self.clock.next()
             self.store.put(slot, key, stamp, None, 0)
-            self.tell(PUT, slot, key, stamp >> NODE_BITS, None, 0)
+            self.add_effect(PUT, slot, key, stamp >> NODE_BITS, None, 0)
         return is_there
 
     def size_of(self, key: bytes, samples: int = 5) -> int | None:
@@ -366,7 +366,7 @@ class StoreKeyspace(Reads):
         record = self.store.get(slot, key)
         stamp = self.clock.next()
         self.store.set(slot, key, (record[STAMP], record[VALUE], stamp, expires_ms, record[COUNTS]))
-        self.tell(EXPIRE, slot, key, stamp >> NODE_BITS, None, expires_ms)
+        self.add_effect(EXPIRE, slot, key, stamp >> NODE_BITS, None, expires_ms)
 
     def copy(self, source: bytes, target: bytes) -> None:
         """Copy the value of `source` to `target`."""
@@ -379,10 +379,10 @@ class StoreKeyspace(Reads):
         slot, stamp = self.store.slot_of(target), self.clock.next()
         new = copied(record, stamp)
         self.store.set(slot, target, new)
-        self.tell(RECORD, slot, target, stamp >> NODE_BITS, pack_record(new), 0)
+        self.add_effect(RECORD, slot, target, stamp >> NODE_BITS, pack_record(new), 0)
 
     def flush(self, first: int, last: int) -> None:
         """Delete every key in the slots `first` to `last`."""
         stamp = self.clock.next()
         self.store.flush(first, last, stamp)
-        self.tell(FLUSH, first, b"", stamp >> NODE_BITS, [first, last], 0)
+        self.add_effect(FLUSH, first, b"", stamp >> NODE_BITS, [first, last], 0)

@@ -45,7 +45,7 @@ class Saver:
     scope: trio.CancelScope = field(factory=trio.CancelScope)
     """Cancels only this task."""
     _wanted: trio.Event = field(factory=trio.Event)
-    _told: list[OnSaved] = field(factory=list)
+    _callbacks: list[OnSaved] = field(factory=list)
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a copy or raise one of `failures`. Return facts for the log."""
@@ -60,14 +60,14 @@ class Saver:
                 self._wanted = trio.Event()
                 await self.take()
 
-    def want(self, told: OnSaved = lambda failure: None) -> None:
+    def want(self, on_saved: OnSaved = lambda failure: None) -> None:
         """Request a copy."""
-        self._told.append(told)
+        self._callbacks.append(on_saved)
         self._wanted.set()
 
     async def take(self) -> None:
         """Make a copy now, and notify whoever requested one."""
-        told, self._told = self._told, []
+        callbacks, self._callbacks = self._callbacks, []
         self.is_running, self.began_s = True, time.monotonic()
         time_ms = time.time_ns() // 1_000_000
         try:
@@ -80,12 +80,12 @@ class Saver:
             self.log(f"{self.what}.failed", reason=self.failure)
         finally:
             self.is_running, self.took_s = False, time.monotonic() - self.began_s
-        self._ended(told, self.failure)
+        self._ended(callbacks, self.failure)
 
-    def _ended(self, told: list[OnSaved], failure: str | None) -> None:
-        def tell() -> None:
-            for one in told:
+    def _ended(self, callbacks: list[OnSaved], failure: str | None) -> None:
+        def notify() -> None:
+            for one in callbacks:
                 one(failure)
 
-        if told:
-            self.turn(tell)
+        if callbacks:
+            self.turn(notify)

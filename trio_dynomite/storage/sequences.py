@@ -27,7 +27,7 @@ def _make(ks: StoreKeyspace, slot: int, key: bytes, body: Any) -> Any:
     stamp = ks.clock.next()
     packed = pack_body(body)
     ks.store.set(slot, key, with_body(stamp, body, 0))
-    ks.tell(WHOLE, slot, key, stamp >> NODE_BITS, packed, 0)
+    ks.add_effect(WHOLE, slot, key, stamp >> NODE_BITS, packed, 0)
     return ks.store.records[slot][key][COUNTS]
 
 
@@ -41,8 +41,8 @@ def _patch(ks: StoreKeyspace, slot: int, key: bytes, body: Any, operation: Seque
         slot, key, (stamp, record[VALUE], stamp if expires_ms else 0, expires_ms, body)
     )  # hot: LPUSH
     if ks.effects is not None:
-        told = [pack(record[STAMP]), *operation]
-        ks.effects.extend((PATCH, slot, key, stamp >> NODE_BITS, told, expires_ms))
+        patch = [pack(record[STAMP]), *operation]
+        ks.effects.extend((PATCH, slot, key, stamp >> NODE_BITS, patch, expires_ms))
     return result
 
 

@@ -26,11 +26,11 @@ _BYTES = 33
 _STRING = 2 * _BYTES + _ENTRY + _RECORD
 _PLACE = 40
 """An entry of a body's dictionary."""
-_SLIM = 46
+_COMPACT = 46
 """The overhead of a cell that is stored as bytes."""
 _RANKED = 104
 """A place in the order of scores."""
-_ELEMENT = _BYTES + _PLACE + _SLIM
+_ELEMENT = _BYTES + _PLACE + _COMPACT
 _LOOKED_AT = 5
 """Elements that `weight` measures; it runs at every write."""
 
@@ -62,7 +62,7 @@ def _scaled(sizes: list[int], count: int, each: int) -> int:
 
 def _cell_size(cell: Record) -> int:
     if type(compact(cell)) is bytes:
-        return _SLIM + _length(cell[VALUE])
+        return _COMPACT + _length(cell[VALUE])
     return _RECORD + (getsizeof(cell[VALUE]) if cell[VALUE] else 0)
 
 

@@ -76,8 +76,8 @@ def _packed(record: Record) -> bytes:
 
 def _unpacked(data: bytes) -> Record:
     record = decode_record(data)
-    told = record[COUNTS]
-    return (*record[:COUNTS], unpack_body(told)) if type(told) is list else record
+    counts = record[COUNTS]
+    return (*record[:COUNTS], unpack_body(counts)) if type(counts) is list else record
 
 
 def _frame(body: Any) -> bytes:
@@ -105,7 +105,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
             store.is_restored = True
             store.identity = facts.get("identity", b"")
             return facts
-        count += _join(store, *body)
+        count += _merge(store, *body)
     raise SnapshotError("its end is missing")
 
 
@@ -120,7 +120,7 @@ def _frames(read: Callable[[int], bytes]) -> Iterator[Any]:
         yield _decode(data)
 
 
-def _join(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> int:
+def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> int:
     for name, packed in numbers.items():
         if name in NUMBERS:
             kept, number = NUMBERS[name](store), unpack(packed)

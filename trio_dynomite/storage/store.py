@@ -22,7 +22,7 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.effect import COUNT, EXPIRE, FIELDS, FLUSH, PUT, RECORD, Flat, unpack_record
 from trio_dynomite.data.elements import CELLS
-from trio_dynomite.data.merge import merge, told_of, winnow
+from trio_dynomite.data.merge import fingerprint_of, merge, winnow
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
@@ -244,9 +244,9 @@ class Store(Listing):
             winnow(record, old, cutoff)
         elif key not in self.records[slot]:
             old = (self.floors[slot], None, 0, 0, None)
-        before, told = self.digest_here(slot, key), told_of(old)
+        before, fingerprint = self.digest_here(slot, key), fingerprint_of(old)
         new = merge(old, record)
-        if (new == old and told_of(new) == told) or newest(new) < self.floors[slot]:
+        if (new == old and fingerprint_of(new) == fingerprint) or newest(new) < self.floors[slot]:
             return False
         self.set(slot, key, new, before)
         return True

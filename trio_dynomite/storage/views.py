@@ -55,7 +55,7 @@ class CellsView:
         new = elements.apply(record, kind, stamp, payload, expires_ms, ks.store.cutoffs[slot])
         assert new is not None
         ks.store.set(slot, key, new, before)
-        ks.tell(kind, slot, key, stamp >> NODE_BITS, payload, expires_ms)
+        ks.add_effect(kind, slot, key, stamp >> NODE_BITS, payload, expires_ms)
         self._body = ks.store.records[slot].get(key, new)[COUNTS]
 
     def _put_one(self, element: bytes, value: Any, payload: list[Any]) -> None:

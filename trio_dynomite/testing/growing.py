@@ -124,8 +124,10 @@ class GrowingStorm(Storm):
         engines = [node.engine for node in self.simulation.nodes.values()]
         if {engine.table.view.ring for engine in engines} != {engines[0].table.view.ring}:
             return False
-        if not all(engine.own.is_warm for engine in engines):
+        if not all(engine.own.has_all_data for engine in engines):
             return False
         peers = [peer for engine in engines for peer in engine.roster.peers.values()]
-        are_kin = all(peer.is_kin and peer.is_warm and peer.liveness is Liveness.UP for peer in peers)
-        return are_kin and super()._is_well()
+        rings_agree = all(
+            peer.has_same_ring and peer.has_all_data and peer.liveness is Liveness.UP for peer in peers
+        )
+        return rings_agree and super()._is_well()

@@ -132,7 +132,7 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
             "calls when something changes": len(engine.parking._calls),
             "hints": sum([len(peer.hints) for peer in engine.roster.peers.values()]),
             "blocked": len(engine.blocking.blocked),
-            "guests": len(engine.blocking._guests),
+            "guests": len(engine.blocking._of_peers),
             "keys waited for": len(engine.blocking.room),
             "arrivals": sum(map(len, engine.read_your_writes._waiting.values())),
             "waiters": sum([len(route.batch.waiting) + len(route.direct.waiting) for route in routes]),

@@ -21,8 +21,8 @@ def describe(view: View) -> str:
     datacenters = sorted({node.datacenter for node in view.nodes.values()})
     blocks = [_heading(view)]
     blocks += [_datacenter(view, datacenter) for datacenter in datacenters]
-    doubts = [doubt for datacenter in datacenters for doubt in _datacenter_doubts(view, datacenter)]
-    blocks.append("\n".join(f"warning: {doubt}" for doubt in [*_partitioner_doubts(view), *doubts]))
+    warnings = [warning for datacenter in datacenters for warning in _datacenter_warnings(view, datacenter)]
+    blocks.append("\n".join(f"warning: {warning}" for warning in [*_partitioner_warnings(view), *warnings]))
     return "\n\n".join(block for block in blocks if block) + "\n"
 
 
@@ -80,7 +80,7 @@ def _line(row: Row, widths: Sequence[int]) -> str:
     return f"{name:<{widths[0]}}  {tokens:<{widths[1]}}  {owned:>{widths[2]}}  {led:>{widths[3]}}"
 
 
-def _partitioner_doubts(view: View) -> Iterator[str]:
+def _partitioner_warnings(view: View) -> Iterator[str]:
     if view.partitioner.name == "crc32":
         yield (
             "Dynomite's crc32 gives only positions 0 to 32767, so one node of a rack owns almost every key; "
@@ -88,7 +88,7 @@ def _partitioner_doubts(view: View) -> Iterator[str]:
         )
 
 
-def _datacenter_doubts(view: View, datacenter: str) -> Iterator[str]:
+def _datacenter_warnings(view: View, datacenter: str) -> Iterator[str]:
     racks = _racks(view, datacenter)
     copies = sum(any(node.tokens for node in nodes) for nodes in racks.values())
     if copies == 0:
@@ -99,10 +99,10 @@ def _datacenter_doubts(view: View, datacenter: str) -> Iterator[str]:
         yield f"datacenter {datacenter}: 2 racks: a quorum needs both, so a node down stops it for its keys"
     shares = owned_share(view, datacenter)
     for rack, nodes in racks.items():
-        yield from _rack_doubts(f"datacenter {datacenter}, rack {rack}", nodes, shares)
+        yield from _rack_warnings(f"datacenter {datacenter}, rack {rack}", nodes, shares)
 
 
-def _rack_doubts(where: str, nodes: Sequence[Node], shares: dict[str, float]) -> Iterator[str]:
+def _rack_warnings(where: str, nodes: Sequence[Node], shares: dict[str, float]) -> Iterator[str]:
     owners = [node for node in nodes if node.tokens]
     for node in nodes:
         if not node.tokens:

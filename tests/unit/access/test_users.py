@@ -71,7 +71,7 @@ def test_the_configuration_is_the_same_everywhere_and_is_not_told() -> None:
     users.configure([(b"alice", [b"on", b">a", b"+get"]), (b"default", [b"on", b">d", b"+@all"])])
     assert [user.name for user in users.everybody()] == [b"alice", b"default"]
     assert users.newcomer() is users.stranger
-    assert users.told() == []
+    assert users.changes() == []
     assert users.newest == 0
 
 
@@ -80,19 +80,19 @@ def test_of_two_changes_the_later_one_wins_everywhere() -> None:
     here.change(b"alice", [b"on", b">a", b"+get"], 10)
     there.change(b"alice", [b"on", b"+set"], 11)
     there.change(b"bob", [b"on"], 5)
-    told_here, told_there = here.told(), there.told()
+    told_here, told_there = here.changes(), there.changes()
     assert [user.name for user in here.merge(told_there)] == [b"alice", b"bob"]
     assert there.merge(told_here) == []
     assert [user.describe() for user in here.everybody()] == [user.describe() for user in there.everybody()]
     assert here.newest == there.newest == 11
-    assert here.merge(there.told()) == []
+    assert here.merge(there.changes()) == []
 
 
 def test_a_session_keeps_its_user_through_every_change() -> None:
     here, there = Users(), Users()
     alice = here.change(b"alice", [b"on", b"+get", b"~*"], 1)
     there.change(b"alice", [b"on", b"+set", b"~*"], 2)
-    here.merge(there.told())
+    here.merge(there.changes())
     assert here.find(b"alice") is alice
     assert "set" in alice.free
     assert "get" not in alice.free
@@ -101,10 +101,10 @@ def test_a_session_keeps_its_user_through_every_change() -> None:
 def test_who_was_deleted_may_do_nothing_and_stays_deleted() -> None:
     here, there = Users(), Users()
     alice = here.change(b"alice", [b"on", b"nopass", b"+@all"], 1)
-    there.merge(here.told())
+    there.merge(here.changes())
     theirs = there.find(b"alice")
     assert here.delete([b"alice", b"alice", b"nosuch"], 2) == [alice]
-    assert there.merge(here.told()) == [theirs]
+    assert there.merge(here.changes()) == [theirs]
     for users, user in ((here, alice), (there, theirs)):
         assert user is not None
         assert users.find(b"alice") is None
@@ -130,7 +130,7 @@ def test_a_definition_of_another_version_lets_nobody_in_and_is_told_on() -> None
     newer = (b"alice", (2).to_bytes(12, "big"), [[b"on", b"nopass"], [b"+@all", b"-@invented"]])
     users.merge([newer])
     assert users.authenticate(b"alice", b"") is None
-    assert users.told() == [newer]
+    assert users.changes() == [newer]
 
 
 @pytest.mark.parametrize("name", [b"a b", b"a\0", b"a\n"])
@@ -147,5 +147,5 @@ def test_above_the_limit_no_user_is_made_here_and_those_of_others_are_taken_over
     assert users.find(b"bob") is None
     users.change(b"ann", [b"off"], 3)
     others.change(b"bob", [b"on"], 4)
-    users.merge(others.told())
+    users.merge(others.changes())
     assert users.find(b"bob") is not None

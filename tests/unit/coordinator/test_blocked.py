@@ -25,7 +25,7 @@ def cluster() -> Iterator[Simulation]:
         if node.is_up:
             assert not node.engine.blocking.room.queues
             assert not node.engine.blocking.blocked
-            assert not node.engine.blocking._guests
+            assert not node.engine.blocking._of_peers
 
 
 def wait(cluster: Simulation, name: str, *args: bytes, resp: int = 2) -> list[bytes]:
@@ -36,7 +36,7 @@ def wait(cluster: Simulation, name: str, *args: bytes, resp: int = 2) -> list[by
     return replies
 
 
-def leader_of(cluster: Simulation, key: bytes) -> str:
+def primary_of(cluster: Simulation, key: bytes) -> str:
     return next(name for name in NODES if cluster.nodes[name].engine.table.of_key(key).is_primary)
 
 
@@ -54,7 +54,7 @@ def test_a_write_through_any_node_wakes_a_client_of_any_other(
 
 
 def test_first_come_first_served_wherever_they_wait(cluster: Simulation) -> None:
-    leader = leader_of(cluster, b"k")
+    leader = primary_of(cluster, b"k")
     others = [name for name in NODES if name != leader]
     order = [others[0], leader, others[1], others[0], leader]
     waiting = [wait(cluster, name, b"BLPOP", b"k", b"0") for name in order]
@@ -107,7 +107,7 @@ def test_a_client_can_be_unblocked(cluster: Simulation, as_error: bool) -> None:
 
 
 def test_keys_of_several_primaries_are_waited_for_together(cluster: Simulation) -> None:
-    assert len({leader_of(cluster, key) for key in KEYS}) > 1
+    assert len({primary_of(cluster, key) for key in KEYS}) > 1
     for number, key in enumerate(KEYS):
         replies = wait(cluster, NODES[number % 3], b"BLPOP", *KEYS, b"0")
         assert replies == []
@@ -178,7 +178,7 @@ def test_a_move_hears_that_its_destination_is_of_another_type(cluster: Simulatio
 
 
 def test_a_wait_moves_on_when_the_primary_dies(cluster: Simulation) -> None:
-    leader = leader_of(cluster, b"k")
+    leader = primary_of(cluster, b"k")
     others = [name for name in NODES if name != leader]
     waiting = [wait(cluster, name, b"BLPOP", b"k", b"0") for name in others]
     cluster.crash(leader)
@@ -192,7 +192,7 @@ def test_a_wait_moves_on_when_the_primary_dies(cluster: Simulation) -> None:
 
 
 def test_a_waiter_whose_node_dies_is_passed_over(cluster: Simulation) -> None:
-    leader = leader_of(cluster, b"k")
+    leader = primary_of(cluster, b"k")
     victim, other = [name for name in NODES if name != leader]
     wait(cluster, victim, b"BLPOP", b"k", b"0")
     second = wait(cluster, other, b"BLPOP", b"k", b"0")
@@ -215,7 +215,7 @@ def test_a_push_from_another_datacenter_wakes() -> None:
 
 
 def test_a_reader_is_shown_only_what_a_quorum_has(cluster: Simulation) -> None:
-    leader = leader_of(cluster, b"k")
+    leader = primary_of(cluster, b"k")
     replies = wait(cluster, leader, b"XREAD", b"BLOCK", b"0", b"STREAMS", b"k", b"$")
     for name in NODES:
         cluster.network.slow[name] = 0.0 if name == leader else 0.3

@@ -9,13 +9,13 @@ from trio_dynomite.testing.simulation import Simulation
 QUORUM = Level.DC_QUORUM
 
 
-def leader_of(cluster: Simulation, key: bytes) -> str:
+def primary_of(cluster: Simulation, key: bytes) -> str:
     return next(name for name, node in cluster.nodes.items() if node.engine.table.of_key(key).is_primary)
 
 
 def key_led_by(cluster: Simulation, name: str, *others: bytes) -> bytes:
     keys = [b"k%d" % number for number in range(100)]
-    return next(key for key in keys if leader_of(cluster, key) == name and key not in others)
+    return next(key for key in keys if primary_of(cluster, key) == name and key not in others)
 
 
 @pytest.mark.parametrize("racks", [[1, 1, 1], [2, 1, 2]], ids=str)

@@ -148,7 +148,7 @@ def test_copies_and_comparisons_of_strings_gather(cluster: Simulation) -> None:
         assert cluster.ask(name, QUORUM, b"SCARD", first) == b":2\r\n"
 
 
-def test_guests_leave_no_trace(cluster: Simulation) -> None:
+def test_of_peers_leave_no_trace(cluster: Simulation) -> None:
     first, second = apart(cluster, 2)
     names = sorted(cluster.nodes)
     cluster.ask(names[0], QUORUM, b"SADD", first, b"a")

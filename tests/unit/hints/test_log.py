@@ -27,7 +27,7 @@ def test_the_next_life_owes_what_this_one_did() -> None:
     assert again.queue.take_flushes() == [(7, flush(5, 16128, 16383))]
     assert again.events == ["hints.restored"]
     assert not again.queue.is_incomplete
-    assert again.queue.away_ms == 1_000_000
+    assert again.queue.down_ms == 1_000_000
     assert again.log.is_whole
 
 

@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.passthrough.tiny_server import Queue, TinyServer
-from trio_dynomite.data.effect import FLUSH, PUT, RECORD, SAID
+from trio_dynomite.data.effect import FLUSH, PUT, RECORD, REQUEST
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.passthrough.store import SOURCE, PassthroughStore
 from trio_dynomite.storage.servers.handshake import packed
@@ -29,7 +29,7 @@ def test_what_is_told_is_run_in_order_and_counts_when_it_is(
     store: PassthroughStore, server: TinyServer, later: Queue
 ) -> None:
     requests = [packed("SET", "a", "1"), packed("INCR", "a"), packed("DEL", "b")]
-    effects = [part for said in requests for part in (SAID, 0, b"a", 1, said, 0)]
+    effects = [part for said in requests for part in (REQUEST, 0, b"a", 1, said, 0)]
     assert store.apply(7, effects) == []
     assert store.peer_gate.is_shut
     later.run()
@@ -43,7 +43,7 @@ def test_what_the_server_refuses_is_dropped_with_all_its_keys(
 ) -> None:
     server.held |= {b"a": b"old", b"b": b"old"}
     server.refuses = {b"a"}
-    store.apply(7, [SAID, 0, b"a", 1, packed("MSET", "a", "1", "b", "2"), 0])
+    store.apply(7, [REQUEST, 0, b"a", 1, packed("MSET", "a", "1", "b", "2"), 0])
     later.run()
     assert server.held == {}
     assert store.dropped == 1

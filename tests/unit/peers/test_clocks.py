@@ -39,7 +39,7 @@ def cluster(*others: int) -> Clocks:
 def test_what_no_clock_reads_is_refused(reading: object) -> None:
     clocks = cluster()
     with pytest.raises(ValueError, match="a clock that reads"):
-        clocks.told(clocks.of("peer"), reading, 10.0, is_prompt=True)  # type: ignore[arg-type]
+        clocks.add_reading(clocks.of("peer"), reading, 10.0, is_prompt=True)  # type: ignore[arg-type]
     assert clocks.stamp_ms(10_000, 10.0) == 10_000
 
 

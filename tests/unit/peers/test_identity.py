@@ -6,7 +6,7 @@ import pytest
 from tests.unit.peers.peer_subject import EPOCH_MS, A, B, Pair, make_pair
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import NodeState
-from trio_dynomite.peers.identity import TAKEN, Identity, Told, told_in
+from trio_dynomite.peers.identity import TAKEN, Claim, Identity, claim_in
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 
 RUNS = {A: 10, B: 20}
@@ -72,7 +72,7 @@ def test_two_nodes_that_meet_found_their_cluster_and_keep_it() -> None:
 def test_of_two_founders_of_one_cluster_the_lower_stand() -> None:
     identity = identity_of(identified(data_of(founders=[3, 7])), B)
     for told, expected in (([7, 9], [3, 7]), ([2, 7], [2, 7]), ([], [2, 7])):
-        theirs = Told(1, 1, frozenset(told))
+        theirs = Claim(1, 1, frozenset(told))
         assert identity.why_foreign(theirs, is_expected=False) is None
         identity.join(theirs.founders)
         assert identity.founders == set(expected)
@@ -84,7 +84,7 @@ def test_founders_of_nodes_without_disks_count_less_than_addresses(
 ) -> None:
     identity = identity_of(identified(data_of()), B)
     identity.keepers = keepers
-    others = Told(1, 1, frozenset([8, 9]))
+    others = Claim(1, 1, frozenset([8, 9]))
     assert (identity.why_foreign(others, is_expected=is_expected) is not None) is is_foreign
     assert identity.why_foreign(others, is_expected=False) is not None
 
@@ -117,8 +117,8 @@ def test_a_second_run_is_told_to_end_once_the_first_has_answered() -> None:
 
 @pytest.mark.parametrize("told", [7, "more", [], [1, 2]])
 def test_what_is_no_identity_is_ignored(told: object) -> None:
-    assert told_in([told]) == Told()
-    assert told_in([]) == Told()
+    assert claim_in([told]) == Claim()
+    assert claim_in([]) == Claim()
 
 
 def test_an_identity_that_is_no_numbers_ends_the_connection() -> None:

@@ -20,7 +20,7 @@ STREAM = (
     + effects_frame(Kind.RELAY, 0, encode_body([1, []]))
     + encode(Kind.GOODBYE, "because")
 )
-SAID = [
+REQUEST = [
     (Kind.PING, [4, 1_700_000_000_123, 7]),
     (Kind.EFFECTS, [2**32 - 1, [0, 5, b"k", 2**64 - 1, None, 0], 0xFFFF_FFFF]),
     (Kind.ACK, [1, []]),
@@ -30,14 +30,14 @@ SAID = [
 
 
 def test_all_in_one_piece() -> None:
-    assert FrameReader().feed(STREAM) == SAID
+    assert FrameReader().feed(STREAM) == REQUEST
 
 
 @pytest.mark.parametrize("at", range(1, len(STREAM)))
 def test_it_does_not_matter_where_the_bytes_are_cut(at: int) -> None:
     reader = FrameReader()
 
-    assert reader.feed(STREAM[:at]) + reader.feed(STREAM[at:]) == SAID
+    assert reader.feed(STREAM[:at]) + reader.feed(STREAM[at:]) == REQUEST
 
 
 @pytest.mark.parametrize("step", [1, 2, 3, 5, 7])
@@ -46,7 +46,7 @@ def test_in_small_pieces(step: int) -> None:
     for at in range(0, len(STREAM), step):
         said += reader.feed(STREAM[at : at + step])
 
-    assert said == SAID
+    assert said == REQUEST
 
 
 def test_a_frame_is_given_with_its_last_byte() -> None:

@@ -134,10 +134,10 @@ def test_what_another_node_tells_counts_for_the_sessions_here(subject: Subject, 
     other.engine.begin(NOW_MS + 1000, 101.0)
     other.client()("ACL", "SETUSER", "alice", "on", "+get", "~*")
     server = subject.server
-    after_change(server, server.users.merge(other.server.users.told()))
+    after_change(server, server.users.merge(other.server.users.changes()))
     assert client.error("SET", "k", "v").startswith("NOPERM User alice has no permissions to run the 'set'")
     other.client()("ACL", "DELUSER", "alice")
-    after_change(server, server.users.merge(other.server.users.told()))
+    after_change(server, server.users.merge(other.server.users.changes()))
     assert client.wire.closed_for == "its user was deleted"
 
 
@@ -145,7 +145,7 @@ def test_the_other_nodes_are_told_of_every_change(subject: Subject) -> None:
     told: list[int] = []
 
     def share(then: Callable[[], None]) -> None:
-        told.append(len(subject.server.users.told()))
+        told.append(len(subject.server.users.changes()))
         then()
 
     subject.server.share_users = share

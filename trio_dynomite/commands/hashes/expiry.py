@@ -58,11 +58,11 @@ def _move(ks: Keyspace, key: bytes, fields: list[bytes], words: set[bytes], when
             replies.append(_REMOVED if is_past else ONE)
     if moved:
         view.expire(list(moved), when_ms)
-        _tell_moved(ks, key, is_past=is_past)
+        _notify_moved(ks, key, is_past=is_past)
     return replies
 
 
-def _tell_moved(ks: Keyspace, key: bytes, *, is_past: bool) -> None:
+def _notify_moved(ks: Keyspace, key: bytes, *, is_past: bool) -> None:
     if not ks.wants_events:
         return
     if is_past:

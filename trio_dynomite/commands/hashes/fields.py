@@ -32,7 +32,7 @@ def hsetex(ks: Keyspace, args: list[bytes]) -> bytes:
     pairs = dict(zip(named[::2], named[1::2], strict=True))
     view.put(list(pairs.items()), None if keeps else expires_ms)
     if ks.wants_events:
-        _tell_set(ks, key, expires_ms)
+        _notify_set(ks, key, expires_ms)
     return ONE
 
 
@@ -42,7 +42,7 @@ def _fields_fit(view: Hash, fields: list[bytes], condition: bytes) -> bool:
     return all((field in view) == (condition == b"FXX") for field in fields)
 
 
-def _tell_set(ks: Keyspace, key: bytes, expires_ms: int) -> None:
+def _notify_set(ks: Keyspace, key: bytes, expires_ms: int) -> None:
     ks.event("hset", key)
     if expires_ms:
         ks.event("hexpire", key)

@@ -63,7 +63,7 @@ SORT_ROWS = (
         sort.sort,
         keys_of=sort_keys,
         gather=Gather.ALL_BUT_LAST,
-        leads_to=sort.weight_keys,
+        more_keys=sort.weight_keys,
     ),
     row(
         "sort_ro",
@@ -72,6 +72,6 @@ SORT_ROWS = (
         "read set sortedset list slow dangerous",
         sort.sort_ro,
         gather=Gather.READS,
-        leads_to=sort.weight_keys,
+        more_keys=sort.weight_keys,
     ),
 )

@@ -93,11 +93,11 @@ def _move(ks: Keyspace, args: list[bytes], take_left: bool, put_left: bool) -> b
         element = elements.pop(1, left=take_left)[0]
         destination.push([element], left=put_left)
     if ks.wants_events:
-        _tell_move(ks, source, target, take_left, put_left)
+        _notify_move(ks, source, target, take_left, put_left)
     return bulk(element)
 
 
-def _tell_move(ks: Keyspace, source: bytes, target: bytes, take_left: bool, put_left: bool) -> None:
+def _notify_move(ks: Keyspace, source: bytes, target: bytes, take_left: bool, put_left: bool) -> None:
     ks.event("lpush" if put_left else "rpush", target)
     removed(ks, "lpop" if take_left else "rpop", source)
 

@@ -77,7 +77,7 @@ class _Reading:
     wins: bool = False
     """Whether the client should store a new value."""
 
-    def told(self) -> bytes:
+    def returned(self) -> bytes:
         """Return the fields that the flags ask for, in order."""
         return b"".join([self._one(flag) for flag in self.flags]) + self._lease()
 
@@ -151,7 +151,7 @@ def mg_writing(ks: Keyspace, args: list[bytes]) -> bytes:
         put(ks, key, b"", 0, SENT)
         made = ks.item(key)
         assert made is not None
-        return _told(ks, _Reading(ks, key, flags, (b"", 0, *made[2:]), is_new=True), is_writing=True)
+        return _reply(ks, _Reading(ks, key, flags, (b"", 0, *made[2:]), is_new=True), is_writing=True)
     return _got(ks, key, flags, item, is_writing=True)
 
 
@@ -161,19 +161,19 @@ def _got(
     if item is None:
         ks.fetched(key, 0)
         return QUIET if b"q" in flags else _echoed(key, flags, b"EN") + b"\r\n"
-    return _told(ks, _Reading(ks, key, flags, item, expires_ms=item[3]), is_writing=is_writing)
+    return _reply(ks, _Reading(ks, key, flags, item, expires_ms=item[3]), is_writing=is_writing)
 
 
-def _told(ks: Keyspace, reading: _Reading, *, is_writing: bool) -> bytes:
-    told = reading.told()
+def _reply(ks: Keyspace, reading: _Reading, *, is_writing: bool) -> bytes:
+    returned = reading.returned()
     value, flags = reading.item[0], reading.flags
     if is_writing:
         reading.write()
     if b"u" not in flags:
         ks.fetched(reading.key, reading.item[2])
     if b"v" in flags:
-        return b"VA %d%b\r\n%b\r\n" % (len(value), told, value)
-    return b"HD%b\r\n" % told
+        return b"VA %d%b\r\n%b\r\n" % (len(value), returned, value)
+    return b"HD%b\r\n" % returned
 
 
 def ms(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -250,11 +250,11 @@ def ma(ks: Keyspace, args: list[bytes]) -> bytes:
         put(ks, key, b"%d" % result, 0, 0)
     elif result < 0:
         return _echoed(key, flags, b"EX" if result == MISMATCH else b"NF") + b"\r\n"
-    told = _counted(ks, key, flags, is_new=is_new)
+    returned = _counted(ks, key, flags, is_new=is_new)
     if b"q" in flags and not is_new:
         return QUIET
     value = b"%d" % result
-    return b"VA %d%b\r\n%b\r\n" % (len(value), told, value) if b"v" in flags else b"HD%b\r\n" % told
+    return b"VA %d%b\r\n%b\r\n" % (len(value), returned, value) if b"v" in flags else b"HD%b\r\n" % returned
 
 
 def _counted(ks: Keyspace, key: bytes, flags: list[bytes], *, is_new: bool) -> bytes:

@@ -16,7 +16,7 @@ from attrs import frozen
 
 from trio_dynomite.commands.keyspace import Item, Keyspace
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
-from trio_dynomite.commands.strings.strings import tell_set
+from trio_dynomite.commands.strings.strings import notify_set
 from trio_dynomite.errors import CommandError
 
 FLAGS = (1 << 32) - 1
@@ -68,7 +68,7 @@ def put(ks: Keyspace, key: bytes, value: bytes, expires_ms: int, client_flags: i
     else:
         ks.put(key, value, expires_ms)
     if ks.wants_events:
-        tell_set(ks, key, expires_ms)
+        notify_set(ks, key, expires_ms)
 
 
 def delete(ks: Keyspace, key: bytes) -> bool:

@@ -39,11 +39,11 @@ def set_(ks: Keyspace, args: list[bytes]) -> bytes:
         expires_ms = ks.expires_ms(key)
     ks.put(key, args[2], expires_ms)
     if ks.wants_events:
-        tell_set(ks, key, 0 if options.lifetime == b"KEEPTTL" else expires_ms)
+        notify_set(ks, key, 0 if options.lifetime == b"KEEPTTL" else expires_ms)
     return answer or OK
 
 
-def tell_set(ks: Keyspace, key: bytes, expires_ms: int) -> None:
+def notify_set(ks: Keyspace, key: bytes, expires_ms: int) -> None:
     """`key` was set, to expire at a time that was asked for (0: none), and may have passed."""
     if 0 < expires_ms <= ks.now_ms:
         ks.event("expired", key)
@@ -132,7 +132,7 @@ def psetex(ks: Keyspace, args: list[bytes]) -> bytes:
 def _set_until(ks: Keyspace, args: list[bytes], expires_ms: int) -> bytes:
     ks.put(args[1], args[3], expires_ms)
     if ks.wants_events:
-        tell_set(ks, args[1], expires_ms)
+        notify_set(ks, args[1], expires_ms)
     return OK
 
 

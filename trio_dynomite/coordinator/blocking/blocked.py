@@ -18,7 +18,7 @@ from trio_dynomite.commands.row import Gather as How
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.blocking.undo import to_put_back
-from trio_dynomite.coordinator.blocking.wait_queue import Seat
+from trio_dynomite.coordinator.blocking.wait_queue import QueueEntry
 from trio_dynomite.coordinator.multi_key.gather import Gather
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, ask
@@ -52,7 +52,7 @@ class Stake:
     """Names it between nodes."""
     number: int = 0
     """Its number in the queues there; 0 before the first attempt."""
-    seat: Seat | None = None
+    entry: QueueEntry | None = None
     """Its place in the queues, if it waits on this node."""
     peer: Peer | None = None
     """The node on which it waits or is tried, if that is another one."""
@@ -121,7 +121,7 @@ class Blocked(Request):
             self._stake_again()
             return
         primary = stake.route.primary
-        if stake.seat is not None:
+        if stake.entry is not None:
             self._called_here(stake)
         elif stake.route.may_block:
             self._attempt_here(stake)
@@ -132,13 +132,13 @@ class Blocked(Request):
 
     def _is_here(self, stake: Stake) -> bool:
         """Whether the keys are in memory. If not, they are fetched and the stake is tried again."""
-        if stake.seat is None and not stake.route.may_block:
+        if stake.entry is None and not stake.route.may_block:
             return True
         return self.engine.store.when_here(self.row.keys(stake.args), lambda: self.attempt(stake))
 
     def again(self, stake: Stake) -> None:
         """Try again after a change, unless it already waits somewhere."""
-        if stake in self.stakes and stake.seat is None and stake.peer is None:
+        if stake in self.stakes and stake.entry is None and stake.peer is None:
             self.attempt(stake)
 
     def _attempt_here(self, stake: Stake) -> None:
@@ -149,8 +149,8 @@ class Blocked(Request):
             stake.number = stake.number or blocking.room.next_number()
             keys = self.row.keys(stake.args)
             call = partial(self._called_here, stake)
-            stake.seat = Seat(stake.number, keys, call, self.row.name == "xreadgroup")
-            blocking.sit(stake.seat)
+            stake.entry = QueueEntry(stake.number, keys, call, self.row.name == "xreadgroup")
+            blocking.enqueue(stake.entry)
             self._answer_calls()
         elif reply is not None:
             self.finish(reply)
@@ -271,9 +271,9 @@ class Blocked(Request):
 
     def _leave(self, stake: Stake) -> None:
         blocking = self.engine.blocking
-        if stake.seat is not None:
-            blocking.room.leave(stake.seat)
-            stake.seat = None
+        if stake.entry is not None:
+            blocking.room.leave(stake.entry)
+            stake.entry = None
         if stake.peer is not None and not stake.is_asking:
             blocking.leave(stake.peer, stake.token)
             stake.peer = None
@@ -306,7 +306,7 @@ class Blocked(Request):
             self._stake_again()
             return
         for stake in self.stakes:
-            moved_here = stake.seat is not None and not stake.route.is_ready
+            moved_here = stake.entry is not None and not stake.route.is_ready
             moved_there = stake.peer is not None and stake.peer is not stake.route.primary
             if (moved_here or moved_there) and not stake.is_asking:
                 self._leave(stake)

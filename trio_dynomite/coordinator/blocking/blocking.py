@@ -21,10 +21,10 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.streams.reads import settle
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.blocking.blocked import Blocked, is_nothing
-from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, Seat, WaitingRoom
+from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, WaitingRoom
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.model import Level
-from trio_dynomite.peers.broadcast import TELL_HOPS
+from trio_dynomite.peers.broadcast import MESSAGE_HOPS
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
@@ -48,7 +48,7 @@ class Blocking:
     """The commands of this node's clients."""
     _tokens: int = 0
     _deadlines: list[tuple[float, int, Blocked]] = field(factory=list)
-    _guests: dict[tuple[Acceptor, int], Seat] = field(factory=dict)
+    _of_peers: dict[tuple[Acceptor, int], QueueEntry] = field(factory=dict)
     """The places of other nodes' commands, by connection and token."""
 
     def __attrs_post_init__(self) -> None:
@@ -67,9 +67,9 @@ class Blocking:
         self._tokens += 1
         return self._tokens
 
-    def sit(self, seat: Seat) -> None:
+    def enqueue(self, entry: QueueEntry) -> None:
         """Add a command to its queues. Writes are noticed from now on."""
-        self.room.sit(seat)
+        self.room.enqueue(entry)
         self.engine.written_keys.listen()
 
     def run(self, row: Row, args: list[bytes], route: Route, caller: Caller) -> bytes | None:
@@ -126,7 +126,7 @@ class Blocking:
     @property
     def due_s(self) -> float:
         """When the next timeout is due, or the next reservation of a key ends."""
-        held = [seat.held_until_s for seat in self._guests.values() if seat.held_until_s > 0]
+        held = [entry.held_until_s for entry in self._of_peers.values() if entry.held_until_s > 0]
         return min([entry[0] for entry in self._deadlines[:1]] + held, default=inf)
 
     def tick(self) -> None:
@@ -134,10 +134,10 @@ class Blocking:
         now = self.engine.turn.mono_s
         while self._deadlines and self._deadlines[0][0] <= now:
             heapq.heappop(self._deadlines)[2].expire()
-        for seat in list(self._guests.values()):
-            if 0 < seat.held_until_s <= now:
-                seat.held_until_s = 0.0  # it has its place still, and may come late
-                self._call_next(seat)
+        for entry in list(self._of_peers.values()):
+            if 0 < entry.held_until_s <= now:
+                entry.held_until_s = 0.0  # it has its place still, and may come late
+                self._call_next(entry)
 
     def reroute(self) -> None:
         """Move the commands to the queues of the current primaries."""
@@ -150,13 +150,13 @@ class Blocking:
         until_s = self.engine.turn.mono_s + self.engine.deadlines.patience_s
         if peer.takes_groups:
             values.append(peer.clock.at(until_s))
-        fields = [0, 0, 2, TELL_HOPS, [BLOCK, values]]
+        fields = [0, 0, 2, MESSAGE_HOPS, [BLOCK, values]]
         peer.link.run(fields, lambda value, clock=0: answer(value, clock), until_s)
 
     def leave(self, peer: Peer, token: int) -> None:
         """Remove a command from the queues of another node."""
         if peer.is_open:
-            self.engine.broadcasts.tell(peer, LEAVE, [token], lambda answer: None)
+            self.engine.broadcasts.send(peer, LEAVE, [token], lambda answer: None)
 
     def _on_ready(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
         answer(1)
@@ -181,7 +181,7 @@ class Blocking:
         ):
             return
         route = self.engine.table.of_key(keys[0])
-        was_held = self._vacate(acceptor, token)
+        was_held = self._dequeue(acceptor, token)
         if not route.may_block or (until_ms and until_ms[0] <= self.engine.turn.steady_ms):
             answer([b"moved"])
             return
@@ -192,16 +192,16 @@ class Blocking:
         reply = self.run(row, args, route, attempt)
         if reply is BLOCKED or (number and reply is not None and is_nothing(self.engine, row, args, reply)):
             number = number or self.room.next_number()
-            seat = Seat(number, keys, partial(self._call, acceptor, token), row.name == "xreadgroup")
-            self._guests[acceptor, token] = seat
-            self.sit(seat)
-            answer([b"queued", seat.number, self.settled(row, args)])
+            entry = QueueEntry(number, keys, partial(self._call, acceptor, token), row.name == "xreadgroup")
+            self._of_peers[acceptor, token] = entry
+            self.enqueue(entry)
+            answer([b"queued", entry.number, self.settled(row, args)])
         elif reply is not None:
             answer([b"done", reply])
         if was_held is not None:
             self._call_next(was_held)
 
-    def _call_next(self, held: Seat) -> None:
+    def _call_next(self, held: QueueEntry) -> None:
         """Call the next command in the queues: a reservation has ended."""
         if not self.engine.store.when_here(held.keys, lambda: self._call_next(held)):
             return
@@ -214,8 +214,8 @@ class Blocking:
         peer = acceptor.peer
         assert peer is not None
         if peer.is_open:
-            self._guests[acceptor, token].held_until_s = self.engine.turn.mono_s + HOLD_S
-            self.engine.broadcasts.tell(peer, READY, [token], lambda answer: None)
+            self._of_peers[acceptor, token].held_until_s = self.engine.turn.mono_s + HOLD_S
+            self.engine.broadcasts.send(peer, READY, [token], lambda answer: None)
         return False
 
     def _on_leave(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
@@ -223,28 +223,28 @@ class Blocking:
         self._drop(acceptor, values[0])
 
     def _drop(self, acceptor: Acceptor, token: int) -> None:
-        seat = self._vacate(acceptor, token)
-        if seat is not None:
-            self._call_next(seat)
+        entry = self._dequeue(acceptor, token)
+        if entry is not None:
+            self._call_next(entry)
 
-    def _vacate(self, acceptor: Acceptor, token: int) -> Seat | None:
-        seat = self._guests.pop((acceptor, token), None)
-        if seat is not None:
-            self.room.leave(seat)
-        return seat
+    def _dequeue(self, acceptor: Acceptor, token: int) -> QueueEntry | None:
+        entry = self._of_peers.pop((acceptor, token), None)
+        if entry is not None:
+            self.room.leave(entry)
+        return entry
 
     def connection_gone(self, acceptor: Acceptor) -> None:
         """Remove the commands of a peer whose connection to this node has ended. The peer notices it."""
-        for where, token in list(self._guests):
+        for where, token in list(self._of_peers):
             if where is acceptor:
                 self._drop(acceptor, token)
 
     def peer_back(self, peer: Peer) -> None:
         """Call the commands of a peer that were passed over while it was disconnected."""
-        for (acceptor, _), seat in list(self._guests.items()):
+        for (acceptor, _), entry in list(self._of_peers.items()):
             if acceptor.peer is peer:
-                seat.held_until_s = 0.0
-                self.engine.turn.soon(partial(self.engine.written_keys.call_again, seat.keys, 0))
+                entry.held_until_s = 0.0
+                self.engine.turn.soon(partial(self.engine.written_keys.call_again, entry.keys, 0))
 
     def peer_gone(self, peer: Peer) -> None:
         """Queue again the commands that waited on a peer which has disconnected."""

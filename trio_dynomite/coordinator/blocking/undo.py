@@ -21,8 +21,8 @@ def to_put_back(row: Row, args: list[bytes], reply: bytes) -> list[bytes] | None
         return None
     reader = hiredis.Reader()
     reader.feed(reply)
-    told, *taken = reader.gets()
-    key = next((name for name in row.keys(args) if key_of(name) == told), told)
+    popped, *taken = reader.gets()
+    key = next((name for name in row.keys(args) if key_of(name) == popped), popped)
     if row.name in _POPS:
         return [_POPS[row.name], key, *taken]
     if row.name == "blmpop":
@@ -36,5 +36,5 @@ def to_put_back(row: Row, args: list[bytes], reply: bytes) -> list[bytes] | None
     return None
 
 
-def _score(told: Any) -> bytes:
-    return told if isinstance(told, bytes) else repr(told).encode()
+def _score(value: Any) -> bytes:
+    return value if isinstance(value, bytes) else repr(value).encode()

@@ -17,7 +17,7 @@ HOLD_S = 1.0
 
 
 @define(eq=False)
-class Seat:
+class QueueEntry:
     """The place of one command in the queues of its keys, which all have one route."""
 
     number: int
@@ -30,7 +30,7 @@ class Seat:
     held_until_s: float = 0.0
     """Until when the keys are reserved for it, after it was called."""
 
-    def __lt__(self, other: Seat) -> bool:
+    def __lt__(self, other: QueueEntry) -> bool:
         return self.number < other.number
 
 
@@ -38,7 +38,7 @@ class Seat:
 class WaitingRoom:
     """All wait queues of one node."""
 
-    queues: dict[bytes, list[Seat]] = field(factory=dict)
+    queues: dict[bytes, list[QueueEntry]] = field(factory=dict)
     numbers: int = 0
 
     def __len__(self) -> int:
@@ -49,17 +49,17 @@ class WaitingRoom:
         self.numbers += 1
         return self.numbers
 
-    def sit(self, seat: Seat) -> None:
+    def enqueue(self, entry: QueueEntry) -> None:
         """Add a command to the queues of its keys, in the order of the numbers."""
-        for key in dict.fromkeys(seat.keys):
-            insort(self.queues.setdefault(key, []), seat)
+        for key in dict.fromkeys(entry.keys):
+            insort(self.queues.setdefault(key, []), entry)
 
-    def leave(self, seat: Seat) -> None:
+    def leave(self, entry: QueueEntry) -> None:
         """Remove a command from its queues."""
-        for key in dict.fromkeys(seat.keys):
+        for key in dict.fromkeys(entry.keys):
             queue = self.queues.get(key, [])
-            if seat in queue:
-                queue.remove(seat)
+            if entry in queue:
+                queue.remove(entry)
                 if not queue:
                     del self.queues[key]
 
@@ -67,20 +67,20 @@ class WaitingRoom:
         """Call the commands that wait for `key`, as long as there is something for them.
 
         `after`: only those behind this number; the others were called before."""
-        seats = [seat for seat in self.queues.get(key, ()) if seat.number > after]
+        entries = [entry for entry in self.queues.get(key, ()) if entry.number > after]
         if not is_there(key):
-            for seat in seats:
-                if seat.wants_end and seat.call():
-                    self.leave(seat)
+            for entry in entries:
+                if entry.wants_end and entry.call():
+                    self.leave(entry)
             return
-        for seat in seats:
-            if seat.held_until_s > now_s:
+        for entry in entries:
+            if entry.held_until_s > now_s:
                 return
-            if seat not in self.queues.get(key, ()):
+            if entry not in self.queues.get(key, ()):
                 continue
-            if seat.call():
-                self.leave(seat)
+            if entry.call():
+                self.leave(entry)
                 if not is_there(key):
                     return
-            elif seat.held_until_s > now_s:
+            elif entry.held_until_s > now_s:
                 return

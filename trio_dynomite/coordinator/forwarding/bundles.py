@@ -131,14 +131,14 @@ class Compared:
     replies: PackedList = field(init=False)
     missing: int = 0
     """Digests that have not arrived."""
-    doubted: set[int] = field(factory=set)
+    unconfirmed: set[int] = field(factory=set)
     """The places of clients whose keys differ on another replica, or whose comparison failed."""
 
     def begin(self) -> None:
         """Run the reads, and ask the other replicas for digests."""
         engine, bundle = self.engine, self.bundle
         route, (level, _, _) = bundle.route, _terms(bundle)
-        contacts = route.contacts(level)
+        compared = route.compared(level)
         read = self.core.read(bundle)
         if read is None or route.read_shortfall[level] is not None:
             self._answer_each(range(len(bundle.requests)))
@@ -146,12 +146,12 @@ class Compared:
         self.replies, keys, digests = read
         if route.batch.effects:
             route.batch.is_urgent = True  # else what was just written would seem to differ
-        self.missing = len(keys) * len(contacts)
+        self.missing = len(keys) * len(compared)
         engine.load.begin(bundle.requests.size, len(bundle.requests))
         engine.watch(self)
         for at, (asked, digest) in enumerate(zip(keys, digests, strict=True)):
             asked, answered = raw(asked), partial(self._compared, at)
-            for peer in contacts:
+            for peer in compared:
                 assert peer.link is not None
                 peer.link.ask_digest(asked, answered, digest)
 
@@ -162,11 +162,11 @@ class Compared:
             self._hurry()
             return
         if theirs != ours:
-            self.doubted.add(at)
+            self.unconfirmed.add(at)
         self.missing -= 1
         if not self.missing:
-            if self.doubted:
-                self._answer_each(self.doubted)
+            if self.unconfirmed:
+                self._answer_each(self.unconfirmed)
             else:
                 self.core.answer(self.bundle, self.replies)
             self._end()
@@ -178,19 +178,19 @@ class Compared:
     def _hurry(self) -> None:
         """A replica is late: compare again with others, if there are any."""
         level, _, _ = _terms(self.bundle)
-        contacts = self.bundle.route.contacts(level)
-        if not any([peer.link is None or peer.link.is_late for peer in contacts]):
+        compared = self.bundle.route.compared(level)
+        if not any([peer.link is None or peer.link.is_late for peer in compared]):
             self.missing = 0
             self._answer_each(range(len(self.bundle.requests)))
             self._end()
 
-    def _answer_each(self, doubted: Container[int]) -> None:
+    def _answer_each(self, unconfirmed: Container[int]) -> None:
         """Answer the clients one by one; run the doubted reads again, each with its own comparison and
         repair."""
         engine, bundle, start = self.engine, self.bundle, 0
         terms = _terms(bundle)
         for at, (client, part, requests) in enumerate(bundle.each()):
-            if at in doubted:
+            if at in unconfirmed:
                 portion = Portion(engine, self.core, client, client.session)
                 run_each(engine, portion, part, terms, requests).ready()
             else:

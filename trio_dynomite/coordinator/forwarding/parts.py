@@ -161,7 +161,7 @@ class Promised:
         """Deliver the replies: the acknowledgements have come, or `reply` is the error."""
         if reply:
             both = zip(self.requests, self.replies, strict=True)
-            self.replies = [reply if row_of(args).write else told for args, told in both]
+            self.replies = [reply if row_of(args).write else earlier for args, earlier in both]
         self.answer.have(0, self.replies)
 
 

@@ -73,7 +73,7 @@ class Eviction:
     is_full: bool = False
     """Whether the last write found nothing to evict, above the limit."""
     remote_reads: RemoteReads = field(init=False)
-    _owed: int = 0
+    _to_free: int = 0
     """Bytes that this node still has to free."""
     _kept: list[tuple[tuple[int, int], bytes]] = field(factory=list)
     """Candidates for the next rounds with their value, the least valuable first."""
@@ -147,14 +147,14 @@ class Eviction:
     def tick(self) -> None:
         """Start to free this node's share of the excess."""
         self.remote_reads.tick()
-        if self.is_limited and self.used > self.limit and self._owed <= 0:
-            self._owed = self._share()
+        if self.is_limited and self.used > self.limit and self._to_free <= 0:
+            self._to_free = self._share()
             self._slice()
 
     def _slice(self) -> None:
-        freed = self._free(self._owed, _IN_A_TURN)
-        self._owed = self._owed - freed if freed > 0 and self.used > self.limit else 0
-        if self._owed > 0:
+        freed = self._free(self._to_free, _IN_A_TURN)
+        self._to_free = self._to_free - freed if freed > 0 and self.used > self.limit else 0
+        if self._to_free > 0:
             self.turn.soon(self._slice)
 
     def refusal(self, row: Row, args: list[bytes]) -> bytes | None:
@@ -287,7 +287,7 @@ class RemoteReads:
             if primary is not None and primary.is_open:
                 by_peer.setdefault(primary, []).append(key)
         for peer, its_keys in by_peer.items():
-            self.broadcasts.tell(peer, _USED, its_keys, lambda answer: None)
+            self.broadcasts.send(peer, _USED, its_keys, lambda answer: None)
 
     def _heard(self, keys: list[Any]) -> int:
         store, accesses = self.keyspace.store, self.keyspace.accesses

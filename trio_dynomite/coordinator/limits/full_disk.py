@@ -39,8 +39,8 @@ class FullDisk:
     """Number of writes refused."""
     behind_bytes: int = 0
     """Approximate bytes of effects from peers that are not written yet."""
-    _told: str | None = None
-    _told_shortage: str | None = None
+    _logged_failure: str | None = None
+    _logged_shortage: str | None = None
     _was_behind: bool = False
 
     def __attrs_post_init__(self) -> None:
@@ -59,8 +59,8 @@ class FullDisk:
     def is_troubled(self) -> bool:
         """Whether storage has a problem, or has just recovered."""
         store = self.roster.store
-        told = self._was_behind, self._told, self._told_shortage
-        return (store.is_behind, store.failure, store.shortage) != (False, None, None) or any(told)
+        known = self._was_behind, self._logged_failure, self._logged_shortage
+        return (store.is_behind, store.failure, store.shortage) != (False, None, None) or any(known)
 
     def tick(self) -> None:
         """Check whether the store can write."""
@@ -73,11 +73,11 @@ class FullDisk:
         self._was_behind = store.is_behind
         if store.failure is not None or store.shortage is not None:
             self.eviction.is_limited = True
-        if (store.failure is None) != (self._told is None):
+        if (store.failure is None) != (self._logged_failure is None):
             self._changed(store.failure)
-        if (store.shortage is None) != (self._told_shortage is None):
+        if (store.shortage is None) != (self._logged_shortage is None):
             self._shortage_changed(store.shortage)
-        self._told, self._told_shortage = store.failure, store.shortage
+        self._logged_failure, self._logged_shortage = store.failure, store.shortage
 
     def _changed(self, failure: str | None) -> None:
         if failure is not None:
@@ -130,5 +130,5 @@ class FullDisk:
         if not (may_grow(args) if row is TRANSACTION else "denyoom" in row.flags):
             return None
         self.refused += 1
-        told = f"OOM command not allowed: {self.roster.node.name}: {shortage}"
-        return error(f"EXECABORT Transaction discarded because of: {told}" if row is TRANSACTION else told)
+        text = f"OOM command not allowed: {self.roster.node.name}: {shortage}"
+        return error(f"EXECABORT Transaction discarded because of: {text}" if row is TRANSACTION else text)

@@ -28,16 +28,16 @@ CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
 def submit(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Route a command with several keys, or with keys in places of their own."""
     routes = routes_of(engine, row.keys(args))
-    if len(routes) > 1 or leads_on(engine, row, args):
+    if len(routes) > 1 or reads_more_keys(engine, row, args):
         if row.gather is How.NO:
             return CROSS_SLOT
         return Gather.start(engine, row, args, caller)
     return run_on(engine, routes[0] if routes else None, row, args, caller)
 
 
-def leads_on(engine: Engine, row: Row, args: list[bytes]) -> bool:
+def reads_more_keys(engine: Engine, row: Row, args: list[bytes]) -> bool:
     """Whether the command may read further keys, not yet known, that may have other primaries."""
-    if row.leads_to is None or len(engine.table.routes) == 1:
+    if row.more_keys is None or len(engine.table.routes) == 1:
         return False
     return any([b"*" in word for word in args[2:]])
 
@@ -65,14 +65,14 @@ def run_on(engine: Engine, route: Route | None, row: Row, args: list[bytes], cal
 def may_touch(engine: Engine, row: Row, args: list[bytes]) -> str | None:
     """Return why a script that runs here may not call this command; None if it may."""
     if all(engine.table.of_key(key) is engine.running for key in row.keys(args)):
-        return _leads_away(engine, row, args)
+        return _why_patterns_are_refused(engine, row, args)
     return "ERR Attempted to access a non local key in a cluster node"
 
 
-def _leads_away(engine: Engine, row: Row, args: list[bytes]) -> str | None:
+def _why_patterns_are_refused(engine: Engine, row: Row, args: list[bytes]) -> str | None:
     """Return why SORT's patterns cannot be used in a script or transaction, whose keys must have one
     primary."""
-    if not leads_on(engine, row, args):
+    if not reads_more_keys(engine, row, args):
         return None
     position_of = engine.table.view.partitioner.position
     for word, pattern in patterns(args):
@@ -114,7 +114,7 @@ def submit_transaction(
         refusal = None
         if row is not None and isinstance(args, list):
             keys += row.keys(args)
-            refusal = _leads_away(engine, row, args)
+            refusal = _why_patterns_are_refused(engine, row, args)
         requests.append(args if refusal is None else error(refusal))
     packed = pack_transaction(watched, requests)
     request = [TRANSACTION.name.encode(), packed, *dict.fromkeys(keys)]

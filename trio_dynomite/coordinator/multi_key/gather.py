@@ -121,11 +121,11 @@ class Gather(Request):
 
     def _led_to(self) -> list[bytes]:
         """Return the keys that the fetched keys lead to and that are missing."""
-        leads_to = self.row.leads_to
-        if leads_to is None or self.failure is not None:
+        more_keys = self.row.more_keys
+        if more_keys is None or self.failure is not None:
             return []
         with Guests(self.engine.keyspace, self.guests):
-            keys = leads_to(self.engine.keyspace, self.args)
+            keys = more_keys(self.engine.keyspace, self.args)
         return [key for key in keys if key not in self.asked]
 
     def _one_less(self) -> None:

@@ -73,15 +73,15 @@ class CacheWarmup:
         left = len(links)
         store.pin(keys)
 
-        def told(answer: Any) -> None:
+        def answered(answer: Any) -> None:
             nonlocal left
             left -= 1
             if answer is not LOST:
-                store.learned += self.replica.join_records(answer[0])
+                store.learned += self.replica.merge_records(answer[0])
             if not left:
                 then()
                 store.unpin(keys)
 
         for link in links:
-            link.fetch(keys, told)
+            link.fetch(keys, answered)
         return True

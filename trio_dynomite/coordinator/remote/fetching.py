@@ -76,7 +76,7 @@ class FetchingEngine(Engine):
             store = self.store
             assert isinstance(store, RemoteStore)
             missing = store.missing([args[row.first]] if row.has_one_key else row.keys(args))
-            if not missing and row.leads_to is not None:
+            if not missing and row.more_keys is not None:
                 missing = store.missing(self._led_to(row, args))
             if missing:
                 return self._submit_cold(store, route, row, args, caller, missing)
@@ -110,9 +110,9 @@ class FetchingEngine(Engine):
 
     def _led_to(self, row: Row, args: list[bytes]) -> list[bytes]:
         """Return the further keys that the command reads."""
-        assert row.leads_to is not None
+        assert row.more_keys is not None
         try:
-            return row.leads_to(self.keyspace, args)
+            return row.more_keys(self.keyspace, args)
         except CommandError:
             return []  # which the command will say, too
 

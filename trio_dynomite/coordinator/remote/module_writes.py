@@ -26,9 +26,9 @@ from trio_dynomite.storage.redis.modules import (
     Became,
     Outcome,
     Place,
+    note_stored,
     outcome_in,
     requests,
-    told,
 )
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.servers.handshake import failed
@@ -120,7 +120,7 @@ class ModuleWrite(Request):
                 return
             outcome = Outcome(refusal or nothing_done(_NOT_AS_IT_WAS))
         self.end()
-        self.engine.written_keys.run_late(self.waiter, lambda: self._tell(outcome))
+        self.engine.written_keys.run_late(self.waiter, lambda: self._replicate(outcome))
         self.store.unlock(self.keys)
 
     def _put_back(self) -> None:
@@ -128,12 +128,12 @@ class ModuleWrite(Request):
         for key in self.keys:
             entry = self.store.cache.find(key)
             assert entry is not None
-            told(key, entry, None, b"")
+            note_stored(key, entry, None, b"")
             self.store.cache.changed(key, entry)
 
     # What it has made
 
-    def _tell(self, outcome: Outcome) -> None:
+    def _replicate(self, outcome: Outcome) -> None:
         run_late(self.engine, self.waiter, lambda: self._written(outcome))
 
     def _written(self, outcome: Outcome) -> bytes | None:
@@ -185,7 +185,7 @@ class ModuleWrite(Request):
         if became.head and is_ours and entry.record is not None:
             dated = self.stamp if became.expires_ms else 0
             record = (self.stamp, became.type, dated, became.expires_ms, entry.record[COUNTS])
-        told(key, entry, record, became.head if record else b"")
+        note_stored(key, entry, record, became.head if record else b"")
         self.store.cache.changed(key, entry)
         if ks.wants_events:
             ks.event("del" if became.type == _NONE else self.row.name, key)

@@ -60,11 +60,11 @@ class Invalidation:
             return
         for peer in self.followed.keys() - wanted.keys():
             if peer.is_open:
-                self.broadcasts.tell(peer, FOLLOW, [False], _nobody)
+                self.broadcasts.send(peer, FOLLOW, [False], _nobody)
         before, self.followed = self.followed, wanted
         for peer, link in wanted.items():
             if before.get(peer) is not link:
-                self.broadcasts.tell(peer, FOLLOW, [True], _nobody)
+                self.broadcasts.send(peer, FOLLOW, [True], _nobody)
         if before:
             self.on_written([FLUSHED])
 
@@ -80,30 +80,30 @@ class Invalidation:
         written = self.written_keys
         if values[0]:
             self._followers.add(acceptor)
-            written.listeners.add(self._tell)
+            written.listeners.add(self._notify)
             written.listen()
         else:
             self._drop(acceptor)
 
-    def _tell(self, written: list[bytes]) -> None:
+    def _notify(self, written: list[bytes]) -> None:
         for acceptor in list(self._followers):
-            self._tell_one(acceptor, written)
+            self._notify_one(acceptor, written)
 
-    def _tell_one(self, acceptor: Acceptor, written: list[bytes]) -> None:
+    def _notify_one(self, acceptor: Acceptor, written: list[bytes]) -> None:
         """Report keys of which the node has no copy."""
         peer = acceptor.peer
         if acceptor.is_closed or peer is None:
             self._drop(acceptor)
             return
 
-        def told(answer: Any) -> None:
+        def answered(answer: Any) -> None:
             if answer is LOST:
                 self._miss(acceptor)
 
         of_key = self.table.of_key
         keys = [key for key in dict.fromkeys(written) if not key or peer not in of_key(key).copies]
         if keys and peer.is_open:
-            self.broadcasts.tell(peer, WROTE, keys, told)
+            self.broadcasts.send(peer, WROTE, keys, answered)
         elif keys:
             self._miss(acceptor)
 
@@ -116,12 +116,12 @@ class Invalidation:
     def _catch_up(self) -> None:
         missed, self._missed = self._missed, set()
         for acceptor in missed & self._followers:
-            self._tell_one(acceptor, [FLUSHED])
+            self._notify_one(acceptor, [FLUSHED])
 
     def _drop(self, acceptor: Acceptor) -> None:
         self._followers.discard(acceptor)
         if not self._followers:
-            self.written_keys.listeners.discard(self._tell)
+            self.written_keys.listeners.discard(self._notify)
 
 
 def _nobody(answer: Any) -> None:

@@ -46,26 +46,26 @@ class Comparison:
     """The reply if all digests are equal."""
     size: int = 0
     """The bytes of the reply while it waits."""
-    contacts: list[Peer] = field(factory=list)
+    compared: list[Peer] = field(factory=list)
     differing: list[Peer] = field(factory=list)
     is_outdated: bool = False
     """Whether newer writes had arrived when the digests were compared."""
     waiting_for: int = 0
     is_over: bool = False
 
-    def begin(self, waiter: Waiter, contacts: list[Peer]) -> None:
+    def begin(self, waiter: Waiter, compared: list[Peer]) -> None:
         """Ask these replicas for digests."""
         self.waiter = waiter
         self.size = len(self.reply)
         self.engine.load.begin(self.size)
         self.engine.watch(self)
         self.engine.store.pin(self.keys)
-        self._ask_all(contacts)
+        self._ask_all(compared)
 
-    def _ask_all(self, contacts: list[Peer]) -> None:
-        self.contacts = contacts
-        self.waiting_for = len(contacts)
-        for peer in contacts:
+    def _ask_all(self, compared: list[Peer]) -> None:
+        self.compared = compared
+        self.waiting_for = len(compared)
+        for peer in compared:
             self._ask(peer)
 
     @property
@@ -80,7 +80,7 @@ class Comparison:
     def _compared(self, peer: Peer, theirs: int | None, ours: int) -> None:
         if self.is_over:
             return
-        if peer not in self.contacts:
+        if peer not in self.compared:
             return  # it was late, and another was asked in its place
         if theirs is None or theirs == LATE:
             self._replace(peer, is_late=theirs is not None)
@@ -95,7 +95,7 @@ class Comparison:
         """Ask another replica: this one has disconnected, or is late. Fail if there is none."""
         spare = [peer for peer in self._spares() if peer.node.datacenter == lost.node.datacenter]
         if spare:
-            self.contacts[self.contacts.index(lost)] = spare[0]
+            self.compared[self.compared.index(lost)] = spare[0]
             self._ask(spare[0])
         elif is_late:
             return
@@ -105,7 +105,7 @@ class Comparison:
             self._fail(f"{self.level.name}: {lost.name} went away and nobody can take its place")
 
     def _spares(self) -> list[Peer]:
-        others = [peer for peer in self.route.everywhere() if peer not in self.contacts]
+        others = [peer for peer in self.route.everywhere() if peer not in self.compared]
         return [peer for peer in others if self.route.knows(peer)]
 
     def _one_less(self, then: Any) -> None:
@@ -130,13 +130,13 @@ class Comparison:
         if not self.is_outdated:
             self._finish(self.reply)
             return
-        contacts = self.route.contacts(self.level)
-        if len(contacts) < len(self.contacts):
+        compared = self.route.compared(self.level)
+        if len(compared) < len(self.compared):
             self._fail(f"{self.level.name}: a replica went away meanwhile")
             return
         self.is_outdated = False
         self.reply = self.answer()
-        self._ask_all(contacts)
+        self._ask_all(compared)
 
     def _fetched(self, answer: Any) -> None:
         if self.is_over:
@@ -144,16 +144,16 @@ class Comparison:
         if answer is LOST:
             self._fail(f"{self.level.name}: a replica went away during a repair")
             return
-        self.engine.replica.join_records(answer[0])
+        self.engine.replica.merge_records(answer[0])
         self._one_less(self._send_back)
 
     def _send_back(self) -> None:
         """Send the merged records to all replicas that were asked."""
         effects = self.engine.replica.records_of(self.keys)
         self.reply = self.answer()
-        links = [peer.link for peer in self.contacts if peer.link is not None and peer.is_open]
+        links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]
         batch = Batch(effects, on_settled=self._sent_back)
-        if len(links) < len(self.contacts):
+        if len(links) < len(self.compared):
             self._fail(f"{self.level.name}: a replica went away during a repair")
         else:
             self._send(links, batch)
@@ -226,10 +226,10 @@ class QuorumRead(Comparison):
             engine, route, caller.read_level, keys, row=row, args=args, resp=caller.resp, lanes=caller.lanes
         )
         read.reply = read.answer()
-        contacts = route.contacts(read.level)
-        if not contacts:
+        compared = route.compared(read.level)
+        if not compared:
             return read.reply
-        read.begin(caller.wait(route), contacts)
+        read.begin(caller.wait(route), compared)
         return None
 
     def answer(self) -> bytes:
@@ -272,14 +272,14 @@ def confirm(
         return reply
     if route.read_shortfall[caller.write_level] is not None:
         return nothing_done(nobody_to_compare_with(caller.write_level))
-    contacts = route.contacts(caller.write_level)
-    if not contacts:
+    compared = route.compared(caller.write_level)
+    if not compared:
         return reply
     if (full := engine.over_limit(caller)) is not None:
         return full
-    told = Confirmation(engine, route, caller.write_level, row.keys(args), stint=route.stint)
-    told.reply = reply
-    told.begin(caller.wait(), contacts)
+    confirmation = Confirmation(engine, route, caller.write_level, row.keys(args), stint=route.stint)
+    confirmation.reply = reply
+    confirmation.begin(caller.wait(), compared)
     return None
 
 
@@ -298,7 +298,7 @@ class WriteReply(Comparison):
         """Accept any digest: later writes make no difference."""
         return True
 
-    def _if_still_led(self, reply: bytes) -> bytes:
+    def _if_still_primary(self, reply: bytes) -> bytes:
         if self.route.is_ready and self.route.stint == self.stint:
             return reply
         return self.failure(f"{self.level.name}: another node may have led meanwhile")
@@ -312,7 +312,7 @@ class Confirmation(WriteReply):
         """Answer. If a replica differed, check that no other node was primary meanwhile.
 
         The command cannot run again, because the client's later commands may have run."""
-        super()._finish(self._if_still_led(reply) if self.differing else reply)
+        super()._finish(self._if_still_primary(reply) if self.differing else reply)
 
     def failure(self, reason: str) -> bytes:
         """Return an error: nothing was changed."""
@@ -337,11 +337,11 @@ class VerifiedWrite(WriteReply):
             return confirm(engine, route, row, args, caller, reply)
         batch.is_urgent = True
         write = cls(engine, route, caller.write_level, row.keys(args), stint=route.stint)
-        contacts = route.contacts(write.level)
-        if not contacts:
+        compared = route.compared(write.level)
+        if not compared:
             return reply
         write.reply = reply
-        write.begin(caller.wait(), contacts)
+        write.begin(caller.wait(), compared)
         return None
 
     def failure(self, reason: str) -> bytes:
@@ -350,4 +350,4 @@ class VerifiedWrite(WriteReply):
 
     def _finish(self, reply: bytes) -> None:
         """Answer, if no other node was primary meanwhile: equal records could be those of the other one."""
-        super()._finish(self._if_still_led(reply))
+        super()._finish(self._if_still_primary(reply))

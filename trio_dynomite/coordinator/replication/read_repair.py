@@ -39,11 +39,11 @@ class ReadRepair:
         if engine.keyspace.rng.random() >= self.chance or self.under_way >= UNDER_WAY_MAX:
             return
         keys = row.keys(args)
-        contacts = [peer for peer in route.copies if peer.is_serving]
-        if keys and contacts and engine.over_limit() is None:
+        peers = [peer for peer in route.copies if peer.is_serving]
+        if keys and peers and engine.over_limit() is None:
             self.compared += 1
             self.under_way += 1
-            Background(engine, route, Level.DC_ONE, keys).begin(self, contacts)
+            Background(engine, route, Level.DC_ONE, keys).begin(self, peers)
 
     def done(self, reply: bytes) -> None:
         """Count a comparison that has ended."""

@@ -42,18 +42,18 @@ class Acknowledgements:
 
     def wait(self, need: int, timeout_s: float, answer: Callable[[int], None]) -> None:
         """Wait until `need` replicas have all writes of this datacenter. Pass the number to `answer`."""
-        told: list[int] = []
+        counts: list[int] = []
 
         def counted(number: int) -> None:
-            told.append(number)
-            if len(told) > 1:
-                answer(min(told) % _ANY)  # nobody has a copy of anything: 0
+            counts.append(number)
+            if len(counts) > 1:
+                answer(min(counts) % _ANY)  # nobody has a copy of anything: 0
 
         def heard(answers: list[Any]) -> None:
             # A node of another datacenter, or an older one, tells no number.
             counted(min([number for number in answers if type(number) is int], default=_ANY))
 
-        self.broadcasts.tell_all(WAIT, [self.node.datacenter, need, timeout_s], heard)
+        self.broadcasts.send_all(WAIT, [self.node.datacenter, need, timeout_s], heard)
         self._wait_here(need, timeout_s, counted)
 
     def _asked(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:

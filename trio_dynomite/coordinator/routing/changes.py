@@ -22,7 +22,7 @@ def routes_changed(engine: Engine) -> None:
     """Update all routes after a peer connected, disconnected or changed its state."""
     table = engine.table
     table.refresh(
-        engine.node.name, is_normal=engine.own.state is NodeState.NORMAL, is_warm=engine.own.is_warm
+        engine.node.name, is_normal=engine.own.state is NodeState.NORMAL, has_all_data=engine.own.has_all_data
     )
     primaries = [engine.node.name if route.is_primary else route.primary_name for route in table.routes]
     if primaries != engine.own.primaries:
@@ -38,7 +38,7 @@ def _primaries_changed(engine: Engine, primaries: list[str]) -> None:
     for peer in engine.roster.peers.values():
         peer.synced = False
     synced(engine)
-    engine.roster.tell_state()
+    engine.roster.report_state()
 
 
 def synced(engine: Engine) -> None:
@@ -71,7 +71,7 @@ def set_table(engine: Engine, table: RouteTable) -> None:
     engine.own.view = table.view
     engine.replica.forget_shared()
     if not is_same:
-        engine.own.is_warm = False
+        engine.own.has_all_data = False
         engine.replica.regained |= engine.replica.own_slots() - held
         engine.read_your_writes.forget()
         engine.repair.ring_changed()

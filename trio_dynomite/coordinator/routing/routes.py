@@ -66,7 +66,7 @@ class Route:
     """Whether this node may answer reads from its copy."""
     formers: tuple[Former, ...] = ()
     """The replicas before the ring changed, until all have moved."""
-    cold: frozenset[str] = frozenset()
+    unsynced: frozenset[str] = frozenset()
     """The replicas that are new here and have not finished their initial sync."""
     is_retired: bool = False
     """Whether the ring has changed: the keys have other routes now."""
@@ -119,12 +119,12 @@ class Route:
         for peers in self.remote.values():
             yield from peers
 
-    def refresh(self, me: str, *, is_normal: bool, is_warm: bool) -> None:
+    def refresh(self, me: str, *, is_normal: bool, has_all_data: bool) -> None:
         """Update the route. `is_normal`: this node, `me`, is in state NORMAL."""
         self._choose_primary(is_normal)
-        if self.formers or self.cold:
-            self._look_back(me, is_warm)
-        self.serves = self.is_replica and is_normal and (is_warm or me not in self.cold)
+        if self.formers or self.unsynced:
+            self._look_back(me, has_all_data)
+        self.serves = self.is_replica and is_normal and (has_all_data or me not in self.unsynced)
         others = {dc: [p for p in peers if p.is_open] for dc, peers in self._by_datacenter().items()}
         here = {self.local: int(self.is_replica)}
         writable = {dc: len(open_) + here.get(dc, 0) for dc, open_ in others.items()}
@@ -154,7 +154,7 @@ class Route:
         return (
             self.previous_since <= token
             and self.primary is not None
-            and self.primary.was_told < self.primary_since
+            and self.primary.synced_view < self.primary_since
         )
 
     def check_ready(self) -> None:
@@ -189,14 +189,14 @@ class Route:
         """The name of the primary; "" if it is this node, or if there is none."""
         return self.primary.name if self.primary is not None else ""
 
-    def _look_back(self, me: str, is_warm: bool) -> None:
+    def _look_back(self, me: str, has_all_data: bool) -> None:
         """End the change of the ring once all replicas have finished it."""
         for former in self.formers:
             former.look()
-        peers = [peer for peer in self.everywhere() if peer.name in self.cold]
-        is_over = all([peer.is_open and peer.is_kin and peer.is_warm for peer in peers])
-        if is_over and (is_warm or me not in self.cold) and self.has_left:
-            self.formers, self.cold = (), frozenset()
+        peers = [peer for peer in self.everywhere() if peer.name in self.unsynced]
+        is_over = all([peer.is_open and peer.has_same_ring and peer.has_all_data for peer in peers])
+        if is_over and (has_all_data or me not in self.unsynced) and self.has_left:
+            self.formers, self.unsynced = (), frozenset()
 
     @property
     def has_left(self) -> bool:
@@ -211,11 +211,13 @@ class Route:
     @property
     def is_changing(self) -> bool:
         """Whether the ring has just changed, so that a level may soon be reached."""
-        return not self.has_left or not all([peer.is_kin or not peer.is_open for peer in self.copies])
+        return not self.has_left or not all([peer.has_same_ring or not peer.is_open for peer in self.copies])
 
     def knows(self, peer: Peer) -> bool:
         """Whether `peer` may answer reads on this route."""
-        return peer.is_serving and peer.is_kin and (peer.is_warm or peer.name not in self.cold)
+        return (
+            peer.is_serving and peer.has_same_ring and (peer.has_all_data or peer.name not in self.unsynced)
+        )
 
     def _shortfall(self, level: Level, alive: Mapping[str, int]) -> str | None:
         if self.formers and level != Level.DC_ONE and not self.has_left:
@@ -239,7 +241,7 @@ class Route:
                 if is_normal:
                     self.is_primary = True
                     return
-            elif replica.may_lead:
+            elif replica.may_be_primary:
                 self.primary = replica
                 return
 
@@ -253,7 +255,7 @@ class Route:
             return VERIFIED
         return needed(level, self.racks, self.local)[self.local] - 1
 
-    def contacts(self, level: Level) -> list[Peer]:
+    def compared(self, level: Level) -> list[Peer]:
         """Return the peers that a read at `level` compares with; fewer if not enough are up."""
         chosen: list[Peer] = []
         for datacenter, count in needed(level, self.racks, self.local).items():

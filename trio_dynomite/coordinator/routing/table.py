@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 from attrs import define
 
 from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.coordinator.routing.transition import Formers, cold
+from trio_dynomite.coordinator.routing.transition import Formers, unsynced
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
 from trio_dynomite.peers.peer import Peer
@@ -34,12 +34,12 @@ class RouteTable:
     @property
     def is_changing(self) -> bool:
         """Whether any part of the ring is still changing."""
-        return any([route.formers or route.cold for route in self.routes])
+        return any([route.formers or route.unsynced for route in self.routes])
 
-    def refresh(self, me: str, *, is_normal: bool, is_warm: bool) -> None:
+    def refresh(self, me: str, *, is_normal: bool, has_all_data: bool) -> None:
         """Update all routes."""
         for route in self.routes:
-            route.refresh(me, is_normal=is_normal, is_warm=is_warm)
+            route.refresh(me, is_normal=is_normal, has_all_data=has_all_data)
 
     def become(self, other: RouteTable) -> None:
         """Take over the routes of another table."""
@@ -85,7 +85,7 @@ def make_routes(
         if route is None:
             route = _make_route(placement, node, peers)
             route.formers = past.of(placement) if past is not None else ()
-            route.cold = cold(placement, route.formers)
+            route.unsynced = unsynced(placement, route.formers)
         route.number = len(made)
         made[placement] = route
     by_range = [made[range_.placement] for range_ in view.ranges]

@@ -55,7 +55,7 @@ class Former:
 
     def look(self) -> None:
         """Update which replicas have moved."""
-        self.moved.update([peer.name for peer in self.others if peer.is_open and peer.is_kin])
+        self.moved.update([peer.name for peer in self.others if peer.is_open and peer.has_same_ring])
 
     @property
     def is_left(self) -> bool:
@@ -117,6 +117,6 @@ class Formers:
         return self._made[placement]
 
 
-def cold(placement: Placement, former: tuple[Former, ...]) -> frozenset[str]:
+def unsynced(placement: Placement, former: tuple[Former, ...]) -> frozenset[str]:
     """Return the replicas that are missing in a former placement."""
     return frozenset([name for name in placement.all if any(name not in f.placement.all for f in former)])

@@ -101,11 +101,11 @@ _WIDENING = 2
 def ring_picture(engine: Engine) -> str:
     """Draw the ring as this node sees it: a letter for each primary, clockwise from the top, a dot if there
     is none."""
-    leaders = [_leader(engine, point) for point in range(_POINTS)]
-    names = sorted({name for name in leaders if name is not None})
+    primaries = [_primary_at(engine, point) for point in range(_POINTS)]
+    names = sorted({name for name in primaries if name is not None})
     letters = {name: ascii_letters[at % len(ascii_letters)] for at, name in enumerate(names)}
     canvas = [[" "] * (2 * _RADIUS * _WIDENING + 1) for _ in range(2 * _RADIUS + 1)]
-    for point, name in enumerate(leaders):
+    for point, name in enumerate(primaries):
         angle = 2 * pi * point / _POINTS
         row, column = round(-_RADIUS * cos(angle)), round(_RADIUS * sin(angle) * _WIDENING)
         canvas[row + _RADIUS][column + _RADIUS * _WIDENING] = "." if name is None else letters[name]
@@ -113,7 +113,7 @@ def ring_picture(engine: Engine) -> str:
     return "\n".join([*lines, "", *(f"{letter} {name}" for name, letter in letters.items()), ""])
 
 
-def _leader(engine: Engine, point: int) -> str | None:
+def _primary_at(engine: Engine, point: int) -> str | None:
     """Return the name of the primary at one of the 60 points."""
     table = engine.table
     route = table.of_position(point * table.view.partitioner.ring_size // _POINTS)

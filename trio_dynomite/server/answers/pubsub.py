@@ -72,8 +72,10 @@ def _unsubscribing(word: bytes, change: Change, own: Callable[[Session], dict[by
 
 def _changes(session: Session, word: bytes, change: Change, names: Iterable[bytes]) -> bytes:
     pubsub = session.server.pubsub
-    told = [push_message((word, name, change(pubsub, session, name)), session.resp) for name in names]
-    return b"".join(told)
+    confirmations = [
+        push_message((word, name, change(pubsub, session, name)), session.resp) for name in names
+    ]
+    return b"".join(confirmations)
 
 
 def publish(session: Session, args: list[bytes]) -> bytes | None:

@@ -20,21 +20,21 @@ if TYPE_CHECKING:
 
 def script(session: Session, args: list[bytes]) -> bytes | None:
     """SCRIPT and its subcommands."""
-    return _told(session, *script_command(session.server.scripts, args))
+    return _shared(session, *script_command(session.server.scripts, args))
 
 
 def function(session: Session, args: list[bytes]) -> bytes | None:
     """FUNCTION and its subcommands."""
     if session.share is not None and (reply := repeated(session.server.scripts, args)) is not None:
         return reply
-    return _told(session, *function_command(session.server.scripts, args, session.resp))
+    return _shared(session, *function_command(session.server.scripts, args, session.resp))
 
 
-def _told(session: Session, reply: bytes, change: Change) -> bytes | None:
+def _shared(session: Session, reply: bytes, change: Change) -> bytes | None:
     if not change:
         return reply
     place = session.stall()
-    lua.tell(session.server, change, lambda: place.done(reply))
+    lua.share(session.server, change, lambda: place.done(reply))
     return None
 
 

@@ -43,7 +43,7 @@ def _show(session: Session, requests: list[transaction.Request]) -> None:
     """Show the queued commands to MONITOR when they run, and EXEC after them."""
     if session.server.modes & MONITORED:
         for request, database in zip(requests, transaction.databases_of(session, requests), strict=True):
-            session.server.monitors.tell(session, *request, database)
+            session.server.monitors.show(session, *request, database)
 
 
 def discard(session: Session, args: list[bytes]) -> bytes:

@@ -30,9 +30,9 @@ def stats(service: Memcached, words: list[bytes]) -> bytes:
     about."""
     match words:
         case []:
-            return _told(_general(service))
+            return _stats_reply(_general(service))
         case [b"settings", *_]:
-            return _told(_settings(service))
+            return _stats_reply(_settings(service))
         case [b"reset", *_]:
             service.reset()
             return b"RESET\r\n"
@@ -43,7 +43,7 @@ def stats(service: Memcached, words: list[bytes]) -> bytes:
     return ERROR
 
 
-def _told(facts: dict[str, object]) -> bytes:
+def _stats_reply(facts: dict[str, object]) -> bytes:
     return b"".join([f"STAT {name} {value}\r\n".encode() for name, value in facts.items()]) + _END
 
 
@@ -111,6 +111,8 @@ def cluster(service: Memcached) -> bytes:
     roster = service.server.engine.roster
     living = [peer.node for peer in roster.peers.values() if peer.liveness is not Liveness.DOWN]
     nodes = sorted([service.server.engine.node, *living], key=lambda node: node.name)
-    told = " ".join(f"{node.host}|{node.host}|{node.memcached_port}" for node in nodes if node.memcached_port)
-    body = f"{service.version_of(told)}\n{told}\n".encode()
+    addresses = " ".join(
+        f"{node.host}|{node.host}|{node.memcached_port}" for node in nodes if node.memcached_port
+    )
+    body = f"{service.version_of(addresses)}\n{addresses}\n".encode()
     return b"CONFIG cluster 0 %d\r\n%b\r\n%b" % (len(body), body, _END)

@@ -45,7 +45,7 @@ class Memcached:
     misses_before: int = 0
     _flushes: int = 0
     """The number of flush requests, immediate or delayed. Only the latest one is executed."""
-    _told: str = ""
+    _nodes: str = ""
     _version: int = 0
 
     def open_session(self, pipe: Pipe, address: str) -> MemcachedSession:
@@ -112,7 +112,7 @@ class Memcached:
             return answer(request)
         server, name, args = self.server, name_of(request.verb), shown(request)
         if server.modes & MONITORED:
-            server.monitors.tell_line(session.address, args)
+            server.monitors.show_line(session.address, args)
         started = perf_counter()
         reply = answer(request)
         server.tallies.ran(session, name, args, perf_counter() - started)
@@ -139,9 +139,9 @@ class Memcached:
         if is_error(reply):
             self.server.engine.log("memcached.flush_failed", error=reply.decode("utf-8", "replace"))
 
-    def version_of(self, told: str) -> int:
-        """Return a number for the list of nodes `told`: the Unix time at which it last changed."""
-        if told != self._told:
-            self._told = told
+    def version_of(self, nodes: str) -> int:
+        """Return a number for the list of nodes `nodes`: the Unix time at which it last changed."""
+        if nodes != self._nodes:
+            self._nodes = nodes
             self._version = max(self._version + 1, self.server.engine.turn.now_ms // 1000)
         return self._version

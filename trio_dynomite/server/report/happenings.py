@@ -42,8 +42,8 @@ class Event(msgspec.Struct, array_like=True, frozen=True):
 
 def events_of(own: str, records: Iterable[Record]) -> list[Event]:
     """Return the newest events in the log of node `own`, the oldest first."""
-    told = [event for record in records if (event := _event_of(own, record)) is not None]
-    return told[-_NEWEST:]
+    events = [event for record in records if (event := _event_of(own, record)) is not None]
+    return events[-_NEWEST:]
 
 
 def _event_of(own: str, record: Record) -> Event | None:

@@ -36,7 +36,7 @@ _SLOW, _KEY_CHARACTERS = 10, 64
 class Standing(msgspec.Struct, array_like=True, frozen=True):
     """The state of the replicas of one placement in one datacenter."""
 
-    leader: int
+    primary: int
     """The index of the primary among the replicas there, or NOBODY."""
     serving: int
     """Copies that may be read."""
@@ -45,7 +45,7 @@ class Standing(msgspec.Struct, array_like=True, frozen=True):
     writable: int
 
 
-class Owed(msgspec.Struct, array_like=True, frozen=True):
+class PeerHints(msgspec.Struct, array_like=True, frozen=True):
     """Hints for one peer."""
 
     peer: str
@@ -96,7 +96,7 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     standings: list[Standing]
     """By number of the route, in its datacenter; empty unless requested."""
     jobs: list[Job]
-    owed: list[Owed]
+    peer_hints: list[PeerHints]
     troubles: list[Trouble]
     slow: list[SlowCommand]
     events: list[Event]
@@ -153,7 +153,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         unready=[route.number for route in routes if route.is_primary and not route.is_ready],
         standings=[standing(route, engine.node.datacenter) for route in routes] if with_standings else [],
         jobs=server.work.jobs(),
-        owed=_owed(server),
+        peer_hints=_peer_hints(server),
         troubles=server.troubles.look(),
         slow=[_slow(entry) for entry in list(server.slowlog.entries)[:_SLOW]],
         events=events_of(engine.node.name, logs.recent()),
@@ -163,14 +163,17 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
 def standing(route: Route, datacenter: str) -> Standing:
     """Return the state of the replicas of a route in this node's datacenter."""
     if route.is_primary:
-        leader, is_led = route.order.index(None), route.is_ready
+        primary, has_primary = route.order.index(None), route.is_ready
     elif route.primary is not None:
-        leader, is_led = route.order.index(route.primary), route.primary.is_open
+        primary, has_primary = route.order.index(route.primary), route.primary.is_open
     else:
-        leader, is_led = NOBODY, False
+        primary, has_primary = NOBODY, False
     serving = int(route.serves) + sum(map(route.knows, route.copies))
     return Standing(
-        leader, serving, _reachable(route.read_shortfall), _reachable(route.write_shortfall) if is_led else 0
+        primary,
+        serving,
+        _reachable(route.read_shortfall),
+        _reachable(route.write_shortfall) if has_primary else 0,
     )
 
 
@@ -192,9 +195,9 @@ def _agreed_s(server: Server) -> float | None:
     return engine.turn.mono_s - min(known) if known and len(known) == len(found) else None
 
 
-def _owed(server: Server) -> list[Owed]:
+def _peer_hints(server: Server) -> list[PeerHints]:
     return [
-        Owed(name, len(peer.hints), peer.hints.used, peer.hints.age_s, peer.hints.refused)
+        PeerHints(name, len(peer.hints), peer.hints.used, peer.hints.age_s, peer.hints.refused)
         for name, peer in server.engine.roster.peers.items()
         if peer.hints
     ]

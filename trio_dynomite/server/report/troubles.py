@@ -67,7 +67,7 @@ def _find(server: Server) -> list[Trouble]:
         add("disk_full" if is_full else "storage_fails", reason=failure)
     if lost := [name for name, peer in roster.peers.items() if peer.hints.is_incomplete]:
         add("hints_lost", lost)
-    if strangers := [name for name, peer in roster.peers.items() if peer.is_open and not peer.is_kin]:
+    if strangers := [name for name, peer in roster.peers.items() if peer.is_open and not peer.has_same_ring]:
         add("rings_differ", strangers)
     if engine.repair.tombstones.held_by:
         add("tombstones_held", engine.repair.tombstones.held_by)

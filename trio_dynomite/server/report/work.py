@@ -56,7 +56,7 @@ class Progress:
     left: int = 0
     records: int = 0
     bytes_now: int = 0
-    is_told: bool = True
+    is_reported: bool = True
     """Whether to report it."""
     marks: deque[tuple[float, int]] = field(factory=deque)
     """(monotonic time, slots left) of the last seconds."""
@@ -99,7 +99,7 @@ class Work:
     def tick(self) -> None:
         """Called a few times a second."""
         before, self._progress = self._progress, {}
-        self._warm_up(before)
+        self._initial_sync(before)
         self._comparison(before)
         self._hints(before)
         for progress in self._progress.values():
@@ -109,11 +109,11 @@ class Work:
         """Return the jobs to report."""
         self.tick()
         now_s, wall_s = self.engine.turn.mono_s, self.engine.turn.now_ms / 1000
-        return [progress.job(now_s, wall_s) for progress in self._progress.values() if progress.is_told]
+        return [progress.job(now_s, wall_s) for progress in self._progress.values() if progress.is_reported]
 
-    def _warm_up(self, before: Mapping[Hashable, Progress]) -> None:
+    def _initial_sync(self, before: Mapping[Hashable, Progress]) -> None:
         engine = self.engine
-        syncs = [] if engine.own.is_warm else list(engine.roster.syncs)
+        syncs = [] if engine.own.has_all_data else list(engine.roster.syncs)
         if not syncs:
             return
         moved = sum(
@@ -139,7 +139,7 @@ class Work:
         now = before.get(id(one)) or Progress(COMPARISON, [one.peer.name], one.began_s, moved)
         now.slots = one.differing or len(one.slots)
         now.left, now.records, now.bytes_now = min(now.slots, one.slots_left), one.records, moved
-        now.is_told = one.differing > 0 or self.engine.turn.mono_s - one.began_s > _LONG_S
+        now.is_reported = one.differing > 0 or self.engine.turn.mono_s - one.began_s > _LONG_S
         self._progress[id(one)] = now
 
     def _hints(self, before: Mapping[Hashable, Progress]) -> None:

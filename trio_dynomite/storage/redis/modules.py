@@ -109,7 +109,7 @@ def outcome_in(reply: bytes, errors: Sequence[bytes], count: int) -> Outcome:
     return Outcome(replies[count], was_as_thought, [_became(one) for one in replies[count + 1 :]])
 
 
-def told(key: bytes, entry: Entry, record: Record | None, head: bytes) -> None:
+def note_stored(key: bytes, entry: Entry, record: Record | None, head: bytes) -> None:
     """Note the server's record of `key`, whose body is the same as the entry's. None: it must be replaced."""
     entry.token, entry.held = head, None
     if record is not None:

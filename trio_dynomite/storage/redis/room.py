@@ -49,7 +49,7 @@ class Room:
             )
         return _MEMORY
 
-    def told(self, reply: bytes) -> None:
+    def received(self, reply: bytes) -> None:
         """Take the reply. An error means nothing, since the user may not be allowed to call INFO."""
         self._is_asked = False
         lines = reply.decode("utf-8", "replace").splitlines()

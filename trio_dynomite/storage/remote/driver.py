@@ -131,7 +131,7 @@ class Room(Protocol):
     def request(self, now_s: float) -> bytes | None:
         """Return the request that asks for it, if it is time."""
 
-    def told(self, reply: Reply) -> None:
+    def received(self, reply: Reply) -> None:
         """Take the reply."""
 
     def figures(self) -> dict[str, object]:

@@ -322,7 +322,7 @@ class ListedStore(RemoteStore):
             else:
                 commit = self._new_commit(len(notes))
                 for name, request in requests.items():
-                    self._tell(name, request, [commit])
+                    self._write(name, request, [commit])
         super().commit()
 
     def _rebuild(self, slot: int, floor: int) -> None:

@@ -309,13 +309,13 @@ class RemoteStore(Store):
     def recover(self, now_s: float) -> None:
         """Check now and then how much room the server has, and whether it accepts what it refused."""
         if self.room is not None and (request := self.room.request(now_s)) is not None:
-            self._ask(request, self.room.told, lambda _: None)
+            self._ask(request, self.room.received, lambda _: None)
         self._judge()
         trial = self.unwritten.to_try(now_s)
         if trial is None:
             return
         if trial in self.unwritten.requests:
-            self._tell(trial, self.unwritten.requests[trial], [])
+            self._write(trial, self.unwritten.requests[trial], [])
         else:
             self._send_all([(trial, self.unwritten.entries[trial])])
 
@@ -337,19 +337,19 @@ class RemoteStore(Store):
         commit = self._commit(entries, len(entries) + len(requests))
         self.unwritten.commit = commit.number
         for about, request in requests.items():
-            self._tell(about, request, [commit])
+            self._write(about, request, [commit])
         self._settle()
 
-    def _tell(self, about: bytes, request: bytes, commits: list[Commit]) -> None:
+    def _write(self, about: bytes, request: bytes, commits: list[Commit]) -> None:
         """Send a request that is about no single key, and that must succeed eventually."""
 
         def refused(why: str) -> None:
             self.unwritten.requests.setdefault(about, request)
             self._not_taken([], commits, why)
 
-        self._ask(request, self.driver.done, lambda _: self._told(about, commits), refused)
+        self._ask(request, self.driver.done, lambda _: self._written(about, commits), refused)
 
-    def _told(self, about: bytes, commits: list[Commit]) -> None:
+    def _written(self, about: bytes, commits: list[Commit]) -> None:
         for commit in commits:
             commit.left -= 1
         self._settle()

@@ -139,21 +139,21 @@ class Connection:
     def _note(self, reason: str) -> None:
         """Log why it is not connected, once for each reason."""
         if reason != self.mistake:
-            told = "no clients are served until it is; it is tried again and again"
-            self.log("storage server not connected", address=self.address, reason=reason, told=told)
+            consequence = "no clients are served until it is; it is tried again and again"
+            self.log("storage server not connected", address=self.address, reason=reason, told=consequence)
         self.mistake = reason
 
     async def _watch(self, pipe: ServerPipe, ended: trio.Event) -> None:
         """Wait until the connection ends. Close it if the server is silent for too long."""
-        alive_s, signs = trio.current_time(), pipe.signs_of_life
+        alive_s, signs = trio.current_time(), pipe.activity
         roomy_s = alive_s
         while not ended.is_set():
             with trio.move_on_after(self.silent_after_s / _LOOKS):
                 await ended.wait()
                 return
             now_s = trio.current_time()
-            if not pipe.waiting or pipe.signs_of_life != signs:
-                alive_s, signs = now_s, pipe.signs_of_life
+            if not pipe.waiting or pipe.activity != signs:
+                alive_s, signs = now_s, pipe.activity
             if pipe.has_room:
                 roomy_s = now_s
             elif now_s - roomy_s >= self.silent_after_s:

@@ -100,8 +100,8 @@ def _refusal(error: str, user: str, has_password: bool) -> str:
 def _read_hello(reply: bytes, greeted: Greeted) -> str:
     reader = hiredis.Reader(encoding="utf-8", errors="replace")
     reader.feed(reply)
-    told = reader.gets()
-    facts = told if isinstance(told, dict) else dict(zip(told[::2], told[1::2], strict=True))
+    parsed = reader.gets()
+    facts = parsed if isinstance(parsed, dict) else dict(zip(parsed[::2], parsed[1::2], strict=True))
     greeted.kind = str(facts.get("server", "redis"))
     greeted.version = version_of(str(facts.get("version", "")))
     role = facts.get("role", "master")

@@ -83,14 +83,14 @@ class ManagedServer:
     async def _check_version(self) -> None:
         try:
             with trio.fail_after(10):
-                said = await trio.run_process(
+                finished = await trio.run_process(
                     [self.program, "--version"], capture_stdout=True, stderr=subprocess.DEVNULL, check=False
                 )
         except trio.TooSlowError as why:
             raise DynomiteError(f"{self.program} --version has not ended after 10 s") from why
         except OSError as why:
             raise DynomiteError(f"{self.program} cannot be run: {why}") from why
-        text = said.stdout.decode("utf-8", "replace")
+        text = finished.stdout.decode("utf-8", "replace")
         kind, version = kind_of(text), version_of(text)
         if mistake := self.mistake(kind, version):
             raise DynomiteError(f"{self.program} {mistake}")

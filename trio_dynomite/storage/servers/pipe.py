@@ -87,7 +87,7 @@ class ServerPipe:
         return not self.is_closed and self.pipe.unsent < self.output_max
 
     @property
-    def signs_of_life(self) -> int:
+    def activity(self) -> int:
         """A number that grows whenever the server sends, or accepts bytes that had to wait."""
         return self._heard + self.pipe.room_made
 

@@ -10,21 +10,21 @@ def said(used: int, limit: int, policy: str = "noeviction") -> bytes:
 
 def test_the_last_sixteenth_is_kept() -> None:
     room = Room()
-    room.told(said(1500, 1600))
+    room.received(said(1500, 1600))
     assert room.shortage is None
-    room.told(said(1501, 1600))
+    room.received(said(1501, 1600))
     assert room.shortage is not None
     assert "takes 1501 of 1600 bytes" in room.shortage
-    room.told(said(1501, 1600, "allkeys-lru"))
+    room.received(said(1501, 1600, "allkeys-lru"))
     assert room.shortage is None, "it makes room itself"
-    room.told(said(1501, 0))
+    room.received(said(1501, 0))
     assert room.shortage is None, "there is no limit"
     assert room.figures() == {"storage_server_memory": 1501, "storage_server_maxmemory": 0}
 
 
 def test_who_may_not_ask_is_told_nothing() -> None:
     room = Room()
-    room.told(b"-NOPERM User node has no permissions to run the 'info' command\r\n")
+    room.received(b"-NOPERM User node has no permissions to run the 'info' command\r\n")
     assert (room.shortage, room.failure) == (None, None)
 
 
@@ -32,9 +32,9 @@ def test_it_is_asked_now_and_then_and_not_before_it_has_answered() -> None:
     room = Room()
     assert room.request(0.0) is not None
     assert room.request(10.0) is None
-    room.told(said(1, 0))
+    room.received(said(1, 0))
     assert room.request(10.0) is not None
-    room.told(said(1, 0))
+    room.received(said(1, 0))
     assert room.request(10.1) is None
     assert room.request(10.3) is not None
 
@@ -44,7 +44,7 @@ def test_the_disk_is_looked_at() -> None:
     room = Room(lambda: free[0], 50)
     room.request(0.0)
     assert room.failure is None
-    room.told(said(1, 0))
+    room.received(said(1, 0))
     free[0] = 49
     room.request(1.0)
     assert room.failure is not None

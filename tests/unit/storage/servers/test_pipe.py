@@ -136,9 +136,9 @@ def test_room_is_what_the_wire_has_not_taken(pipe: ServerPipe) -> None:
 
 
 def test_bytes_and_room_are_signs_of_life(pipe: ServerPipe) -> None:
-    before = pipe.signs_of_life
+    before = pipe.activity
     pipe.send(b"a", lambda reply: None)
     pipe.received(b"$10\r\nabc")
     pipe.pipe.room_made += 1  # type: ignore[misc]
 
-    assert pipe.signs_of_life == before + 2
+    assert pipe.activity == before + 2

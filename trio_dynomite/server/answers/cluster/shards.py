@@ -103,7 +103,7 @@ def primaries_of_replicas(found: list[Shard], engine: Engine) -> dict[str, Endpo
     another machine if possible.
     """
     named = {shard.primary.name: 0 for shard in found}
-    told: dict[str, Endpoint] = {}
+    announced: dict[str, Endpoint] = {}
     for name, node in engine.table.view.nodes.items():
         own = next((at + 1 for at, shard in enumerate(found) if shard.primary is node), 0)
         others = [shard for shard in found[own:] + found[:own] if name in shard.replicas]
@@ -111,20 +111,20 @@ def primaries_of_replicas(found: list[Shard], engine: Engine) -> dict[str, Endpo
         if able and has_two(node, engine):
             shard = min(able, key=lambda shard: named[shard.primary.name])
             named[shard.primary.name] += 1
-            told[name] = as_primary(shard.primary, engine)
-    return told
+            announced[name] = as_primary(shard.primary, engine)
+    return announced
 
 
 def replicas_of(route: Route, engine: Engine) -> list[Node]:
     """Return all replicas of a route in the order that clients should use; the acting primary first."""
     order = [engine.node if peer is None else peer.node for peer in route.order]
-    leader = leader_of(route, engine)
-    here = [node for node in order if node is not leader]
+    primary = primary_of(route, engine)
+    here = [node for node in order if node is not primary]
     away = [peer.node for peers in route.remote.values() for peer in peers]
-    return [*([] if leader is None else [leader]), *here, *away]
+    return [*([] if primary is None else [primary]), *here, *away]
 
 
-def leader_of(route: Route, engine: Engine) -> Node | None:
+def primary_of(route: Route, engine: Engine) -> Node | None:
     """Return the acting primary of a route; None if there is none."""
     if route.is_primary:
         return engine.node

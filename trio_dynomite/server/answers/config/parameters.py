@@ -139,8 +139,8 @@ def _set_latency_tracking(server: Server, value: bytes) -> Act:
     check("latency-tracking", value)
 
     def act() -> None:
-        server.tells_latency = value.lower() == b"yes"
-        if not server.tells_latency:
+        server.tracks_latency = value.lower() == b"yes"
+        if not server.tracks_latency:
             server.tallies.forget_spans()
         server.config["latency-tracking"] = value.lower()
 
@@ -253,8 +253,8 @@ def _tls_parameters(server: Server) -> dict[str, str]:
 
 def parameters(server: Server) -> dict[str, bytes]:
     """Return all parameters of CONFIG GET, in order of name."""
-    told = {name: value.encode() for name, value in {**CONSTANTS, **INERT, **_live(server)}.items()}
-    return dict(sorted((told | server.config).items()))
+    current = {name: value.encode() for name, value in {**CONSTANTS, **INERT, **_live(server)}.items()}
+    return dict(sorted((current | server.config).items()))
 
 
 def prepare(server: Server, name: str, value: bytes) -> Act:

@@ -58,7 +58,7 @@ PARAMETERS: Mapping[str, Parameter] = {
 
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
-    told = []
+    outcomes = []
     access = _change_access(server, before.access, now.access)
     for change in changes(before, now):
         if change.setting in _ACCESS:
@@ -71,8 +71,8 @@ def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[
             why = _set_parameter(server, change)
         else:
             why = "it takes effect when the node is started again"
-        told.append((change, why))
-    return told
+        outcomes.append((change, why))
+    return outcomes
 
 
 def _set_parameter(server: Server, change: Change) -> str:

@@ -168,7 +168,7 @@ def _asked_of_keys(
 def _object(session: Session, args: list[bytes]) -> bytes | None:
     key = args[2]
 
-    def told(replies: list[bytes]) -> bytes:
+    def finish(replies: list[bytes]) -> bytes:
         encoding, dumped, idle = replies
         if is_error(encoding) or encoding in (b"$-1\r\n", b"_\r\n"):
             return error("ERR no such key")
@@ -180,14 +180,14 @@ def _object(session: Session, args: list[bytes]) -> bytes | None:
         return simple(f"Value at:0x0 {form} lru:{lru} lru_seconds_idle:{idle_s}")
 
     requests = [[b"OBJECT", b"ENCODING", key], [b"DUMP", key], [b"OBJECT", b"IDLETIME", key]]
-    return _asked_of_keys(session, requests, told)
+    return _asked_of_keys(session, requests, finish)
 
 
 def _digest_value(session: Session, args: list[bytes]) -> bytes | None:
-    def told(replies: list[bytes]) -> bytes:
+    def finish(replies: list[bytes]) -> bytes:
         return array([simple(_digest_of(dumped)) for dumped in replies])
 
-    return _asked_of_keys(session, [[b"DUMP", key] for key in args[2:]], told)
+    return _asked_of_keys(session, [[b"DUMP", key] for key in args[2:]], finish)
 
 
 def _digest_of(dumped: bytes) -> str:

@@ -75,8 +75,8 @@ class Digest:
         for key in keys:
             dumped = self.engine.execute(row, [b"DUMP", key], 2)
             if dumped != b"$-1\r\n":
-                told = b"%b\0%d\0" % (key, records[key][EXPIRES]) + canonical(dumped)
-                self._digest ^= int.from_bytes(hashlib.sha1(told).digest())
+                content = b"%b\0%d\0" % (key, records[key][EXPIRES]) + canonical(dumped)
+                self._digest ^= int.from_bytes(hashlib.sha1(content).digest())
 
 
 def digest(session: Session, args: list[bytes]) -> bytes | None:

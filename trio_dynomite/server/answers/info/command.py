@@ -47,13 +47,13 @@ def info(session: Session, args: list[bytes]) -> bytes | None:
         if title.lower() in asked or asked & _ALL or ("default" in asked and title not in _NOT_BY_DEFAULT)
     ]
 
-    def told() -> bytes:
+    def finish() -> bytes:
         parts = [_section(title, _fields(session, title)) for title in wanted]
         return verbatim("\r\n".join(parts).encode(), session.resp)
 
     if "Keyspace" not in wanted:
-        return told()
-    return reply_of(session, lambda done: session.server.census.ask(lambda: done(told())))
+        return finish()
+    return reply_of(session, lambda done: session.server.census.ask(lambda: done(finish())))
 
 
 def _fields(session: Session, title: str) -> node.Fields:
@@ -63,8 +63,8 @@ def _fields(session: Session, title: str) -> node.Fields:
         return SECTIONS[title](server)
     if title == "Keyspace":
         return node.keyspace_fields(server, session.share)
-    told = SECTIONS[title](server)
-    return told | {"tcp_port": server.engine.node.shard_port} if title == "Server" else told
+    found = SECTIONS[title](server)
+    return found | {"tcp_port": server.engine.node.shard_port} if title == "Server" else found
 
 
 def _section(title: str, fields: node.Fields) -> str:

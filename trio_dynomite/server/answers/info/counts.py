@@ -128,7 +128,7 @@ def error_fields(server: Server) -> Fields:
 
 def latency_fields(server: Server) -> Fields:
     """# Latencystats: microseconds within which such a share of a command's calls was done."""
-    tallies = server.tallies.all() if server.tells_latency else {}
+    tallies = server.tallies.all() if server.tracks_latency else {}
     return {
         f"latency_percentiles_usec_{name}": _percentiles(tally, server.percentiles)
         for name, tally in tallies.items()

@@ -287,23 +287,23 @@ def dynomite_fields(server: Server) -> Fields:
         "members": len(engine.table.view.nodes),
         "epoch": engine.table.view.epoch,
         "ring": f"{engine.table.view.ring:016x}",
-        "is_warm": int(engine.own.is_warm),
-        "ranges_changing": sum([bool(route.formers or route.cold) for route in engine.table.routes]),
+        "is_warm": int(engine.own.has_all_data),
+        "ranges_changing": sum([bool(route.formers or route.unsynced) for route in engine.table.routes]),
         "ranges_led": sum(
             [engine.table.of_position(part.first).is_primary for part in engine.table.view.ranges]
         ),
     }
     for name, peer in sorted(engine.roster.peers.items()):
         place = f"datacenter={peer.node.datacenter},rack={peer.node.rack}"
-        life = f"liveness={peer.liveness.value},state={peer.state.name}"
+        health = f"liveness={peer.liveness.value},state={peer.state.name}"
         agreed_s = engine.repair.agreed_s.get(name)
         agreed = "never" if agreed_s is None else f"{engine.turn.mono_s - agreed_s:.1f}"
         hints = peer.hints
-        owed = f"hints={len(hints)},hints_bytes={hints.used},hints_oldest_s={hints.age_s}"
-        owed += (
+        missed = f"hints={len(hints)},hints_bytes={hints.used},hints_oldest_s={hints.age_s}"
+        missed += (
             f",hints_refused={hints.refused},hints_expired={hints.expired},hints_delivered={hints.delivered}"
             f",hints_delivered_s_ago={hints.delivered_s_ago}"
         )
-        behind = f"{owed},drift_ms={peer.drift_ms},agreed_s_ago={agreed}"
-        fields[f"peer_{name}"] = f"{life},{place},{behind}"
+        behind = f"{missed},drift_ms={peer.drift_ms},agreed_s_ago={agreed}"
+        fields[f"peer_{name}"] = f"{health},{place},{behind}"
     return fields

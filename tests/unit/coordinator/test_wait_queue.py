@@ -21,7 +21,7 @@ def cluster() -> Iterator[Simulation]:
     simulation.run_for(3)
     for node in simulation.nodes.values():
         assert not node.engine.blocking.room.queues
-        assert not node.engine.blocking._guests
+        assert not node.engine.blocking._of_peers
 
 
 @pytest.fixture
