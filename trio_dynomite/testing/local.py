@@ -21,7 +21,8 @@ import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack
-from itertools import islice
+from functools import cache
+from itertools import cycle, islice
 from pathlib import Path
 from typing import Any, Protocol
 
@@ -33,7 +34,7 @@ from trio_dynomite.errors import DynomiteError
 
 HOST = "127.0.0.1"
 POLL_S = 0.02
-PORTS = range(10_000, 22_000)
+PORTS = range(10_000, 10_000 + ABOVE)
 """The ports for nodes. These and the shard ports above them are below the range for outgoing connections, so
 that no other program takes one while a node restarts.
 
@@ -330,18 +331,29 @@ def _lay_out(layout: Mapping[str, Sequence[int]], directory: Path, parent_fd: in
 
 
 def free_ports(count: int) -> list[int]:
-    """Free ports of 127.0.0.1."""
-    found: list[int] = []
-    for port in random.Random().sample(PORTS, len(PORTS)):
-        with socket.socket() as probe:
-            try:
-                probe.bind((HOST, port))
-            except OSError:
-                continue
-        found.append(port)
-        if len(found) == count:
-            return found
-    raise DynomiteError(f"{HOST} has no {count} free ports from {PORTS[0]} to {PORTS[-1]}")
+    """Free ports of 127.0.0.1, whose shard ports are free as well.
+
+    A port looks free until its node starts. So it is returned again only after all the others."""
+    candidates = islice(_rotation(PORTS), len(PORTS))
+    found = list(islice(filter(_is_free, candidates), count))
+    if len(found) < count:
+        raise DynomiteError(f"{HOST} has no {count} free ports from {PORTS[0]} to {PORTS[-1]}")
+    return found
+
+
+def _is_free(port: int) -> bool:
+    with socket.socket() as probe, socket.socket() as shard_probe:
+        try:
+            probe.bind((HOST, port))
+            shard_probe.bind((HOST, port + ABOVE))
+        except OSError:
+            return False
+    return True
+
+
+@cache
+def _rotation(ports: range) -> Iterator[int]:
+    return cycle(random.Random().sample(ports, len(ports)))
 
 
 def _toml(nodes: Iterable[LocalNode], sections: Sections) -> str:
