@@ -53,6 +53,12 @@ def run(*words: str) -> tuple[int, dict[str, Any], str]:
     return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
 
+def following(server: Any, cluster: LocalCluster) -> subprocess.Popen[str]:
+    source = f"unix://{server.get_connection_kwargs()['path']}"
+    words = [sys.executable, "-m", "trio_dynomite", "import", "--follow", "--json", source, address(cluster)]
+    return subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+
+
 def address(cluster: LocalCluster) -> str:
     return f"127.0.0.1:{cluster['node1'].port}"
 
@@ -117,9 +123,7 @@ def test_what_the_cluster_refuses_is_named(make_cluster: Any, server: Any) -> No
 def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) -> None:
     """Also those that the cluster refuses, since their keys are on several nodes."""
     empty(cluster)
-    source = f"unix://{server.get_connection_kwargs()['path']}"
-    words = [sys.executable, "-m", "trio_dynomite", "import", "--follow", "--json", source, address(cluster)]
-    with subprocess.Popen(words, stdout=subprocess.PIPE, text=True) as running:
+    with following(server, cluster) as running:
         assert running.stdout is not None
         first = json.loads(running.stdout.readline())
         assert (first["keys"], first["is_complete"]) == (3005, True)
@@ -128,6 +132,8 @@ def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) 
             server.rpush(f"queue:{number % 3}", number)
             server.rpoplpush(f"queue:{number % 3}", f"queue:{(number + 1) % 3}")
             server.rename(f"many:{number}", f"moved:{number}")
+        # The rest has not even arrived when the signal comes.
+        assert server.client_kill_filter(_type="replica") == 1
         server.delete("text", "list", "hash")
         server.execute_command("SELECT", 4)
         server.set("last", "one")
@@ -144,6 +150,16 @@ def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) 
         assert db.get("moved:299") == server.get("moved:299")
     with client(cluster["node2"], "DC_QUORUM", db=4) as db:
         assert db.get("last") == b"one"
+
+
+def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, server: Any) -> None:
+    empty(cluster)
+    with following(server, cluster) as running:
+        assert json.loads(running.stdout.readline())["is_complete"]
+        Path(server.get_connection_kwargs()["path"]).unlink()
+        running.send_signal(signal.SIGINT)
+        assert "the last changes of the source may be missing" in running.communicate(timeout=60)[1]
+    assert running.returncode == 2
 
 
 @pytest.mark.parametrize(

@@ -6,6 +6,7 @@ import json
 import signal
 from argparse import Namespace
 from collections.abc import Callable
+from math import inf
 from pathlib import Path
 
 import trio
@@ -125,7 +126,7 @@ class _Import:
                 replica.delete_snapshot()
                 self.followers.append(Follower(replica, copy.target, options))
                 nursery.start_soon(self.followers[-1].run)
-            await self._caught_up()
+            await self._catch_up(inf)
             await source.inspect()
             self._print(await copy.compare(source.databases, source.read))
             self.may_stop = True
@@ -134,14 +135,23 @@ class _Import:
                     "The cluster is up to date. Switch your applications to it, then stop this command."
                 )
             await self.stop.wait()
-            with trio.move_on_after(_LAST_S):
-                await self._caught_up()
+            await self._catch_up(_LAST_S)
             self._print(self._status())
             nursery.cancel_scope.cancel()
 
-    async def _caught_up(self) -> None:
-        while any(follower.replica.behind for follower in self.followers):
-            await trio.sleep(_LOOK_S)
+    async def _catch_up(self, within_s: float) -> None:
+        """Wait for all changes that the sources have made until now. Raises MigrationError."""
+        failure = ""
+        for follower in self.followers:
+            try:
+                await follower.replica.ask_offset()
+            except MigrationError as error:  # what has arrived is applied all the same
+                failure = str(error)
+        with trio.move_on_after(within_s):
+            while any(follower.replica.behind for follower in self.followers):
+                await trio.sleep(_LOOK_S)
+        if failure:
+            raise MigrationError(f"the last changes of the source may be missing in the cluster: {failure}")
 
     def _status(self) -> FollowStatus:
         return FollowStatus(

@@ -21,7 +21,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.migration.entries import Entry, MigrationError
 from trio_dynomite.migration.replica import Replica
 from trio_dynomite.migration.requests import read_request
-from trio_dynomite.migration.server import Server, connected
+from trio_dynomite.migration.server import Server, connected, offset_in
 from trio_dynomite.migration.target import Target
 from trio_dynomite.topology.partitioner import make
 
@@ -185,5 +185,4 @@ async def read_at_once(server: Server, database: int, keys: list[bytes]) -> tupl
     if not isinstance(reply, list) or any(isinstance(each, hiredis.ReplyError) for each in reply):
         raise MigrationError(f"cannot read keys from the source: {reply}")
     moment, *replies, text = reply
-    facts = dict(line.split(":", 1) for line in text.decode().splitlines() if ":" in line)
-    return server.entries(database, keys, replies, moment), int(facts["master_repl_offset"])
+    return server.entries(database, keys, replies, moment), offset_in(text)

@@ -75,7 +75,7 @@ class FollowStatus:
 
     @property
     def is_complete(self) -> bool:
-        """Whether all received changes are applied."""
+        """Whether all changes are applied."""
         return not self.behind_bytes
 
     def line(self) -> str:

@@ -17,7 +17,7 @@ from attrs import define, field
 from trio_dynomite.client.options import Options
 from trio_dynomite.migration.entries import MigrationError
 from trio_dynomite.migration.nursery import open_nursery
-from trio_dynomite.migration.server import Server, address_text, connected
+from trio_dynomite.migration.server import Server, address_text, connected, offset_in
 
 _ACK_S = 1.0
 _TICK_S = 0.1
@@ -66,6 +66,8 @@ class Replica:
     """The offset of the last received byte."""
     applied: int = 0
     """The offset up to which all changes are applied."""
+    written: int = 0
+    """The offset of the source when it was last asked."""
     news: trio.Event = field(factory=trio.Event)
     """Set when data arrives."""
     _rest: bytes = b""
@@ -74,8 +76,8 @@ class Replica:
 
     @property
     def behind(self) -> int:
-        """The number of received bytes that are not applied yet."""
-        return self.received - self.applied
+        """The number of bytes that the source is known to have, and that are not applied yet."""
+        return max(self.received, self.written) - self.applied
 
     @property
     def behind_s(self) -> float:
@@ -83,6 +85,11 @@ class Replica:
         while self._times and self._times[0][0] <= self.applied:
             self._times.popleft()
         return trio.current_time() - self._times[0][1] if self._times else 0.0
+
+    async def ask_offset(self) -> None:
+        """Learn how much the source has written, which may not have arrived yet. Raises MigrationError."""
+        async with connected(self.options) as server:
+            self.written = offset_in(await server.call("INFO", "replication"))
 
     def delete_snapshot(self) -> None:
         """Delete the snapshot, which was copied."""

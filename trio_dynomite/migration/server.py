@@ -108,8 +108,7 @@ class Server:
 
     async def inspect(self) -> None:
         """Read the server's version and its databases."""
-        text = (await self.call("INFO", "everything")).decode(errors="replace")
-        self.facts = dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
+        self.facts = _facts_in(await self.call("INFO", "everything"))
         major, minor, *_ = [*self.facts.get("redis_version", "0.0").split("."), "0"]
         self.version = int(major), int(minor)
         self.databases = await self._databases()
@@ -154,6 +153,15 @@ class Server:
             number += 1
         await self.ask(("SELECT", 0))
         return found
+
+
+def offset_in(info: bytes) -> int:
+    """The replication offset in a reply to INFO."""
+    return int(_facts_in(info)["master_repl_offset"])
+
+
+def _facts_in(info: bytes) -> dict[str, str]:
+    return dict(line.split(":", 1) for line in info.decode(errors="replace").splitlines() if ":" in line)
 
 
 def _is_there(key: bytes, payload: Any) -> bool:
