@@ -1,7 +1,7 @@
 """How long Hypothesis searches for faults.
 
-A usual run draws half of the examples that a test asks for. With TIMES_EXAMPLES=20 it is 20 times as many,
-and others in each run.
+A usual run draws half of the examples that a test asks for, the same ones each time. With TIMES_EXAMPLES=20
+it is 20 times as many, and others in each run. Examples have no time limit, because machines are noisy.
 """
 
 import os
@@ -29,7 +29,7 @@ def _times(examples: int) -> int:
     return max(int(examples * TIMES), min(examples, 5))
 
 
-settings.register_profile("search", max_examples=_times(100))
+settings.register_profile("search", max_examples=_times(100), derandomize=TIMES <= 1, deadline=None)
 settings.load_profile("search")
 settings.__init__ = searching  # type: ignore[method-assign]
 

@@ -20,7 +20,7 @@ from tests.unit.storage.redis.looks import expected, litter, seen
 from tests.unit.storage.redis.node import SLOT_OF, Node, RemoteNode, plain
 from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.commands.dump.dump import sealed
-from trio_dynomite.data.effect import record_effect
+from trio_dynomite.data.effect import FIELDS, RECORD, record_effect, unpack_record
 from trio_dynomite.data.record import ABSENT
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.remote.driver import head_of
@@ -86,7 +86,7 @@ class Beside:
         if act == "run" and request[0].upper() not in BY_CHANCE:
             there, here = self.there.run(*request, pass_ms=pass_ms), self.here.run(*request, pass_ms=pass_ms)
             assert_same(request, there, here)
-            assert self.there.ks.effects == self.here.ks.effects
+            assert comparable(self.there.ks.effects) == comparable(self.here.ks.effects)
         elif act == "other":
             self.other.run(*request, pass_ms=pass_ms)
             self.hear(self.other.ks.effects or [])
@@ -131,6 +131,15 @@ class Beside:
         assert litter(self.wire, records) == []
 
 
+def comparable(effects: list[Any] | None) -> list[Any]:
+    """Effects with their records unpacked: a server returns the elements of a set in any order."""
+    found = list(effects or [])
+    for at in range(0, len(found), FIELDS):
+        if found[at] == RECORD:
+            found[at + 4] = plain(unpack_record(found[at + 4]))
+    return found
+
+
 def rounded(what: Any) -> Any:
     """Scores as numbers: servers write them in more than one way."""
     kind, inside, expires_ms = what
@@ -150,3 +159,11 @@ def test_a_node_on_a_server_is_like_one_in_memory(wire: SyncConnection, family: 
         beside.check()
 
     check()
+
+
+def test_a_set_that_was_read_back_is_renamed_like_one_in_memory(wire: SyncConnection) -> None:
+    beside = Beside(wire)
+    beside.step("run", (b"SADD", b"a", *[b"%d" % number * 70 for number in range(8)]), 0)
+    beside.step("forget", (), 0)
+    beside.step("run", (b"RENAME", b"a", b"b"), 0)
+    beside.check()
