@@ -3,12 +3,14 @@
 import io
 import re
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 import structlog
 
 from trio_dynomite import logs
 from trio_dynomite.cli._parsers import LEVELS
+from trio_dynomite.node.events import WARNINGS, log_event
 
 
 @pytest.fixture(autouse=True)
@@ -96,3 +98,17 @@ def test_without_a_stream_lines_go_to_standard_error(capsys: pytest.CaptureFixtu
     captured = capsys.readouterr()
     assert captured.err.endswith("n info  x\n")
     assert captured.out == ""
+
+
+def test_events_that_need_an_operator_are_warnings_with_the_next_step(stream: io.StringIO) -> None:
+    logs.configure("n", "warning", stream)
+
+    log_event("snapshot.made")
+    log_event("snapshot.given_up")
+
+    assert stream.getvalue().partition(" ")[2] == 'n warning snapshot.given_up todo="raise timeouts.stop"\n'
+
+
+def test_the_manual_explains_these_events() -> None:
+    page = (Path(__file__).parents[2] / "docs" / "monitoring.md").read_text(encoding="utf-8")
+    assert [event for event in WARNINGS if f"`{event}`" not in page] == []

@@ -50,7 +50,12 @@ class Child:
             ran_s = trio.current_time() - started_at
             delay_s = self.backoff.next_delay_s(ran_s, may_pass=returncode in (exits.NO_ROOM, exits.MISUSE))
             if delay_s is None:
-                log.error("given up", child=self.name, crashes=self.backoff.crashes)
+                log.error(
+                    "given up",
+                    child=self.name,
+                    crashes=self.backoff.crashes,
+                    todo="remove the cause of the crashes above, then restart the supervisor",
+                )
                 self.code = exits.FAILED
                 return
             log.warning("starting again", child=self.name, in_s=round(delay_s, 2))

@@ -43,6 +43,7 @@ from trio_dynomite.network.sealing import Seal
 from trio_dynomite.network.supervisor import Supervisor
 from trio_dynomite.node import collector, store_factory
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings
+from trio_dynomite.node.events import log_event
 from trio_dynomite.node.listeners import Listeners
 from trio_dynomite.peers.gossip_view import GossipView
 from trio_dynomite.peers.peer import Peer
@@ -107,7 +108,7 @@ class NodeProcess:
             settings,
             self.name,
             wall_ms(),
-            log.info,
+            log_event,
             random.Random(),
             store_factory.store_maker(settings, self.name),
         )

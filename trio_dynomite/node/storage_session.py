@@ -24,8 +24,8 @@ from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.hub.dialling import CalledLine, call
 from trio_dynomite.hub.hub import Hub
 from trio_dynomite.hub.tls import client_context
-from trio_dynomite.logs import get_logger
 from trio_dynomite.model import Endpoint
+from trio_dynomite.node.events import log_event
 from trio_dynomite.passthrough.store import PassthroughStore
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
@@ -51,8 +51,6 @@ REDIS_PING, MEMCACHED_PING = packed("PING"), b"version\r\n"
 _UNLIMITED = 1 << 62
 """Read from the server however much output waits for it. If neither side read, both would block. `has_room`
 of the pipe is the limit."""
-
-log = get_logger()
 
 
 @define(kw_only=True)
@@ -129,7 +127,7 @@ def _connection(
         ping=ping,
         on_up=wishes.on_up,
         on_down=wishes.on_down,
-        log=log.info,
+        log=log_event,
         advice=_advice(section, tls is not None),
         connect_timeout_s=settings.timeouts.connect,
         silent_after_s=section.silent_after,
@@ -191,7 +189,7 @@ def _managed_redis(redis: Redis, folder: Path) -> ManagedServer:
         ask=REDIS_PING,
         answer=b"+PONG",
         mistake=redis_mistake,
-        log=log.info,
+        log=log_event,
     )
 
 
@@ -206,7 +204,7 @@ def _managed_memcached(memcached: Memcached, folder: Path) -> ManagedServer:
         ask=MEMCACHED_PING,
         answer=b"VERSION",
         mistake=_memcached_mistake,
-        log=log.info,
+        log=log_event,
     )
 
 

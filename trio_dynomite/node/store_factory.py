@@ -20,8 +20,8 @@ from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.hints.folder import DiskFolder
 from trio_dynomite.hints.keeper import HintKeeper
 from trio_dynomite.hub.clock import wall_ms
-from trio_dynomite.logs import get_logger
 from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.node.events import log_event
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -30,8 +30,6 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
     from trio_dynomite.storage.snapshotter import Snapshotter
-
-log = get_logger()
 
 
 def folder_of(settings: Settings, name: str) -> Path:
@@ -76,7 +74,7 @@ def _from_snapshot(path: Path) -> Callable[[Partitioner], Store]:
 
     def from_snapshot(partitioner: Partitioner) -> Store:
         _make(path)
-        return restored(path, lambda: in_memory(partitioner), partitioner.fingerprint, log.info)
+        return restored(path, lambda: in_memory(partitioner), partitioner.fingerprint, log_event)
 
     return from_snapshot
 
@@ -129,7 +127,7 @@ def make_keeper(settings: Settings, engine: Engine) -> HintKeeper | None:
         return None
     name, path = engine.node.name, settings.hints.path
     folder = folder_of(settings, name) / "hints" if path is None else Path(path, name)
-    keeper = HintKeeper(engine.roster.hints, lambda target: DiskFolder(folder / target), log.info)
+    keeper = HintKeeper(engine.roster.hints, lambda target: DiskFolder(folder / target), log_event)
     keeper.match(engine.roster.hint_queues())
     return keeper
 
@@ -149,7 +147,7 @@ def make_snapshotter(
         partitioner=engine.table.view.partitioner.fingerprint,
         every_s=settings.storage.snapshot_every,
         turn=turn,
-        log=log.info,
+        log=log_event,
     )
 
 
@@ -167,5 +165,5 @@ def make_disk_tasks(
     store = engine.store
     assert isinstance(store, RocksStore)
     folder = backups_of(settings, engine.node.name)
-    backups = Backups(store=store, folder=folder, kept=settings.rocksdb.backups, turn=turn, log=log.info)
+    backups = Backups(store=store, folder=folder, kept=settings.rocksdb.backups, turn=turn, log=log_event)
     return Syncing(store, turn), Tidying(store.disk), backups

@@ -1,0 +1,49 @@
+"""The level of each log event of a node's parts, and what an operator should do about it.
+
+The parts are pure: they only name an event and its facts. `docs/monitoring.md` lists all events.
+"""
+
+from trio_dynomite.logs import get_logger
+
+_COMPARE = "compare [cluster], [peers], the nodes and the certificates on both ends (docs/runbooks.md)"
+_CHECK_DISK = "check the free space, permissions and health of the disk"
+_CHECK_SERVER = "read the storage server's own log"
+_REPORT = "this is a bug: please report this line"
+
+WARNINGS = {
+    "peer.refused": f"if the caller is a node of yours, {_COMPARE}",
+    "peer.refuses": _COMPARE,
+    "peer.unproven": "give both nodes the same peers.secret, and certificates of the same authority",
+    "peer.protocol_error": f"if the caller is a node of yours, {_REPORT}",
+    "gossip.conflict": "two nodes have this name: rename one",
+    "gossip.refused": "another node has this node's name: rename one",
+    "client.tls_failed": "check the client's TLS version, its certificate, and that it trusts tls.ca",
+    "clock.off": "set this machine's clock; until then, the node serves no reads",
+    "collection.held": "start these nodes, or remove them with CLUSTER FORGET",
+    "digest.drifted": "check this machine's memory, and report this line",
+    "command.failed": _REPORT,
+    "disk.full": _CHECK_DISK,
+    "memory.full": "delete keys, or give the storage server more memory (redis.memory)",
+    "hints.damaged": _CHECK_DISK,
+    "hints.log_failed": _CHECK_DISK,
+    "snapshot.failed": _CHECK_DISK,
+    "snapshot.given_up": "raise timeouts.stop",
+    "snapshot.refused": "check cluster.partitioner and the disk",
+    "backup.failed": _CHECK_DISK,
+    "memcached.flush_failed": "repeat flush_all",
+    "storage server not connected": "check that the server runs, and its address and password",
+    "storage server crashed": _CHECK_SERVER,
+    "storage server keeps crashing": _CHECK_SERVER,
+    "storage server takes no connection": _CHECK_SERVER,
+}
+"""The events that need an operator, with the next step."""
+
+_log = get_logger()
+
+
+def log_event(event: str, **facts: object) -> None:
+    """Log an event: as a warning with the next step if it needs an operator, otherwise as information."""
+    if event in WARNINGS:
+        _log.warning(event, **facts, todo=WARNINGS[event])
+    else:
+        _log.info(event, **facts)
