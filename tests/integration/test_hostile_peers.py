@@ -50,8 +50,8 @@ AUTHORITY = trustme.CA()
 
 @pytest.fixture(scope="module")
 def secure() -> Iterator[LocalCluster]:
-    """Two nodes with certificates, and no secret."""
-    cluster = LocalCluster({"dc1": [1, 1]}, {"peers": {"tls": "all"}})
+    """Two nodes with certificates, too."""
+    cluster = LocalCluster({"dc1": [1, 1]}, {"peers": {"secret": SECRET.decode(), "tls": "all"}})
     certify(cluster, AUTHORITY)
     with running(cluster):
         yield cluster
@@ -224,8 +224,8 @@ def test_who_proves_nothing_is_told_what_is_missing(guarded: LocalCluster, secur
             for said in (hello(other), question(), question(member(other)), encode(Kind.PING, 1)):
                 with closing(call(node)) as wire:
                     wire.sendall(said)
-                    ((kind, (reason,)),) = frames(heard(wire))
-                assert kind == Kind.GOODBYE
+                    ((kind, (reason, _)),) = frames(heard(wire))
+                assert kind == Kind.REFUSE
                 assert setting in reason
         assert setting in refusals(node, 0)[-1]
 
@@ -248,8 +248,8 @@ def test_garbage_ends_soon_and_does_not_fill_the_log(guarded: LocalCluster, secu
                 with closing(call(node, f"127.0.0.{1 + at}")) as wire:
                     wire.sendall(start + rng.randbytes(200))
                     wire.shutdown(socket.SHUT_WR)
-                    names = [each.name.encode() for each in cluster]
-                    assert not any(name in heard(wire) for name in names)
+                    answer = heard(wire)
+                    assert not any(each.name.encode() in answer for each in cluster)
         assert 1 <= len(refusals(node, seen)) <= 2 * ADDRESSES_MAX * REASONS_MAX
 
 
@@ -352,6 +352,7 @@ def test_a_certificate_is_for_one_node(secure: LocalCluster, shown: str) -> None
     with unharmed(secure):
         for said in (question(member(claimed)), question(), hello(claimed)):
             with closing(call(node)) as wire, context.wrap_socket(wire) as agreed:
+                prove(agreed, SECRET)
                 agreed.sendall(said)
                 ((kind, (reason, *_)),) = frames(heard(agreed))
             assert kind == Kind.REFUSE

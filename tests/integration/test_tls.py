@@ -1,10 +1,12 @@
 """TLS for clients and between nodes, the secret, and the way there from a cluster in plain text."""
 
 import json
+import re
 import socket
 import ssl
 import subprocess
 from collections.abc import Iterator
+from pathlib import Path
 from shutil import which
 from typing import Any
 
@@ -19,6 +21,7 @@ from tests.integration.certificates import certify
 from tests.integration.cluster import QUORUM, Writers, assert_kept, client
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.client.sync import Dynomite
+from trio_dynomite.errors import DynomiteError
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
@@ -131,7 +134,7 @@ def test_a_stranger_at_the_peer_port_learns_nothing(make_cluster: MakeCluster) -
     with socket.create_connection((node.host, node.peer_port), 5) as wire:
         wire.sendall(question)
         ((kind, fields),) = heard(wire)
-        assert kind == Kind.GOODBYE
+        assert kind == Kind.REFUSE
         assert "peers.secret" in fields[0]
 
 
@@ -146,6 +149,36 @@ def test_a_node_with_another_authority_stays_outside(make_cluster: MakeCluster) 
     wait_until(lambda: "peer.unproven" in cluster["node3"].log_text(), "it is told why")
     assert not cluster["node1"].sees("node3")
     assert cluster["node1"].sees("node2")
+
+
+@pytest.mark.parametrize("mistake", ["another secret", "no secret", "another authority"])
+def test_a_node_that_its_peers_refuse_does_not_serve_its_old_data(
+    make_cluster: MakeCluster, mistake: str
+) -> None:
+    sections = {"storage": {"snapshot_every": "1m"}, "timeouts": {"warm_up": "200ms"}, "tls": {}}
+    right = {"secret": SECRET, "tls": "all" if mistake == "another authority" else "none"}
+    cluster = make_cluster({"dc1": [1, 1]}, {**sections, "peers": right}, start=False)
+    node = cluster["node2"]
+    folder = Path(certify(cluster)).parent
+    cluster.start()
+    node.command("SET", "key", "old")
+    node.stop()
+    cluster["node1"].command("SET", "key", "new")
+
+    wrong = {"another secret": {"secret": SECRET.upper()}, "no secret": {}}
+    cluster.configure({**sections, "peers": wrong.get(mistake, right)})
+    trustme.CA().cert_pem.write_to_path(folder / "other.pem")
+    node.variables["TRIO_DYNOMITE__TLS__CA"] = str(folder / "other.pem")
+    node.start()
+    wait_until(lambda: re.search(r"warning peer\.(unproven|refuses) .* todo=", node.log_text()), "it warns")
+    with pytest.raises(DynomiteError, match="was not ready"):
+        node.wait_ready(2)
+
+    node.stop()
+    node.variables.clear()
+    cluster.configure({**sections, "peers": right})
+    cluster.start()
+    assert node.command("GET", "key") == b"new"
 
 
 def restart(node: LocalNode, cluster: LocalCluster) -> None:

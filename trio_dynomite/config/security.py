@@ -20,6 +20,7 @@ SCOPES = (NONE, DATACENTERS, RACKS, ALL)
 """Which connections between nodes use TLS; Dynomite's `secure_server_option`."""
 SECRET_LEAST = 16
 """Characters of a peer secret: whoever can record a handshake may try shorter ones until one fits."""
+MAKE_SECRET = "head -c 32 /dev/urandom | base64"
 OPTIONAL, REQUIRED = "optional", "required"
 CLIENT_CERTIFICATES = (NONE, OPTIONAL, REQUIRED)
 CERTIFICATE_DAYS = 30
@@ -90,14 +91,17 @@ class Tls:
 
 
 def check_peers(peers: Peers, gossip: Gossip) -> Iterator[Problem]:
-    """Nobody can guess the secret, nor claim to be where no certificate is asked for."""
+    """Check that the secret is long enough, and is there if other settings need it."""
     if peers.secret is not None and len(peers.secret) < SECRET_LEAST:
-        yield ("peers", "secret"), f"must have {SECRET_LEAST} characters or more, so that nobody can guess it"
-    if peers.tls in (DATACENTERS, RACKS) and peers.secret is None:
         yield (
             ("peers", "secret"),
-            f'missing, while peers.tls is "{peers.tls}": a stranger could say that it is a neighbour, which'
-            ' needs no certificate; give a secret, or use peers.tls = "all"',
+            f"must have {SECRET_LEAST} characters or more, so that it cannot be guessed",
+        )
+    if peers.tls != NONE and peers.secret is None:
+        yield (
+            ("peers", "secret"),
+            f'missing, while peers.tls is "{peers.tls}": only the secret protects gossip, and connections'
+            f" without TLS. To make one: {MAKE_SECRET}",
         )
     if gossip.encrypt and peers.secret is None:
         yield ("gossip", "encrypt"), "needs peers.secret, from which the key is made"

@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 import trio
 from attrs import define, field
 
-from trio_dynomite.hub.tls import TlsPipe, reason_of
+from trio_dynomite.hub.tls import FAILED, TlsPipe, reason_of
 from trio_dynomite.peers.crowd import Crowd
 
 if TYPE_CHECKING:
@@ -129,7 +129,7 @@ class Newcomer:
             self.go_on()
         elif self.outcome or self.tls is None:
             self.handshakes.failed += 1
-            self.on_failed(f"TLS: {self.outcome}")
+            self.on_failed(FAILED + self.outcome)
             self.channel.close_when_sent()  # it is told why
         else:
             self.handshakes.done += 1

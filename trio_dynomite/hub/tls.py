@@ -19,6 +19,8 @@ if TYPE_CHECKING:
     from trio_dynomite.hub.hub import Hub
     from trio_dynomite.protocol.pipe import Handler
 
+FAILED = "TLS: "
+"""Begins the reason of a connection that ended with a TLS error."""
 _READ_BYTES = 1 << 18
 _PIECE_BYTES = 1 << 20
 """Encrypted at a time, because a long value would need twice its memory otherwise."""
@@ -108,7 +110,7 @@ class TlsPipe:
             self._pass_on()
         except ssl.SSLError as error:
             self._pass_on()  # sends the alert
-            self._fail(f"TLS: {reason_of(error)}")
+            self._fail(FAILED + reason_of(error))
         else:
             self.is_secure = True
             self._pass_on()
@@ -126,7 +128,7 @@ class TlsPipe:
         except ssl.SSLWantReadError:
             pass
         except ssl.SSLError as error:
-            ended = f"TLS: {reason_of(error)}"
+            ended = FAILED + reason_of(error)
         self._pass_on()  # TLS messages, for example after a key update
         if pieces:
             self.handler.received(pieces[0] if len(pieces) == 1 else b"".join(pieces))
@@ -162,7 +164,7 @@ class TlsPipe:
             if self._closing:
                 self._say_goodbye()
         except ssl.SSLError as error:
-            self._fail(f"TLS: {reason_of(error)}")
+            self._fail(FAILED + reason_of(error))
 
     def _say_goodbye(self) -> None:
         try:

@@ -13,7 +13,7 @@ from functools import cache, partial
 from trio_dynomite.config import Settings, kinds, load
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.nodes import NodeSettings, listening_address
-from trio_dynomite.config.security import ALL
+from trio_dynomite.config.security import MAKE_SECRET
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.launch import exits
 
@@ -173,15 +173,21 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
 
 
 def warn_of_open_peer_ports(settings: Settings, nodes: Sequence[NodeSettings]) -> None:
-    """Log a warning if other machines can reach peer ports without a secret or a certificate."""
+    """Log a warning if other machines can reach peer ports that do not demand the secret."""
     from trio_dynomite.logs import get_logger
 
     reachable = [node.name for node in nodes if not is_loopback(node.host)]
-    if reachable and settings.peers.secret is None and settings.peers.tls != ALL:
+    if settings.peers.secret is None:
+        todo = f"set peers.secret (docs/security.md); to make one: {MAKE_SECRET}"
+    elif not settings.peers.strict:
+        todo = "remove peers.strict = false when all nodes have the secret"
+    else:
+        return
+    if reachable:
         get_logger().warning(
             "every program that reaches a peer_port can join the cluster, and read and change all data",
             nodes=reachable,
-            todo="set peers.secret (docs/security.md); to make one: head -c 32 /dev/urandom | base64",
+            todo=todo,
         )
 
 

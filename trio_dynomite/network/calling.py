@@ -5,13 +5,14 @@ from __future__ import annotations
 import secrets
 import socket
 from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 import trio
 from attrs import define, field
 
 from trio_dynomite.hub.channel import Channel, Traffic
-from trio_dynomite.hub.tls import TlsPipe
+from trio_dynomite.hub.tls import FAILED, TlsPipe
 from trio_dynomite.peers.proof import Proof, ProofError
 from trio_dynomite.peers.security import Security, why_not
 from trio_dynomite.protocol.pipe import Handler, LinkPipe
@@ -58,8 +59,9 @@ class Greeting:
     proof: Proof | None
     agreed: trio.Event = field(factory=trio.Event)
     failure: str = ""
+    """Why authentication failed; empty if the connection only ended, as it does when a node stops."""
     _rest: bytes = b""
-    _ended: str = ""
+    ended: str = ""
 
     def begin(self) -> None:
         """The connection is there, and secure if it has to be."""
@@ -92,14 +94,15 @@ class Greeting:
 
     def closed(self, reason: str) -> None:
         """The connection has ended."""
-        self._ended = reason
-        self.failure = self.failure or reason
+        self.ended = reason
+        if reason.startswith(FAILED):
+            self.failure = self.failure or reason
         self.agreed.set()
 
     def give_way(self, handler: Handler) -> None:
         """From now on it is `handler`'s."""
-        if self._ended:
-            handler.closed(self._ended)
+        if self.ended:
+            handler.closed(self.ended)
             return
         self.pipe.handler = handler
         if self._rest:
@@ -129,13 +132,12 @@ class Caller:
         `place` is its datacenter and rack, if that is known; `names` are those that its certificate may have,
         `others` those that it must not have (`peers.security.why_not`).
         While a cluster changes to a secret or TLS, nodes that lack them are called without."""
-        why = "closed by the other side"
-        for way in self._ways(place):
-            line = await self._try(await connect(), way, names, others)
-            if isinstance(line, Line):
-                return line
-            why = line
-        raise UnprovenError(why)
+        *preferred, last = self._ways(place)
+        for way in preferred:
+            sock = await connect()
+            with suppress(UnprovenError, ConnectionError):
+                return await self._try(sock, way, names, others)
+        return await self._try(await connect(), last, names, others)
 
     def _ways(self, place: tuple[str, str] | None) -> Iterator[Way]:
         has_tls, has_secret = self.security.needs_tls(place), self.security.key is not None
@@ -146,8 +148,8 @@ class Caller:
 
     async def _try(
         self, sock: socket.socket, way: Way, names: Sequence[str], others: Collection[str]
-    ) -> Line | str:
-        """A line, or why there is none."""
+    ) -> Line:
+        """Authenticate in one way. Raises UnprovenError, or ConnectionError if the connection ends."""
         channel = Channel(self.hub, sock, output_max=self.output_max, traffic=self.traffic)
         if way == (False, False):
             return Line(channel)
@@ -174,5 +176,7 @@ class Caller:
             self.hub.turn(lambda: channel.close("it took too long to agree"))
             raise
         if greeting.failure:
-            return greeting.failure
+            raise UnprovenError(greeting.failure)
+        if greeting.ended:
+            raise ConnectionError(greeting.ended)
         return Line(pipe, pipe.certificate if isinstance(pipe, TlsPipe) else None, greeting)

@@ -16,6 +16,7 @@ from trio_dynomite.config.addresses import host_of
 from trio_dynomite.hub.channel import Channel
 from trio_dynomite.hub.handshakes import HANDSHAKE
 from trio_dynomite.hub.tls import TlsPipe
+from trio_dynomite.peers.identity import UNPROVEN
 from trio_dynomite.peers.proof import MAGIC, Proof, ProofError
 from trio_dynomite.peers.security import Security, why_not
 from trio_dynomite.protocol.frames import Kind, encode
@@ -116,7 +117,7 @@ class Visitor:
 
     def _refuse(self, reason: str) -> None:
         self._log(reason)
-        self.pipe.write(encode(Kind.GOODBYE, reason))
+        self.pipe.write(encode(Kind.REFUSE, reason, UNPROVEN))
         self.pipe.close_when_sent()
 
     def _log(self, reason: str) -> None:

@@ -38,8 +38,6 @@ class Supervisor:
     """The link, and all that depends on it."""
     _whole: trio.CancelScope = field(factory=trio.CancelScope)
     _backoff_s: float = BACKOFF_FIRST_S
-    _unproven: str = ""
-    """What was logged last of a peer that proves nothing."""
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Connect, again and again, until cancelled, or the peer is none any more."""
@@ -66,15 +64,13 @@ class Supervisor:
             return
         except OSError as error:
             reason, refused = error.strerror or str(error), isinstance(error, ConnectionRefusedError)
-            if isinstance(error, UnprovenError) and reason != self._unproven:
-                self._unproven = reason
-                self.roster.log("peer.unproven", peer=self.peer.name, reason=reason)
+            if isinstance(error, UnprovenError):
+                self._turn(lambda: self.roster.identity.unproven(self.peer, reason))
             unnamed = is_unknown_host(error)
             self._turn(
                 lambda: self.roster.connect_failed(self.peer, reason, refused=refused, unnamed=unnamed)
             )
             return
-        self._unproven = ""
         await self._serve(line)
 
     async def _connect(self) -> socket.socket:

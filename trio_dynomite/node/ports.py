@@ -22,6 +22,7 @@ from trio_dynomite.logs import get_logger
 from trio_dynomite.model import ENGINES, PASSTHROUGH
 from trio_dynomite.node import store_factory
 from trio_dynomite.node.engine_factory import fingerprint_of
+from trio_dynomite.peers.identity import UNPROVEN
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.server.listener import endpoint
 from trio_dynomite.topology.partitioner import make
@@ -107,8 +108,8 @@ async def _by_whom(settings: Settings, name: str) -> str:
             return "another program has it; stop that one, or change the setting"
         if kind == Kind.MEMBERS:
             return f"{fields[0]} of this cluster runs there already"
-        if kind == Kind.GOODBYE:
-            return f"a node runs there already; it says: {fields[0]}"
+        if kind == Kind.GOODBYE or UNPROVEN in fields[1:]:
+            return "a node runs there already; stop that one, or change the setting"
         return f"a node of another cluster, or of another configuration, runs there; it says: {fields[0]}"
     return "another program has it; stop that one, or change the setting"
 

@@ -32,6 +32,8 @@ if TYPE_CHECKING:
 
 TAKEN = 1
 """Code of a REFUSE frame: another node with your name is running, so stop."""
+UNPROVEN = 2
+"""Code of a REFUSE frame: you must prove the secret, or use TLS."""
 REPORT_FIELDS = 7
 """Number of fields of a report, which an identity may follow."""
 LATER_S = 1.0
@@ -190,6 +192,12 @@ class Identity:
         if code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True
             self.on_taken(reason)
+
+    def unproven(self, peer: Peer, reason: str) -> None:
+        """Handle a peer with another secret or authority. That counts as a refusal, whichever is wrong."""
+        if peer.refusal != reason:
+            self.roster.log("peer.unproven", peer=peer.name, reason=reason)
+        peer.refusal = reason
 
     @property
     def is_outcast(self) -> bool:

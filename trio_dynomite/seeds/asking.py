@@ -15,7 +15,7 @@ from attrs import define, field
 from trio_dynomite.hub.connecting import connect, is_unknown_host
 from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import Seed, addresses, joined
-from trio_dynomite.network.calling import Caller
+from trio_dynomite.network.calling import Caller, UnprovenError
 from trio_dynomite.peers.members import Address, Members
 from trio_dynomite.peers.question import Question
 from trio_dynomite.seeds.sources import NoSeedsError, SeedsError, Source
@@ -114,6 +114,10 @@ class Asking:
                 line = await self.caller.call(partial(connect, *address))
         except trio.TooSlowError:
             self._note(address, "connecting timed out", is_silent=True)
+            return
+        except UnprovenError as error:
+            self.caller.hub.turn(self.members.refused)
+            self._note(address, str(error))
             return
         except OSError as error:
             is_nobody = isinstance(error, ConnectionRefusedError) or is_unknown_host(error)

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.config.test_config_load import File, node
+from tests.unit.config.files import File, node
 from trio_dynomite.config import load
 from trio_dynomite.config.changes import changes
 from trio_dynomite.errors import ConfigError

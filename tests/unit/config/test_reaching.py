@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.config.test_config_load import File, node
+from tests.unit.config.files import File, node
 from trio_dynomite.config.reaching import Ports, admin_ports, client_ports, shown_certificate
 from trio_dynomite.migration.arguments import target_options
 

@@ -20,9 +20,10 @@ def test_a_secret_that_can_be_guessed_is_refused(file: File) -> None:
     assert "hunter2" not in told
 
 
-def test_neighbours_in_plain_text_need_a_secret(file: File) -> None:
-    assert "peers.secret: missing" in refused(file, "[peers]\ntls = 'racks'")
-    assert file.load(f"[peers]\ntls = 'racks'\n{SECRET}\n{node('a')}").peers.tls == "racks"
+@pytest.mark.parametrize("scope", ["datacenters", "racks", "all"])
+def test_tls_needs_a_secret_since_it_does_not_protect_gossip(file: File, scope: str) -> None:
+    assert "peers.secret: missing" in refused(file, f"[peers]\ntls = '{scope}'")
+    assert file.load(f"[peers]\ntls = '{scope}'\n{SECRET}\n{node('a')}").peers.tls == scope
 
 
 def test_gossip_is_not_encrypted_without_a_key(file: File) -> None:
@@ -35,7 +36,7 @@ def test_a_port_has_tls_once(file: File) -> None:
 
 
 def test_certificates_are_those_of_the_node_beside_the_configuration(file: File) -> None:
-    tls = file.load("[peers]\ntls = 'all'\n" + node("a")).of_node("a").tls
+    tls = file.load(f"[peers]\ntls = 'all'\n{SECRET}\n" + node("a")).of_node("a").tls
     assert (tls.cert, tls.key) == (
         str(file.path.parent / "certs/a.pem"),
         str(file.path.parent / "certs/a.key"),

@@ -214,7 +214,7 @@ def test_a_python_without_the_packages_is_told_what_to_type() -> None:
     [
         (["nodes.node1.host=192.0.2.1"], True),
         (["nodes.node1.host=192.0.2.1", "peers.secret=sixteen letters!"], False),
-        (["nodes.node1.host=192.0.2.1", "peers.tls=all"], False),
+        (["nodes.node1.host=192.0.2.1", "peers.secret=sixteen letters!", "peers.strict=false"], True),
         ([], False),
     ],
 )
