@@ -55,6 +55,8 @@ class Options:
     token_maps: tuple[str, ...] = ()
     """URLs of token maps, which list the nodes and their tokens. Use them if the nodes do not report
     these."""
+    admin_token: str = field(default="", repr=False)
+    """Sent with requests for a token map, if the admin port needs one for reading."""
     partitioner: str = "murmur"
     """The hash function of a token map."""
     hash_tag: str = ""
@@ -63,7 +65,7 @@ class Options:
     """The client port of the nodes, unless the map contains it."""
     db: int = 0
     username: str = ""
-    password: str = ""
+    password: str = field(default="", repr=False)
     client_name: str = ""
     rack: str = field(factory=_environment("LOCAL_RACK", "EC2_AVAILABILITY_ZONE"))
     """Where this program runs: reads prefer nodes in the same rack."""
@@ -131,7 +133,7 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
     `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager."""
     parts = urlsplit(url)
     if parts.scheme not in _SCHEMES:
-        raise DataError(f"{url!r} begins with none of {', '.join(f'{scheme}://' for scheme in _SCHEMES)}")
+        raise DataError(f"the URL begins with none of {', '.join(f'{scheme}://' for scheme in _SCHEMES)}")
     given: dict[str, Any] = {name: _value(name, value) for name, value in parse_qsl(parts.query)}
     user, _, where = parts.netloc.rpartition("@")
     username, _, password = user.partition(":")

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from http.client import HTTPException
 from random import Random
-from urllib.request import HTTPSHandler, ProxyHandler, build_opener
+from urllib.request import HTTPSHandler, ProxyHandler, Request, build_opener
 
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.topology import Topology, of_tokens
@@ -22,8 +22,11 @@ def read(options: Options) -> Topology | str:
     # Without a proxy, as for the connections to the nodes.
     opener = build_opener(ProxyHandler({}), HTTPSHandler(context=tls))
     for url in _RNG.sample(options.token_maps, len(options.token_maps)):
+        request = Request(url)
+        if options.admin_token:  # a redirect may point to another host, which must not get it
+            request.add_unredirected_header("Authorization", f"Bearer {options.admin_token}")
         try:
-            with opener.open(url, timeout=options.connect_timeout) as answer:
+            with opener.open(request, timeout=options.connect_timeout) as answer:
                 return of_tokens(
                     answer.read(),
                     partitioner=options.partitioner,

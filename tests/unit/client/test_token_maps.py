@@ -13,17 +13,22 @@ import pytest
 
 from tests.unit.client.drivers import every_driver, run
 from trio_dynomite.client.errors import ConnectionError
+from trio_dynomite.client.options import Options
 from trio_dynomite.client.testing import FakeCluster
+from trio_dynomite.client.token_maps import read
 
 MANAGER = "/REST/v1/admin/cluster_describe"
 
 
 @contextmanager
-def serving(pages: dict[str, Any]) -> Iterator[str]:
+def serving(pages: dict[str, Any], authorization: str | None = None) -> Iterator[str]:
     """A server of these pages; its host and port."""
 
     class Handler(BaseHTTPRequestHandler):
         def do_GET(self) -> None:
+            if self.headers["Authorization"] != authorization:
+                self.send_error(401)
+                return
             self.send_response(200 if self.path in pages else 404)
             self.end_headers()
             self.wfile.write(json.dumps(pages.get(self.path)).encode())
@@ -77,6 +82,15 @@ def test_a_token_map_is_as_good_as_an_address(driver: str, partitioner: str) -> 
 
         with serving(pages) as server:
             run(driver, f"dyno+http://{server}", program, refresh=0.1)
+
+
+def test_the_admin_token_is_sent_and_never_shown() -> None:
+    with FakeCluster() as cluster, serving({MANAGER: rows(cluster, "node1")}, "Bearer hunter2") as server:
+        maps = (f"http://{server}{MANAGER}",)
+        assert "401" in read(Options(token_maps=maps))
+        options = Options(token_maps=maps, admin_token="hunter2", password="hunter3")
+        assert list(read(options).nodes) == [cluster.addresses["node1"]]
+    assert "hunter" not in repr(options)
 
 
 @every_driver
