@@ -14,6 +14,9 @@ image:
 # Left out: the chart makes one with random values, and keeps it.
 existingSecret: ""
 
+# A secret with ca.crt, tls.crt and tls.key, for `peers.tls` and `tls.ports` in `settings` (docs/containers.md).
+tlsSecret: ""
+
 # More of cluster.toml, by section. What a value is, is explained there.
 settings:
   consistency:

@@ -11,3 +11,10 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{- define "secret" -}}
 {{ .Values.existingSecret | default .Release.Name }}
 {{- end }}
+
+{{- /* The lines of one section of `settings`. */ -}}
+{{- define "section" -}}
+{{- range $key, $value := . }}
+    {{ $key }} = {{ $value | toJson }}
+{{- end }}
+{{- end }}

@@ -21,19 +21,20 @@ data:
         "{{ $.Release.Name }}-rack{{ add1 $other }}-0.{{ $domain }}:8101",
     {{- end }}
     ]
+    {{- include "section" $.Values.settings.cluster }}
 
     [access]
     requirepass = { env = "REDIS_PASSWORD" }
+    {{- include "section" $.Values.settings.access }}
 
     [admin]
     host = "0.0.0.0"
     token = { env = "TRIO_DYNOMITE_ADMIN_TOKEN" }
-    {{- range $section, $settings := $.Values.settings }}
+    {{- include "section" $.Values.settings.admin }}
+    {{- range $section, $settings := omit $.Values.settings "cluster" "access" "admin" }}
 
     [{{ $section }}]
-    {{- range $key, $value := $settings }}
-    {{ $key }} = {{ $value | toJson }}
-    {{- end }}
+    {{- include "section" $settings }}
     {{- if eq $section "storage" }}
     path = "/data"
     {{- end }}

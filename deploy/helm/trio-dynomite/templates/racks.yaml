@@ -87,6 +87,11 @@ spec:
                   name: {{ include "secret" $ }}
                   key: peers
                   optional: true # a secret of the user's may lack it: then every pod can join
+            {{- if $.Values.tlsSecret }}
+            - { name: TRIO_DYNOMITE__TLS__CA, value: /certs/ca.crt }
+            - { name: TRIO_DYNOMITE__TLS__CERT, value: /certs/tls.crt }
+            - { name: TRIO_DYNOMITE__TLS__KEY, value: /certs/tls.key }
+            {{- end }}
           ports:
             - name: client
               containerPort: 6379
@@ -136,7 +141,16 @@ spec:
               mountPath: /etc/trio-dynomite
             - name: tmp
               mountPath: /tmp
+            {{- if $.Values.tlsSecret }}
+            - name: certs
+              mountPath: /certs
+            {{- end }}
       volumes:
+        {{- with $.Values.tlsSecret }}
+        - name: certs
+          secret:
+            secretName: {{ . }}
+        {{- end }}
         - name: config
           configMap:
             name: {{ $.Release.Name }}
