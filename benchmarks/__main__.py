@@ -156,7 +156,7 @@ def run(options: argparse.Namespace) -> report.Results:
             results.stored.extend(measure_stored(plan))
     if options.only in (None, TLS):
         with noted(TLS, results.failures):
-            results.secured.extend(measure_tls(1.0 if options.quick else 2.0))
+            results.secured.extend(measure_tls(1.0 if options.quick else 2.0, options.rounds))
     if options.only in (None, HOSTILE):
         with noted(HOSTILE, results.failures):
             results.hostile.extend(measure_hostile(1.0 if options.quick else 2.0, options.rounds))
@@ -176,9 +176,9 @@ def measure_stored(plan: Plan) -> Iterator[stored.Stored]:
         yield row
 
 
-def measure_tls(window_s: float) -> Iterator[tls.Secured]:
+def measure_tls(window_s: float, rounds: int) -> Iterator[tls.Secured]:
     """Measure the cost of TLS, and print each row."""
-    for row in tls.measure(window_s):
+    for row in tls.measure(window_s, rounds):
         say(" ".join(tls.cells([row])[1]))
         yield row
 

@@ -21,7 +21,6 @@ from trio_dynomite.testing.local import LocalCluster, free_ports
 
 SETTLE_S = 0.7
 """Seconds until the load generator has opened all its connections."""
-ROUNDS = 7
 VALUE_BYTES = 64
 
 
@@ -46,12 +45,12 @@ class Side:
     tls_port: int
 
 
-def measure(window_s: float) -> Iterator[Secured]:
+def measure(window_s: float, rounds: int) -> Iterator[Secured]:
     """Measure GET and SET, with one and sixteen in flight, on both servers in turn."""
     with sides() as (redis, ours, authority):
         for op, in_flight in itertools.product((GET, SET), (1, 16)):
             costs: dict[tuple[str, bool], list[float]] = {}
-            for _ in range(ROUNDS):
+            for _ in range(rounds):
                 for is_tls, side in itertools.product((False, True), (redis, ours)):
                     cost = cost_us(side, _load(op, in_flight), authority if is_tls else None, window_s)
                     costs.setdefault((side.server.name, is_tls), []).append(cost)
