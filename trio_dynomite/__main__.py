@@ -1,6 +1,6 @@
 """`python -m trio_dynomite`: starts the nodes of this machine, runs one node, or checks a configuration.
 
-Imports here are few and late: a signal in the first moments must find somebody who understands it.
+Imports here are few and late, so that signal handlers are installed early.
 """
 
 import os
@@ -41,7 +41,7 @@ def _is_tool(arguments: Sequence[str]) -> bool:
 
 
 def _elsewhere(missing: str) -> str:
-    """What to type when this Python has not the packages: `./run` puts them into .venv."""
+    """The command to suggest if this Python lacks the packages, which `./run` installs into .venv."""
     top = os.path.dirname(_HERE)
     message = f"{sys.executable} has no package {missing!r}, which trio-dynomite needs"
     if not os.path.isfile(os.path.join(top, "run")):
@@ -71,7 +71,7 @@ def _ignore_what_means_nothing() -> None:
     """No signal of the surroundings ends or stops this process, whatever its parent left behind."""
     for signum in _MEANINGLESS:
         signal.signal(signum, signal.SIG_IGN)
-    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # who ignores it does not learn how a child has ended
+    signal.signal(signal.SIGCHLD, signal.SIG_DFL)  # if it is ignored, the exit codes of children are lost
     signal.pthread_sigmask(signal.SIG_SETMASK, ())
 
 

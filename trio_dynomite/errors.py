@@ -33,7 +33,7 @@ class NoRoomError(DynomiteError):
 
 
 class TakenError(DynomiteError):
-    """Somebody else has what this node needs, its ports, its data or its name, and keeps it."""
+    """Another process has this node's ports, data or name."""
 
 
 class ProtocolError(DynomiteError):

@@ -6,7 +6,7 @@ The lines of all nodes of a machine share one stream, so each names its node and
 here is called per request. Lines that nobody reads are dropped, and the next one that finds room says how
 many (`streams.py`).
 
-The last events are kept, whatever level is written: the admin port tells them.
+The last events are kept for the admin port, whatever level is written.
 """
 
 import json

@@ -1,4 +1,4 @@
-"""The words everybody shares: consistency levels, node states, a node's identity.
+"""Values that all parts share: consistency levels, node states, a node's identity.
 
 Values only; nothing here decides anything.
 """
@@ -25,38 +25,38 @@ class Level(enum.IntEnum):
 
 
 class NodeState(enum.IntEnum):
-    """Where a node stands in its life. Names and numbers are Dynomite's (`dyn_core.h`)."""
+    """The state of a node. Names and numbers are Dynomite's (`dyn_core.h`)."""
 
     INIT = 0
     STANDBY = 1
     """It stops, in order."""
     WRITES_ONLY = 2
-    """It takes writes and leads nothing: it began empty and copies from others, or its clock is wrong."""
+    """It accepts writes but is never primary: it started empty and copies data, or its clock is wrong."""
     RESUMING = 3
-    """It began with the records of an earlier life, and copies what has changed since."""
+    """It started with the records of an earlier run, and copies what has changed since."""
     NORMAL = 4
     JOINING = 7
-    """It has started, and has found nobody yet to copy from."""
+    """It has started, and has not found a peer to copy from yet."""
     DOWN = 8
     RESET = 11
     UNKNOWN = 12
 
     @property
     def is_warming(self) -> bool:
-        """Does it lack what others know, and serve no reads?"""
+        """Whether the node still lacks data, and therefore serves no reads."""
         return self in (NodeState.JOINING, NodeState.WRITES_ONLY, NodeState.RESUMING)
 
 
 @frozen(kw_only=True)
 class Capabilities:
-    """What a storage engine can do. Whoever depends on it asks here, and nobody asks which engine it is."""
+    """The abilities of a storage engine. Code checks these instead of the engine's name."""
 
     is_in_memory: bool = False
     """Its records take a node's own memory: a limit of memory has a meaning, and so have snapshots."""
     is_remote: bool = False
     """Its records are elsewhere: they are fetched before a command runs, and written after the turn."""
     can_list: bool = True
-    """It tells which keys it has: replicas are compared and warmed up, and SCAN finds them."""
+    """It can list its keys, which anti-entropy, initial sync and SCAN need."""
     has_stamps: bool = True
     """It keeps what is known of a key beside its value; else commands only pass through."""
     has_types: bool = True
@@ -100,7 +100,7 @@ class Endpoint:
 
 @frozen(kw_only=True)
 class Node:
-    """One member of the cluster, as everybody knows it."""
+    """One member of the cluster, as all nodes know it."""
 
     name: str
     datacenter: str

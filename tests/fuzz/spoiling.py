@@ -37,6 +37,19 @@ ODD_VALUES = [
 ]  # fmt: skip
 """Unexpected values for a field of MessagePack."""
 _encode = msgspec.msgpack.Encoder().encode
+WRITES = [
+    *[
+        b"SET string 1",
+        b"INCR string",
+        b"SET short x EX 100",
+        b"SET gone 1",
+        b"DEL gone",
+        b"RPUSH list a b c",
+    ],
+    *[b"SADD set x y", b"ZADD zset 1 m 2 n", b"HSET hash f v g w", b"HEXPIRE hash 100 FIELDS 1 f"],
+    *[b"HINCRBY hash n 4", b"XADD stream 5-1 f v", b"XGROUP CREATE stream g 0"],
+]
+"""Commands that leave a key of each type, for valid samples of stored data."""
 
 
 def spoil(rng: Random, data: bytes, tempting: Sequence[bytes] = TEMPTING) -> bytes:

@@ -5,8 +5,7 @@ from random import Random
 
 import hiredis
 
-from tests.fuzz.spoiling import RUNS, TEMPTING, fuzz, spoil
-from tests.fuzz.test_files import WRITES
+from tests.fuzz.spoiling import RUNS, TEMPTING, WRITES, fuzz, spoil
 from tests.unit.commands.payloads import PAYLOADS
 from trio_dynomite.commands.dump.dump import decode, sealed
 from trio_dynomite.errors import CommandError

@@ -8,7 +8,7 @@ from random import Random
 from struct import Struct
 from zlib import crc32
 
-from tests.fuzz.spoiling import RUNS, fuzz, spoil, spoil_packed
+from tests.fuzz.spoiling import RUNS, WRITES, fuzz, spoil, spoil_packed
 from tests.unit.hints.log_subject import Life
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.stamp import HybridClock
@@ -28,18 +28,6 @@ from trio_dynomite.topology.partitioner import make
 
 PARTITIONER = make("slots", "{}")
 _NUMBER = Struct(">I")
-WRITES = [
-    *[
-        b"SET string 1",
-        b"INCR string",
-        b"SET short x EX 100",
-        b"SET gone 1",
-        b"DEL gone",
-        b"RPUSH list a b c",
-    ],
-    *[b"SADD set x y", b"ZADD zset 1 m 2 n", b"HSET hash f v g w", b"HEXPIRE hash 100 FIELDS 1 f"],
-    *[b"HINCRBY hash n 4", b"XADD stream 5-1 f v", b"XGROUP CREATE stream g 0"],
-]
 
 
 def spoil_frames(rng: Random, data: bytes, mark: bytes, seal: Callable[[bytes], bytes]) -> bytes:

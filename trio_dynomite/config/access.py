@@ -1,6 +1,6 @@
-"""What must hold in `[access]`: users can be told apart, their rules are understood, and nobody is forgotten.
+"""Checks of `[access]`: unique names, valid rules, and a password if other machines can connect.
 
-What a rule means is known only where all commands are, and these are many: `load` comes here when it must.
+Checking rules needs the large table of commands, so `load` imports this module only when necessary.
 """
 
 from collections.abc import Iterator
@@ -16,7 +16,7 @@ from trio_dynomite.errors import CommandError
 
 
 def check_access(access: Access) -> Iterator[Problem]:
-    """Users can be told apart, and their rules are understood."""
+    """Check that users have unique names and valid rules."""
     first: dict[str, int] = {}
     for index, user in enumerate(access.users):
         at = first.setdefault(user.name, index)
@@ -53,7 +53,7 @@ def _rule_mistakes(user: UserSettings) -> Iterator[str]:
 
 
 def check_protection(access: Access, nodes: Numbered) -> Iterator[Problem]:
-    """Nobody reads and changes everything from another machine unless that is said in so many words."""
+    """Check that other machines need a password, unless `allow_unprotected` is set."""
     reachable = [f"{node.name} ({node.host})" for _, node in nodes if not is_loopback(node.host)]
     users = Users()
     users.configure(access.definitions)

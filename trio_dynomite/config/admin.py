@@ -17,13 +17,13 @@ if TYPE_CHECKING:
 
 VIEWER, OPERATOR = "viewer", "operator"
 ROLES = (VIEWER, OPERATOR)
-"""Who reads, and who changes things, too."""
+"""A viewer can read; an operator can also make changes."""
 
 Role = Annotated[str, "role"]
 
 
 def role(value: object) -> str:
-    """What a token is good for."""
+    """Read a token's role."""
     return kinds.one_of(kinds.text(value), ROLES)
 
 
@@ -36,7 +36,7 @@ class AdminToken:
     """One `[[admin.tokens]]` table."""
 
     name: kinds.Name
-    """The log has it when somebody changes something."""
+    """Logged with each change that is made with this token."""
     role: Role
     token: kinds.Password = field(repr=False)
 
@@ -48,13 +48,13 @@ class Admin:
     host: kinds.Host = "127.0.0.1"
     """The address to listen on: only this machine, unless another one is given."""
     token: kinds.Password | None = field(default=None, repr=False)
-    """An operator's: whoever changes something has to send one."""
+    """An operator's token. Changes need one."""
     tokens: tuple[AdminToken, ...] = ()
     """More of them, with names and roles."""
     open_reads: kinds.Flag = False
-    """May everybody read without a token, whoever reaches the port?"""
+    """Whether reading needs no token, from any machine."""
     open_changes: kinds.Flag = False
-    """May everybody change something without a token, as in Dynomite?"""
+    """Whether changes need no token, as in Dynomite."""
 
     @property
     def known(self) -> tuple[AdminToken, ...]:
@@ -65,7 +65,7 @@ class Admin:
 
     @property
     def is_open(self) -> bool:
-        """Was it said in so many words that reading needs no token?"""
+        """Whether the configuration explicitly allows reading without a token."""
         return self.open_reads or self.open_changes
 
     def guards_reading(self, *, has_secret: bool) -> bool:
@@ -77,7 +77,7 @@ class Admin:
 
 
 def check_admin(admin: Admin, peers: Peers, nodes: Sequence[tuple[int, NodeSettings]]) -> Iterator[Problem]:
-    """Tokens can be told apart, and other machines need one."""
+    """Check that tokens are unique, and that there is one if other machines need it."""
     names: dict[str, int] = {}
     owners = {} if admin.token is None else {admin.token: "admin.token"}
     for index, each in enumerate(admin.tokens):

@@ -1,4 +1,4 @@
-"""`[gossip]`: how nodes tell each other who lives."""
+"""`[gossip]`: failure detection over UDP."""
 
 from attrs import frozen
 
@@ -7,22 +7,22 @@ from trio_dynomite.config import kinds
 
 @frozen(kw_only=True)
 class Gossip:
-    """`[gossip]`: how nodes tell each other who lives; what each means is `docs/gossip.md`."""
+    """`[gossip]`; `docs/gossip.md` explains each setting."""
 
     interval: kinds.Seconds = 0.3
-    """Between two probes of a node; a probe without an answer for so long makes a suspect."""
+    """Time between two probes. A member that does not answer within it becomes a suspect."""
     probe_timeout: kinds.Seconds = 0.15
     """How long a probe waits before others are asked to try."""
     indirect_probes: kinds.Count = 3
     """How many others are asked."""
     suspicion_multiplier: kinds.Count = 4
-    """How many intervals a suspect has, at least, to contradict."""
+    """The minimum number of intervals that a suspect has to refute the suspicion."""
     fanout: kinds.Count = 3
-    """How many members fresh news is told at once."""
+    """The number of members to which news is sent immediately."""
     exchange_interval: kinds.Seconds = 10.0
-    """Between two comparisons of all that is known with somebody."""
+    """Time between two exchanges of the whole member table."""
     dead_interval: kinds.Seconds = 2.0
-    """Between two attempts to reach somebody dead."""
+    """Time between two attempts to reach a dead member."""
     remember: kinds.Seconds = 86400.0
     """How long the dead and those who left are remembered."""
     datagram: kinds.Bytes = 1300

@@ -57,7 +57,7 @@ POLICIES = (
     *("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl"),
     *("allkeys-lru", "allkeys-lfu", "allkeys-random", "noeviction"),
 )
-"""What is evicted when memory is full, in Redis's words."""
+"""Redis's eviction policies."""
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*", re.ASCII)
 
@@ -196,7 +196,7 @@ def size_or_zero(value: object) -> int:
 
 
 def policy(value: object) -> str:
-    """What is evicted when memory is full."""
+    """Read an eviction policy."""
     return one_of(text(value), POLICIES)
 
 
@@ -211,7 +211,7 @@ def partitioner(value: object) -> str:
 
 
 def primaries(value: object) -> str:
-    """Who leads: every rack its share, or the first rack that lives all of it."""
+    """Read where the primaries are: spread over all racks, or in the first rack that is up."""
     return one_of(text(value), PRIMARIES)
 
 

@@ -103,7 +103,7 @@ def _access_mistakes(access: Access, nodes: checks.Numbered) -> Iterable[Problem
 
 
 def _uses_tls(tree: dict[str, Any]) -> bool:
-    """Is a certificate needed, or may one be?"""
+    """Whether a certificate may be needed."""
     has_port = any(name.endswith("_tls_port") for table in sources.node_tables(tree) for name in table)
     peers = tree.get("peers")
     return has_port or "tls" in tree or (isinstance(peers, dict) and "tls" in peers)
@@ -127,7 +127,7 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
     (check_admin, ("admin", "peers", "nodes")),
     (_access_mistakes, ("access", "nodes")),
 )
-"""What must hold, and between which sections."""
+"""The checks, with the sections that each one needs."""
 
 
 def settle(tree: dict[str, Any], problems: list[Problem]) -> Settings | None:

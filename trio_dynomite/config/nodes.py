@@ -38,9 +38,9 @@ class NodeSettings:
     memcached_tls_port: kinds.PortOrZero = 0
     admin_tls_port: kinds.PortOrZero = 0
     announce_host: kinds.Host | None = None
-    """The address that peers and clients are told, where it is not `host`."""
+    """The address announced to peers and clients, if it is not `host`."""
     announce_client_port: kinds.Port | None = None
-    """The port that clients are told, where it is not `client_port`: behind `docker -p`, or NAT."""
+    """The port announced to clients, if it is not `client_port`: behind `docker -p`, or NAT."""
     announce_peer_port: kinds.Port | None = None
     """The same for peers."""
     storage: kinds.Engine | None = None
@@ -65,5 +65,5 @@ def implied_shard_port(client_port: int) -> int:
 
 
 def listening_address(node: NodeSettings) -> str:
-    """The address that tells which machine `node` is on: `host`, unless that means every address."""
+    """The address that identifies the machine of `node`: `host`, unless that means every address."""
     return node.announced if is_wildcard(node.host) else node.host

@@ -42,6 +42,6 @@ def shown_certificate(settings: Settings, can_read: Callable[[str], bool]) -> tu
 
 
 def client_tls(settings: Settings, can_read: Callable[[str], bool]) -> dict[str, Any]:
-    """What `client.options` has for TLS on those ports."""
+    """The TLS settings of a client (`client.options`) for these ports."""
     cert, key = shown_certificate(settings, can_read)
     return {"tls": True, "tls_ca": settings.tls.ca, "tls_cert": cert, "tls_key": key}

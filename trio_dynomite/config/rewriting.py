@@ -157,7 +157,7 @@ def _last_setting(lines: list[str], block: tuple[int, int]) -> int:
 
 
 def _check(text: str, edits: Sequence[AnyEdit]) -> None:
-    """What was inserted stands where it belongs: a line that looks like a header may be part of a text."""
+    """Check that the edit is in the right section: a line like a header may be part of a string."""
     try:
         tree = tomli.loads(text)
     except tomli.TOMLDecodeError as error:

@@ -2,7 +2,7 @@
 
 They are read before anything else looks at the tree, so that a setting has one form only. The path of a file
 starts from where `cluster.toml` is. Its byte-order mark and last line break are no part of the password.
-Spaces at an end are part of it, as they always were, and whoever starts a node is told so.
+Spaces at either end are part of it, and cause a warning at the start.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -40,7 +40,7 @@ def resolve(
 
 
 def visible(overrides: Iterable[str]) -> Iterator[str]:
-    """What to say about secrets that were given as `section.key=value` on the command line."""
+    """Warnings about secrets that were given as `section.key=value` on the command line."""
     for section, key in _SINGLE:
         if any(given.partition("=")[0].strip() == f"{section}.{key}" for given in overrides):
             yield (
@@ -85,7 +85,7 @@ def _read_file(path: Path) -> str:
 
 
 def _odd(password: str) -> str:
-    """What somebody hardly typed on purpose."""
+    """Find characters that were probably not typed on purpose."""
     if "\n" in password or "\r" in password:
         return "has line breaks"
     if password != password.strip():

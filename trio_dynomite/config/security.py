@@ -19,7 +19,7 @@ NONE, DATACENTERS, RACKS, ALL = "none", "datacenters", "racks", "all"
 SCOPES = (NONE, DATACENTERS, RACKS, ALL)
 """Which connections between nodes use TLS; Dynomite's `secure_server_option`."""
 SECRET_LEAST = 16
-"""Characters of a peer secret: whoever can record a handshake may try shorter ones until one fits."""
+"""The minimum length of a peer secret. A shorter one could be guessed from a recorded handshake."""
 MAKE_SECRET = "head -c 32 /dev/urandom | base64"
 OPTIONAL, REQUIRED = "optional", "required"
 CLIENT_CERTIFICATES = (NONE, OPTIONAL, REQUIRED)
@@ -65,7 +65,7 @@ class Peers:
     """`[peers]`: what nodes must prove to each other."""
 
     secret: Secret | None = field(default=None, repr=False)
-    """All nodes know it, and nobody else: who does not cannot join, write or ask who the members are."""
+    """Shared by all nodes. A caller without it cannot join, write or list the members."""
     tls: Scope = NONE
     """Which connections between nodes use TLS, with certificates on both ends."""
     strict: kinds.Flag = True
@@ -83,7 +83,7 @@ class Tls:
     ports: TlsPorts = ()
     """Ports that speak TLS instead of plain text."""
     client_certificates: ClientCertificates = NONE
-    """Are clients asked for a certificate of `ca`?"""
+    """Whether clients are asked for a certificate of `ca`."""
 
     def of_node(self, name: str) -> Tls:
         """With the paths of node `name`."""

@@ -96,16 +96,16 @@ class Redis:
     tls_key: kinds.Folder | None = None
     """A certificate to show, and its key."""
     tls_verify: kinds.Flag = True
-    """Must the server's certificate be good, and for its host?"""
+    """Whether the server's certificate must be valid, and for its host."""
     memory: kinds.BytesOrZero = 0
-    """What a managed server may take (Redis: maxmemory); 0: no limit."""
+    """The memory limit of a managed server (Redis: maxmemory); 0: no limit."""
     memory_policy: kinds.Policy = "noeviction"
     modules: Modules = ()
-    """What a managed server is to load: paths, each with its arguments."""
+    """The modules that a managed server loads: paths, each with its arguments."""
     append_only: AppendOnly = "everysec"
     """When a managed server's append-only file is synced; "no": there is none."""
     silent_after: kinds.Seconds = 2.0
-    """A server that owes an answer without a sign of life for so long is given up."""
+    """The connection is closed if a reply is due and the server is silent for this time."""
     output: kinds.Bytes = 256 * 2**20
     """Unsent bytes to it that are too many, if that lasts as long."""
 
@@ -117,7 +117,7 @@ class Memcached:
     server: kinds.Folder = MANAGED
     address: Address | None = None
     memory: kinds.Bytes = 64 * 2**20
-    """What a managed server keeps."""
+    """The memory limit of a managed server."""
     item_size: kinds.Bytes = 2**20
     """The largest item of a managed server."""
     warm_up: kinds.SecondsOrZero = 300.0
@@ -127,7 +127,7 @@ class Memcached:
 
 
 def check_redis(redis: Redis, *, is_external: bool) -> Iterator[Problem]:
-    """What is said of an external server needs one; `is_external`: some node has one."""
+    """Check that settings for an external server are used only with one; `is_external`: a node has one."""
     if not is_external:
         for name in ("username", "password", "tls"):
             if getattr(redis, name):

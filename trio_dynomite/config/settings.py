@@ -1,4 +1,4 @@
-"""What can be set, its defaults, and what the settings say about the cluster.
+"""All settings with their defaults, and the values that follow from them.
 
 One frozen class a section of `cluster.toml`, one attribute a key. Every duration is in seconds and every
 size in bytes, whatever the file wrote. `kinds` says what each annotation accepts; `checks` says what must
@@ -38,17 +38,17 @@ class Cluster:
     hash_tag: kinds.HashTag = "{}"
     """The two characters around the part of a key that is hashed; "" hashes whole keys."""
     primaries: kinds.Primaries = "spread"
-    """Which racks lead the keys: each its share, or one of them all."""
+    """Where the primaries are: spread over all racks, or in one."""
     databases: kinds.Count = 16
     """How many numbered databases clients may SELECT; 1: only database 0."""
     seeds: kinds.Seeds | None = None
-    """Whom to ask who else is in the cluster; None: the file names all of its nodes."""
+    """The nodes to ask for the members of the cluster; None: the file lists all nodes."""
     base_port: kinds.Port | None = None
     """From which nodes have the ports that they do not give (`ports.py`)."""
 
     @property
     def spreads(self) -> bool:
-        """Does every rack lead its share?"""
+        """Whether primaries are spread over all racks."""
         return self.primaries == "spread"
 
     @property
@@ -89,17 +89,17 @@ class Timeouts:
     connect: kinds.Seconds = 1.0
     """One attempt to reach a peer."""
     heartbeat: kinds.Seconds = 0.2
-    """Between two signs of life to a peer."""
+    """Time between two heartbeats to a peer."""
     down_after: kinds.Seconds = 2.0
     """A peer silent for this long is down."""
     max_clock_drift: kinds.Seconds = 1.0
-    """A node whose clock is off by more, compared with most others, neither leads nor serves reads."""
+    """A node whose clock differs more from most others is not primary and serves no reads."""
     script: kinds.Seconds = 0.5
     """A script that runs longer is stopped: nothing else happens on its node meanwhile."""
     stop: kinds.SecondsOrZero = 3.0
     """How long a stopping node may finish what it began."""
     idle: kinds.SecondsOrZero = 0.0
-    """A client that asks for nothing for so long is disconnected (Redis: timeout); 0: never."""
+    """A client that is idle for this time is disconnected (Redis: timeout); 0: never."""
     keepalive: kinds.SecondsOrZero = 300.0
     """When the system asks a silent client whether it is there (Redis: tcp-keepalive); 0: never."""
     warm_up: kinds.SecondsOrZero = 10.0
@@ -172,7 +172,7 @@ class Repair:
     read_chance: kinds.Chance = 0.0
     """Of a read at DC_ONE: that the replicas are compared afterwards."""
     tombstone_grace: kinds.SecondsOrZero = 600.0
-    """How long what was deleted is remembered at least; 0: for ever."""
+    """The minimum time that tombstones are kept; 0 keeps them forever."""
 
 
 @frozen(kw_only=True)
@@ -181,7 +181,7 @@ class UserSettings:
 
     name: kinds.UserName
     rules: kinds.Rules = field(default=(), repr=False)
-    """What the user may do, as after ACL SETUSER."""
+    """The user's permissions, as after ACL SETUSER."""
     password: kinds.Password | None = field(default=None, repr=False)
     """A password beside those in the rules; unlike them it may come from a file or the environment."""
 
@@ -191,10 +191,10 @@ class Access:
     """`[access]`: who may do what. What ACL SETUSER changes comes on top of it."""
 
     requirepass: kinds.Password | None = field(default=None, repr=False)
-    """The password of the default user; without it everybody may do everything."""
+    """The password of the default user; without it, every client has all rights."""
     users: tuple[UserSettings, ...] = ()
     allow_unprotected: kinds.Flag = False
-    """May nodes listen beyond their machine though no password is needed?"""
+    """Whether nodes may listen beyond their machine without a password."""
 
     @property
     def definitions(self) -> list[tuple[bytes, list[bytes]]]:
@@ -238,7 +238,7 @@ class Settings:
 
     @property
     def hints_are_durable(self) -> bool:
-        """Are hints in files?
+        """Whether hints are kept in files.
 
         They are of use as long as the records that they are about: a node that starts empty owes nothing."""
         durable = self.hints.durable
@@ -253,7 +253,7 @@ class Settings:
 
     @property
     def is_passthrough(self) -> bool:
-        """Do commands only pass through to a server, which keeps values without stamps?"""
+        """Whether commands only pass through to a server, which keeps values without timestamps."""
         return self.storage.engine == kinds.REDIS and not self.redis.stamps
 
     def uses_tls(self, name: str) -> bool:
@@ -264,7 +264,7 @@ class Settings:
 
     @property
     def records_outlive_node(self) -> bool:
-        """Are the records there when a node starts again?"""
+        """Whether records survive a restart of the node."""
         engine = self.storage.engine
         if self.is_passthrough:
             return False
@@ -314,7 +314,7 @@ class Settings:
         if node.shard_port is not None:
             return node.shard_port
         if node.announce_client_port is not None:
-            return 0  # nobody can tell how that one is to be reached
+            return 0  # its address for clients is unknown
         return self._implied_port(node.client_port)
 
     def _implied_port(self, port: int) -> int:

@@ -311,7 +311,7 @@ class Engine:
     # Changes
 
     def set_state(self, state: NodeState) -> None:
-        """Change this node's state and tell the peers first."""
+        """Change this node's state, and notify the peers first."""
         if state is not self.own.state:
             self.own.state, self.own.state_ms = state, self.turn.now_ms
             self.log("node.state", state=state.name)

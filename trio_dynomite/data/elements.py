@@ -39,7 +39,7 @@ def apply(
     if stamp < record[STAMP]:
         return record
     if record[VALUE] is None and 0 < record[EXPIRES] <= milliseconds(stamp):
-        return None  # whoever did this did not know of what has expired here, and begins anew
+        return None  # the writer did not know of what has expired here, and starts a new collection
     body, type_ = record[COUNTS], payload[0]
     if type(body) is not Cells or body.kind != type_:
         if type(body) is int:

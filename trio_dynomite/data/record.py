@@ -44,7 +44,7 @@ from trio_dynomite.errors import CommandError
 WRONG_TYPE = "WRONGTYPE Operation against a key holding the wrong kind of value"
 
 Count: TypeAlias = tuple[int, int, int]
-"""(origin, sequence, total): `origin` is the stamp at which a node's life began."""
+"""(origin, sequence, total): `origin` is the timestamp at which a run of a node began."""
 Record: TypeAlias = tuple[int, Any, int, int, Any]
 
 STAMP: Final = 0

@@ -73,7 +73,7 @@ class HybridClock:
     def hear(self, stamp: int) -> None:
         """As `observe`, of what a peer says. Raises ValueError at a stamp that no clock can have given."""
         if not 0 <= stamp < _HEARD_MAX:
-            raise ValueError(f"a peer tells of a stamp that no clock has given: {stamp:x}")
+            raise ValueError(f"a peer sent an impossible timestamp: {stamp:x}")
         self.observe(stamp)
 
 

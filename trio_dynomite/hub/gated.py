@@ -55,7 +55,7 @@ class GatedChannel(Channel):
     def refuse(self, number: int) -> None:
         """Close the channel if its output depends on the failed commit `number`."""
         if self._kept and self._kept[-1][0] >= number:
-            self.close("what it was to hear of could not be stored")
+            self.close("the write that its reply depends on could not be stored")
 
     def _let_out(self, parts: list[bytes]) -> None:
         size = sum(map(len, parts))

@@ -1,9 +1,8 @@
-"""Handshakes: connections to a port with TLS, until both sides have agreed.
+"""TLS handshakes of accepted connections.
 
-OpenSSL works for a good part of a millisecond on each, so a thread has it do so: requests of others do not
-wait. Both the thread and the hub are called with whole records only, so thousands of clients that send a byte
-a second cost next to nothing. Nobody else learns of a connection before it is secure, and those who take too
-long make room for others.
+A handshake takes OpenSSL almost a millisecond, so it runs in a thread and requests do not wait for it. The
+thread and the hub wake only for complete records, so thousands of clients that send a byte per second cost
+little. A connection gets its session after the handshake. Slow handshakes are dropped to make room.
 """
 
 from __future__ import annotations
@@ -21,31 +20,31 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.hub.tls import FAILED, TlsPipe, reason_of
-from trio_dynomite.peers.crowd import Crowd
+from trio_dynomite.peers.pending import PendingConnections
 
 if TYPE_CHECKING:
     from trio_dynomite.hub.channel import Channel
     from trio_dynomite.hub.hub import Hub
 
 WAITING_MAX = 512
-"""Connections that may be on their way to agree; one more takes the place of another (`peers/crowd.py`)."""
+"""The most unfinished handshakes. A new one replaces another (`peers/pending.py`)."""
 PATIENCE_S = 10.0
 """How long a whole handshake may take."""
 _EARLY_MAX = 1 << 17
 """Bytes that are kept until there is a whole record, or while the thread is busy."""
 _TOGETHER = 8
-"""Handshakes that the thread goes on with before the hub hears of them."""
+"""Handshakes that the thread continues in one batch."""
 _HEAD = 5
 HANDSHAKE = 22
 """The first byte of a handshake."""
 
 Serve = Callable[[TlsPipe], None]
-"""Given a connection that is secure; opens its handler."""
+"""Called with a secure connection, to open its handler."""
 
 
 @define(eq=False)
-class Newcomer:
-    """A connection whose client has yet to agree."""
+class Handshake:
+    """The handler of a connection during its handshake."""
 
     handshakes: Handshakes
     channel: Channel
@@ -56,34 +55,34 @@ class Newcomer:
     on_failed: Callable[[str], None]
     refusal: bytes
     tls: ssl.SSLObject | None = None
-    """Made for those who speak TLS; it takes OpenSSL longer than accepting the connection."""
+    """Made after the first record, because that takes longer than accepting the connection."""
     incoming: ssl.MemoryBIO = field(init=False)
     outgoing: ssl.MemoryBIO = field(init=False)
     has_begun: bool = False
-    """A record of TLS has come."""
+    """A complete record has arrived."""
     is_queued: bool = False
-    """The thread has it, or will."""
+    """The handshake waits for the thread, or runs there."""
     is_in_work: bool = False
-    """The thread has it now."""
+    """The handshake runs in the thread."""
     outcome: str | None = None
-    """Why the handshake has failed; "": it has not; None: it goes on."""
+    """Why the handshake failed; empty if it succeeded; None if it continues."""
     _early: bytearray = field(factory=bytearray)
     _wakes_at: int = 1
 
     def received(self, data: bytes) -> None:
-        """Bytes of a handshake, or of somebody who does not speak TLS."""
+        """Buffer bytes of the handshake, or refuse a client that does not speak TLS."""
         self._early += data
         if not self.has_begun and self._early[0] != HANDSHAKE:
             if self.refusal:
                 self.channel.write(self.refusal)
             self.channel.close_when_sent()
         elif len(self._early) > _EARLY_MAX:
-            self.channel.close("it sends too much before it has agreed on TLS")
+            self.channel.close("too much data during the TLS handshake")
         else:
             self.go_on()
 
     def go_on(self) -> None:
-        """Have the thread work on what is there, if that is a record."""
+        """Pass the buffered bytes to the thread, once they contain a complete record."""
         early = self._early
         size = _HEAD if len(early) < _HEAD else _HEAD + (early[3] << 8 | early[4])
         if self.is_queued:
@@ -100,14 +99,14 @@ class Newcomer:
         self.handshakes.add_work(self)
 
     def _wake_at(self, count: int) -> None:
-        """Have the system say that there is something to read when so many bytes are there, or the end."""
+        """Have the socket become readable only when `count` bytes have arrived, or at its end."""
         if count != self._wakes_at:
             self._wakes_at = count
-            with suppress(OSError):  # the other side has gone, which reading tells
+            with suppress(OSError):  # the next read reports a closed connection
                 self.channel.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, count)
 
     def work(self) -> None:
-        """Go on with the handshake. Called in the thread."""
+        """Continue the handshake. Called in the thread."""
         try:
             if self.tls is None:
                 self.tls = self.context.wrap_bio(self.incoming, self.outgoing, server_side=True)
@@ -119,7 +118,7 @@ class Newcomer:
             self.outcome = reason_of(error)
 
     def worked(self) -> None:
-        """The thread is done; called in a turn."""
+        """Send the thread's output, and serve or close a finished connection. Called in a turn."""
         self.is_queued = self.is_in_work = False
         if self.channel.is_closed:
             return
@@ -130,7 +129,7 @@ class Newcomer:
         elif self.outcome or self.tls is None:
             self.handshakes.failed += 1
             self.on_failed(FAILED + self.outcome)
-            self.channel.close_when_sent()  # it is told why
+            self.channel.close_when_sent()  # after the alert
         else:
             self.handshakes.done += 1
             self.handshakes.forget(self)
@@ -140,24 +139,24 @@ class Newcomer:
             self.serve(pipe)
 
     def drained(self) -> None:
-        """Nothing waits for room here."""
+        """Do nothing: output is not limited here."""
 
     def closed(self, reason: str) -> None:
-        """It has gone."""
+        """Forget the connection."""
         self.handshakes.forget(self)
 
 
 @define(eq=False)
 class Handshakes:
-    """Those of one node."""
+    """The unfinished handshakes of a node's clients, or of its peers."""
 
     hub: Hub
     done: int = 0
     failed: int = 0
     dropped: int = 0
     """Connections that took too long, or made room for others."""
-    _waiting: Crowd[Newcomer] = field(factory=Crowd)
-    _work: deque[Newcomer] = field(factory=deque)
+    _waiting: PendingConnections[Handshake] = field(factory=PendingConnections)
+    _work: deque[Handshake] = field(factory=deque)
     _wake: trio.Event = field(factory=trio.Event)
 
     def __len__(self) -> int:
@@ -174,41 +173,41 @@ class Handshakes:
         refusal: bytes = b"",
         early: bytes = b"",
     ) -> None:
-        """Somebody has connected, from the address `caller`. Who does not speak TLS is sent `refusal`.
+        """Start the handshake of a connection from the address `caller`. Plain text gets `refusal`.
 
-        `on_failed` is told why they do not agree. `early`: what has come already, while the channel had
-        another handler."""
-        # Those on whom the thread works are about to be served.
+        `on_failed` is called with the reason of a failure. `early` has the bytes that another handler of the
+        channel has already read."""
+        # Handshakes in the thread are about to finish, so they stay.
         if (
             len(self._waiting) >= WAITING_MAX
-            and (one := self._waiting.one_to_go(lambda other: not other.is_in_work)) is not None
+            and (one := self._waiting.one_to_drop(lambda other: not other.is_in_work)) is not None
         ):
-            self._drop(one, "others wait to agree on TLS")
-        newcomer = Newcomer(self, channel, caller, context, serve, on_failed, refusal)
+            self._drop(one, "too many unfinished TLS handshakes")
+        handshake = Handshake(self, channel, caller, context, serve, on_failed, refusal)
         if not self._waiting:
-            self._wake.set()  # somebody has to look at the time now
-        self._waiting.add(newcomer, time.monotonic())
+            self._wake.set()  # the task has to watch the time limit now
+        self._waiting.add(handshake, time.monotonic())
         if early:
-            channel.handler = newcomer
-            newcomer.received(early)
+            channel.handler = handshake
+            handshake.received(early)
         else:
-            channel.open(newcomer)
+            channel.open(handshake)
 
-    def add_work(self, newcomer: Newcomer) -> None:
-        """There is a record to go on with."""
-        self._work.append(newcomer)
+    def add_work(self, handshake: Handshake) -> None:
+        """Queue a handshake for the thread."""
+        self._work.append(handshake)
         self._wake.set()
 
-    def forget(self, newcomer: Newcomer) -> None:
-        """It is secure, or has gone."""
-        self._waiting.discard(newcomer)
+    def forget(self, handshake: Handshake) -> None:
+        """Remove a handshake that has finished or was closed."""
+        self._waiting.discard(handshake)
 
-    def _drop(self, newcomer: Newcomer, reason: str) -> None:
+    def _drop(self, handshake: Handshake, reason: str) -> None:
         self.dropped += 1
-        newcomer.channel.close(reason)
+        handshake.channel.close(reason)
 
     async def run(self) -> None:
-        """Go on with handshakes until cancelled."""
+        """Run handshakes until cancelled."""
         while True:
             if not self._work:
                 with trio.move_on_after(1.0 if self._waiting else float("inf")):
@@ -216,32 +215,32 @@ class Handshakes:
                 self._wake = trio.Event()
             if batch := self._next():
                 await trio.to_thread.run_sync(_work_on, batch)
-            for newcomer in batch:  # a turn for each: others are served in between
-                self.hub.turn(partial(self._worked, newcomer))
+            for handshake in batch:  # a turn for each: others are served in between
+                self.hub.turn(partial(self._worked, handshake))
             self.hub.turn(self._drop_late)
 
-    def _next(self) -> list[Newcomer]:
-        """Some who are still there."""
-        batch: list[Newcomer] = []
+    def _next(self) -> list[Handshake]:
+        """Take the next batch of open connections from the queue."""
+        batch: list[Handshake] = []
         while self._work and len(batch) < _TOGETHER:
-            newcomer = self._work.popleft()
-            if not newcomer.channel.is_closed:
-                newcomer.is_in_work = True
-                batch.append(newcomer)
+            handshake = self._work.popleft()
+            if not handshake.channel.is_closed:
+                handshake.is_in_work = True
+                batch.append(handshake)
         return batch
 
-    def _worked(self, newcomer: Newcomer) -> None:
+    def _worked(self, handshake: Handshake) -> None:
         try:
-            newcomer.worked()
+            handshake.worked()
         except Exception as error:  # as in the hub: it costs one connection, and not the node
             self.hub.on_error(error)
-            newcomer.channel.close("internal error")
+            handshake.channel.close("internal error")
 
     def _drop_late(self) -> None:
-        for late in self._waiting.come_before(time.monotonic() - PATIENCE_S):
-            self._drop(late, "it took too long to agree on TLS")
+        for late in self._waiting.added_before(time.monotonic() - PATIENCE_S):
+            self._drop(late, "the TLS handshake took too long")
 
 
-def _work_on(batch: list[Newcomer]) -> None:
-    for newcomer in batch:
-        newcomer.work()
+def _work_on(batch: list[Handshake]) -> None:
+    for handshake in batch:
+        handshake.work()

@@ -1,4 +1,4 @@
-"""Calling other nodes: connect, agree on TLS, prove that both know the secret, and only then say anything."""
+"""Connect to other nodes, and authenticate them with TLS and the secret before any frame is sent."""
 
 from __future__ import annotations
 
@@ -23,24 +23,24 @@ if TYPE_CHECKING:
 
 Connect = Callable[[], Awaitable[socket.socket]]
 Way = tuple[bool, bool]
-"""With TLS, with a proof of the secret."""
+"""Whether to use TLS, and whether to prove the secret."""
 
 
 class UnprovenError(OSError):
-    """Something answers there that does not prove what it must, or that refuses our own proof."""
+    """The other end failed to authenticate, or rejected this node's secret or certificate."""
 
 
 @define(eq=False)
 class Line:
-    """A connection to another node that nobody serves yet."""
+    """An authenticated connection to another node, without a handler yet."""
 
     pipe: LinkPipe
     certificate: bytes | None = None
-    """What the other node has shown, where TLS is used."""
+    """The other node's certificate (DER), if TLS is used."""
     greeting: Greeting | None = None
 
     def open(self, handler: Handler) -> None:
-        """Serve it. Called in a turn."""
+        """Pass the connection to `handler`. Called in a turn."""
         if self.greeting is None:
             self.pipe.open(handler)  # type: ignore[attr-defined]  # a channel
         else:
@@ -49,11 +49,11 @@ class Line:
 
 @define(eq=False)
 class Greeting:
-    """The handler of a connection until both ends have proved what they must."""
+    """The handler of a connection until both ends are authenticated."""
 
     pipe: Channel | TlsPipe
     names: Sequence[str]
-    """The other node's, and its hosts: one of them must be in its certificate; empty: any will do."""
+    """The other node's name and hosts. Its certificate must have one of them, unless this is empty."""
     others: Collection[str]
     """The names of other nodes, which must not be there."""
     proof: Proof | None
@@ -64,7 +64,7 @@ class Greeting:
     ended: str = ""
 
     def begin(self) -> None:
-        """The connection is there, and secure if it has to be."""
+        """Check the certificate and start the proof. Called after the TLS handshake, if there is one."""
         if isinstance(self.pipe, TlsPipe) and self.names:
             self.failure = why_not(self.pipe.certificate, self.names, self.others) or ""
         if self.failure:
@@ -75,7 +75,7 @@ class Greeting:
             self.pipe.write(self.proof.start())
 
     def received(self, data: bytes) -> None:
-        """Bytes of a proof, or what the other node says early."""
+        """Continue the proof, and keep later bytes for the next handler."""
         if self.proof is None or self.agreed.is_set():
             self._rest += data
             return
@@ -90,17 +90,17 @@ class Greeting:
             self.agreed.set()
 
     def drained(self) -> None:
-        """Nothing waits for room here."""
+        """Do nothing: output is not limited here."""
 
     def closed(self, reason: str) -> None:
-        """The connection has ended."""
+        """Wake the task that waits for the outcome."""
         self.ended = reason
         if reason.startswith(FAILED):
             self.failure = self.failure or reason
         self.agreed.set()
 
     def give_way(self, handler: Handler) -> None:
-        """From now on it is `handler`'s."""
+        """Pass the connection to `handler`, with what has arrived meanwhile."""
         if self.ended:
             handler.closed(self.ended)
             return

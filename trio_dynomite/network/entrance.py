@@ -1,7 +1,7 @@
-"""The entrance of the peer port: who connects proves what this node asks for before anything else is read.
+"""Authenticate connections to the peer port before any frame is read.
 
-The first byte tells TLS, a proof of the secret, and plain frames apart. Until the end of it a connection is a
-stranger's: there are few of them, and they have little time (`peers/strangers.py`).
+The first byte distinguishes TLS, a proof of the secret, and plain frames. Until a connection is
+authenticated, the limits of `peers/strangers.py` apply.
 """
 
 from __future__ import annotations
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 @define(eq=False)
 class Entrance:
-    """That of one node."""
+    """Accepts the connections to a node's peer port."""
 
     roster: Roster
     security: Security
@@ -37,7 +37,7 @@ class Entrance:
     handshakes: Handshakes
 
     def accept(self, channel: Channel, address: str) -> None:
-        """Somebody has connected."""
+        """Handle a new connection."""
         caller = host_of(address)
         if self.security.key is None and not self.security.uses_tls:
             channel.open(self.roster.accept(channel, caller))
@@ -49,7 +49,7 @@ class Entrance:
 
 @define(eq=False)
 class Visitor:
-    """The handler of a connection that has yet to prove something."""
+    """The handler of a connection until it is authenticated."""
 
     entrance: Entrance
     pipe: Channel | TlsPipe
@@ -57,7 +57,7 @@ class Visitor:
     proof: Proof | None = None
 
     def received(self, data: bytes) -> None:
-        """Bytes of a handshake, a proof, or a plain frame."""
+        """Start a handshake or a proof, continue the proof, or refuse the caller."""
         entrance, security = self.entrance, self.entrance.security
         is_plain = isinstance(self.pipe, Channel)
         if self.proof is not None:
@@ -78,7 +78,7 @@ class Visitor:
             self._let_in(data)
 
     def _is_secure(self, pipe: TlsPipe) -> None:
-        """The same connection, with TLS around it."""
+        """Continue inside TLS after the handshake."""
         entrance = self.entrance
         visitor = Visitor(entrance, pipe, self.caller)
         entrance.roster.strangers.came(visitor, entrance.roster.turn.mono_s)
@@ -99,7 +99,7 @@ class Visitor:
             self._let_in(self.proof.rest)
 
     def _let_in(self, data: bytes) -> None:
-        """It may speak the protocol of peers."""
+        """Pass the connection to the handler of frames."""
         self._leave()
         certificate = self.pipe.certificate if isinstance(self.pipe, TlsPipe) else None
         acceptor = self.entrance.roster.accept(self.pipe, self.caller)
@@ -109,7 +109,7 @@ class Visitor:
             acceptor.received(data)
 
     def _why_not(self, certificate: bytes | None, name: str, host: str, place: tuple[str, str]) -> str | None:
-        """Why it is not the node that it says it is; None when it may be."""
+        """Why the caller cannot be the node that it claims to be; None if it can."""
         if certificate is None:
             return self.entrance.security.why_plain_is_refused(place)
         others = self.entrance.roster.members.known.keys() - {name}
@@ -128,8 +128,8 @@ class Visitor:
         self.entrance.roster.strangers.left(self)
 
     def drained(self) -> None:
-        """Nothing waits for room here."""
+        """Do nothing: output is not limited here."""
 
     def closed(self, reason: str) -> None:
-        """It has gone."""
+        """Forget the connection."""
         self._leave()

@@ -4,9 +4,9 @@
     0xD8 | 1 | 12 random bytes | numbered in AES-256-GCM             encrypted, too
     numbered: 8 random bytes of the sender's run | 8 bytes of a number | datagram
 
-The numbers of a run grow, and each is taken once. So whoever records datagrams and sends them again gets
+The numbers of a run grow, and each is accepted once. So a replayed datagram gets
 no answer, and changes nothing. A node that has just started knows no numbers yet: what it takes then is
-outdated, as the incarnations in it tell.
+outdated, which its incarnations show.
 """
 
 from __future__ import annotations
@@ -55,7 +55,7 @@ class _Run:
 
 @define(eq=False)
 class Seal:
-    """That of one node."""
+    """Authenticates, and optionally encrypts, the datagrams of one node."""
 
     secret: bytes = field(repr=False)
     encrypts: bool
@@ -66,13 +66,13 @@ class Seal:
     _run: bytes = field(factory=lambda: os.urandom(_RUN_BYTES))
     _sent: int = 0
     _runs: dict[bytes, _Run] = field(factory=dict)
-    """Those of other nodes; the one that was heard last stands last."""
+    """The runs of other nodes, the most recently heard one last."""
 
     def __attrs_post_init__(self) -> None:
         self._key = key_of(self.secret, b"gossip")
 
     def close(self, data: bytes) -> list[bytes]:
-        """What to send in the place of a datagram."""
+        """Return the datagrams to send for `data`."""
         self._sent += 1
         numbered = self._run + self._sent.to_bytes(_NUMBER_BYTES, "big") + data
         if self.encrypts:
@@ -83,7 +83,7 @@ class Seal:
         return [sealed] if self.strict else [sealed, data]
 
     def open(self, data: bytes) -> bytes | None:
-        """The datagram in what has come; None: nobody of this cluster has sent it now."""
+        """Return the content of a datagram; None if it is forged or replayed."""
         numbered: bytes | None
         if data[:2] == _SIGNED:
             numbered = data[2 + _MAC_BYTES :]

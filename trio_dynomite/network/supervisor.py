@@ -1,8 +1,8 @@
-"""A task per peer: it owns the connection's life, and the scope in which everything with that peer lives.
+"""A task per peer, which owns the connection and the cancel scope of all work with that peer.
 
 Connect, hand the socket to the hub, wait until the link ends, and again with back-off and jitter. The roster
 decides; when it declares the peer down it cancels the scope: the link closes in that turn, what was in
-flight is resolved, what was owed becomes hints. The next round opens a new scope.
+flight is resolved, and unacknowledged writes become hints. The next round opens a new scope.
 """
 
 from __future__ import annotations

@@ -42,11 +42,9 @@ def fingerprint_of(settings: Settings, partitioner: Partitioner, able: Capabilit
     """Return what all nodes of a cluster must have in common, as a readable text."""
     fingerprint = f"{partitioner.fingerprint}, primaries: {settings.cluster.primaries}"
     if not able.has_types:
-        return fingerprint + ", memcached storage"  # who keeps more could not rely on it
+        return fingerprint + ", memcached storage"  # nodes that store more types could not rely on it
     if not able.has_stamps:
-        return (
-            fingerprint + ", redis.stamps: false"
-        )  # who has stamps understands nothing of what is said there
+        return fingerprint + ", redis.stamps: false"  # nodes with timestamps cannot apply its effects
     return fingerprint
 
 
@@ -102,7 +100,7 @@ def build_engine(
     roster.members = Members(roster, known, partial(adopt, engine))
     if settings.cluster.seeds is not None:
         roster.members.open(settings.timeouts.warm_up)
-    if store.capabilities.can_list:  # else nobody can tell what differs
+    if store.capabilities.can_list:  # otherwise replicas cannot be compared
         engine.repair.interval_s, engine.repair.rate = settings.repair.interval, settings.repair.rate
         engine.repair.tombstones.grace_s = settings.repair.tombstone_grace
     if settings.repair.read_chance and not store.capabilities.is_remote:

@@ -1,9 +1,9 @@
 """A node: the composition root. Every part is made here, and every task started here, by name.
 
-What few nodes have (memcached's clients, seeds, a server for the records) is imported by those that have it.
+Optional parts (memcached's protocol, seeds, storage servers) are imported only by nodes that use them.
 
 `run` reads as a list, in start order. Stop runs in reverse: stop accepting, finish what clients wait for,
-tell the peers goodbye, close everything.
+notify the peers, close everything.
 """
 
 from __future__ import annotations
@@ -71,7 +71,7 @@ class NodeProcess:
     settings: Settings
     name: str
     managed: ManagedServer | None = None
-    """The server that keeps its records, if it has one of its own; it outlives this life."""
+    """The node's own storage server, if it has one. It outlives a session with it."""
     engine: Engine = field(init=False)
     hub: Hub = field(init=False)
     pulse: Pulse = field(init=False)
@@ -176,7 +176,7 @@ class NodeProcess:
             self.engine.begin(*both_clocks())
 
     def _make_service(self) -> StorageSession | None:
-        """What keeps this node's records, if it does not keep them itself."""
+        """Make the session with the storage server, if the node has one."""
         if not self.engine.store.capabilities.is_remote:
             return None
         from trio_dynomite.node.storage_session import open_session
@@ -184,7 +184,7 @@ class NodeProcess:
         return open_session(self.settings, self.managed, self.hub, self.engine.store)
 
     def _make_connections(self) -> None:
-        """What accepts connections, and what makes them."""
+        """Make the listeners, and the caller of other nodes."""
         settings, server = self.settings, self.server
         if settings.uses_tls(self.name):
             self.certificates = Certificates(settings.tls)
@@ -249,7 +249,7 @@ class NodeProcess:
         self.engine.internal_errors += 1
         log.error("a connection was closed by a mistake in the node", exc_info=error)
 
-    # What happens
+    # Callbacks
 
     def _on_state(self, state: NodeState) -> None:
         self.gossip.gossip.announce(time.monotonic(), state=state)
@@ -277,7 +277,7 @@ class NodeProcess:
     # Tasks
 
     async def _ask_seeds(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Find out who is in the cluster, where the configuration does not tell."""
+        """Ask the seeds for the members, if the configuration has seeds."""
         if self.settings.cluster.seeds is None:
             task_status.started()
             return
@@ -316,7 +316,7 @@ class NodeProcess:
                     services.start_soon(self.peer_handshakes.run, name="peer handshakes")
                 self.listeners.peers.open()
                 await services.start(self.gossip.run, name="gossip")
-                for supervisor in known:  # who joins meanwhile has been begun already
+                for supervisor in known:  # peers that join meanwhile start their own
                     await services.start(supervisor.run)
                 await services.start(self._ask_seeds)
                 async with trio.open_nursery() as starting:
@@ -340,7 +340,7 @@ class NodeProcess:
             collector.forget(pauses)
 
     async def _open_storage(self, service: StorageSession, stop: trio.Event) -> None:
-        """Learn what the server has; when it is lost, this life is over."""
+        """Read what the storage server has. If the connection is lost, all tasks end."""
         service.on_lost = self.services.cancel_scope.cancel
         async with trio.open_nursery() as starting:
             starting.start_soon(self._stop_early, stop, self.services.cancel_scope)

@@ -33,19 +33,19 @@ class Reload:
     read: Callable[[], Settings]
     """Raises ConfigError."""
     file: ConfigFile | None = None
-    """What CONFIG REWRITE writes to; None: nothing."""
+    """The file that CONFIG REWRITE writes, if any."""
     settings: Settings = field(init=False)
     """As they were read last."""
     node: NodeProcess | None = None
-    """The life that goes by them."""
+    """The running node."""
     _at_start: Mapping[str, bytes] = field(factory=dict, init=False)
-    """The parameters of that life before CONFIG SET changed any."""
+    """The node's parameters before CONFIG SET changed any."""
 
     def __attrs_post_init__(self) -> None:
         self.settings = self.started_with
 
     def begin(self, node: NodeProcess) -> None:
-        """A life begins, with the settings that the process was started with."""
+        """Follow a node that starts, with the settings of the process's start."""
         self.node = node
         put_in_force(node.server, self.started_with, self.settings)
         self._at_start = parameters(node.server)
@@ -81,7 +81,7 @@ class Reload:
     # CONFIG REWRITE
 
     def _rewrite(self, node: NodeProcess, file: ConfigFile, done: Callable[[bytes], None]) -> None:
-        """Write what was changed since the file was read, and tell `done` the reply. Called in a turn."""
+        """Write the changes since the file was read, and call `done` with the reply. Called in a turn."""
         try:
             edits = rewrite.edits(node.server, self.settings)
         except UnicodeDecodeError:

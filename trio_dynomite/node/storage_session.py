@@ -175,7 +175,7 @@ def facts_of(connection: Connection, managed: ManagedServer | None) -> dict[str,
 
 
 def _managed_redis(redis: Redis, folder: Path) -> ManagedServer:
-    # Without stamps every life of the node begins with an empty server.
+    # Without timestamps, every session begins with an empty server.
     options = RedisOptions(
         memory=redis.memory,
         policy=redis.memory_policy,

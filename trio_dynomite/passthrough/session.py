@@ -77,7 +77,7 @@ class Group(Place):
         replicated: Sequence[Replicated],
         requests: int,
     ) -> None:
-        # By hand, for it is made for every request: only what anybody looks at in a group.
+        # Written out because it runs for every request: only the fields that a group needs.
         self.client, self.engine, self.size, self.replicated = client, engine, size, replicated
         self.flushes = engine.passthrough.flushes
         self.reply = self.batch = None

@@ -86,7 +86,7 @@ class PassthroughStore(Store):
         """The gate for acknowledgements: they mean that the server has run the writes."""
         return self.applied
 
-    # A life begins
+    # Start of a session
 
     def begin(self, then: Callable[[], None]) -> None:
         """Empty the database, if that is allowed, and call `then`."""
@@ -96,7 +96,7 @@ class PassthroughStore(Store):
                 return
             marked, size, library, databases = replies
             if mistake := next(filter(None, map(failed, replies)), ""):
-                self.connection.close(f"the server refuses to tell what it has: {mistake}")
+                self.connection.close(f"the server refuses to list its contents: {mistake}")
             elif size == b":0\r\n" or marked == b":1\r\n" or _is_of_earlier_node(library, databases):
                 self._empty(then)
             else:
@@ -127,7 +127,7 @@ class PassthroughStore(Store):
             self._mark_s = now_s + _MARK_EVERY_S
             self.connection.send(_PUT_MARK, _ignore)
 
-    # What clients ask
+    # Requests of clients
 
     def speak(self, resp: int) -> None:
         """Switch the server's replies to this protocol version."""
@@ -135,7 +135,7 @@ class PassthroughStore(Store):
             self._resp = resp
             self.connection.send(_HELLO[resp], _ignore)
 
-    # What peers tell
+    # Effects from peers
 
     def apply(self, origin: int, effects: list[Any]) -> list[bytes]:
         """Run what a peer has sent on the server. The keys of refused writes are deleted."""

@@ -242,7 +242,7 @@ class Acceptor:
         if name not in (None, claimed[0].name):
             return f"you say that you are {name}, and that you are {claimed[0].name}"
         known = self.roster.members.known
-        # Its host is where it is known to be: anybody may say that it has moved to wherever he is.
+        # The known host counts, because a caller can claim to have moved to any address.
         reasons = (
             self.why_not(one.name, known.get(one.name, one).host, (one.datacenter, one.rack))
             for one in claimed

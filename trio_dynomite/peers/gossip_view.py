@@ -98,7 +98,7 @@ class GossipView(NoGossip):
         for event in events:
             member = event.member
             detail = {"at": event.detail} if event.detail else {}
-            if event.kind is not EventKind.CHANGED:  # peers tell us of their states, too
+            if event.kind is not EventKind.CHANGED:  # peers report their states themselves
                 self.roster.log(f"gossip.{event.kind.value}", member=member.name, **detail)
             peer = self.roster.peers.get(member.name)
             if peer is not None and member.status is Status.ALIVE:

@@ -120,7 +120,7 @@ class Identity:
         is_sent = self.run and self.roster.own.abilities
         return [[self.run, self.data, sorted(self.founders)]] if is_sent else []
 
-    # Who calls
+    # Incoming connections
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refusal | None:
         """Why the caller cannot be the first of `members`; None if it can."""
@@ -170,7 +170,7 @@ class Identity:
         is_alive = peer.vouched_s >= peer.rival_s and peer.state is not NodeState.STANDBY
         return _taken(name, peer.node.host, peer.node.peer_port, is_sure=is_alive)
 
-    # Whom this node calls
+    # Outgoing connections
 
     def met(self, peer: Peer, claim: Claim) -> None:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its

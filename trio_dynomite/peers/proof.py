@@ -27,17 +27,17 @@ _NO = bytes(_MAC_BYTES)
 
 
 class ProofError(DynomiteError):
-    """The other end does not know the secret; the text says how it is seen."""
+    """The other end does not know the secret."""
 
 
 def key_of(secret: bytes, purpose: bytes) -> bytes:
-    """A key for one purpose, so that what proves something there proves nothing elsewhere."""
+    """Derive a key for one purpose, so that a proof cannot be reused for another."""
     return hmac.digest(secret, purpose, _DIGEST)
 
 
 @define(eq=False)
 class Proof:
-    """One end of it. No sockets, no chance: `nonce` is the random number."""
+    """One end of the proof. It is pure: `nonce` is its random number."""
 
     key: bytes
     nonce: bytes
@@ -45,16 +45,16 @@ class Proof:
     is_done: bool = False
     """The other end has proved that it knows the secret."""
     rest: bytes = b""
-    """What came behind the proof."""
+    """The bytes that followed the proof."""
     _theirs: bytes | None = None
     _data: bytearray = field(factory=bytearray)
 
     def start(self) -> bytes:
-        """What the caller says first."""
+        """Return the caller's first message."""
         return MAGIC + self.nonce
 
     def feed(self, data: bytes) -> bytes:
-        """What to answer to these bytes. Raises ProofError, whose second argument the other end must get."""
+        """Return the answer to these bytes. Raises ProofError, whose second argument must be sent."""
         self._data += data
         answer = b""
         if self._theirs is None and (piece := self._take(len(MAGIC) + NONCE_BYTES)) is not None:

@@ -20,23 +20,23 @@ if TYPE_CHECKING:
 SPAN_S = 60.0
 ADDRESSES_MAX = 3
 REASONS_MAX = 20
-"""Of one event."""
+"""The most reasons per event and minute."""
 TEXT_MAX = 300
 """Characters of a fact."""
 
 
 @define
 class _Reason:
-    """One that was logged."""
+    """A reason that was logged."""
 
     first_s: float
     lines: set[tuple[str, ...]] = field(factory=set)
-    """The other facts of those who had it."""
+    """The other facts of its lines."""
 
 
 @define(eq=False)
 class Refusals:
-    """Those of one node."""
+    """Limits the log lines about refused connections."""
 
     turn: Turn
     write: Callable[..., None]
@@ -46,7 +46,7 @@ class Refusals:
     _left_out: Counter[str] = field(factory=Counter)
 
     def log(self, event: str, **facts: str) -> None:
-        """Somebody was refused; the last of the facts is the reason."""
+        """Log a refusal, unless it repeats. The last of the facts is the reason."""
         facts = {name: _shortened(fact) for name, fact in facts.items()}
         *who, reason = facts.values()
         if not self._is_news(event, reason, tuple(who)):

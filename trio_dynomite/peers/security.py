@@ -1,4 +1,4 @@
-"""What a node asks of its peers: the secret, TLS, and a certificate for the name that they say."""
+"""The rules for authenticating peers: the secret, TLS, and a certificate for the name that they claim."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ class Security:
     place: tuple[str, str]
     """Datacenter and rack of the node."""
     key: bytes | None = field(init=False, repr=False)
-    """What proves that a node knows the secret; None: there is none."""
+    """The key for proofs of the secret; None without a secret."""
 
     @key.default
     def _made_of_secret(self) -> bytes | None:
@@ -70,7 +70,7 @@ def _names_in(certificate: bytes) -> tuple[str, ...]:
     try:
         extensions = x509.load_der_x509_certificate(certificate).extensions
     except (ValueError, x509.DuplicateExtension, x509.UnsupportedGeneralNameType):
-        return ()  # OpenSSL has taken it, and nobody can tell whose it is
+        return ()  # OpenSSL accepted it, but its names cannot be read
     try:
         uses = extensions.get_extension_for_class(x509.ExtendedKeyUsage).value
         if ExtendedKeyUsageOID.SERVER_AUTH not in uses:

@@ -17,7 +17,7 @@ class RosterSettings:
     peer_output_max: int
     """With more unacknowledged bytes behind the oldest frame, the link is closed."""
     spreads: bool
-    """Every rack leads its share of the ring."""
+    """Whether primaries are spread over all racks."""
     hints_per_peer_max: int
     hints_rate: int
     """Bytes of hints a second that are delivered, to all peers together."""

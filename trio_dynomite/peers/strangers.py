@@ -1,8 +1,8 @@
 """Strangers: connections to the peer port that have yet to say HELLO.
 
 Anybody who can reach the port can open them. So they are few, may send little (`HELLO_MAX`), and have as long
-as a peer may be silent. One too many takes the place of another (`crowd.py`): a peer says HELLO as soon as it
-is connected.
+as a peer may be silent. One too many takes the place of another (`pending.py`): a peer says HELLO as soon as
+it is connected.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
-from trio_dynomite.peers.crowd import Crowd
+from trio_dynomite.peers.pending import PendingConnections
 from trio_dynomite.peers.refusals import Refusals
 
 if TYPE_CHECKING:
@@ -22,7 +22,7 @@ STRANGERS_MAX = 64
 
 
 class Stranger(Protocol):
-    """Who serves such a connection."""
+    """The handler of such a connection."""
 
     @property
     def caller(self) -> str:
@@ -35,36 +35,36 @@ class Stranger(Protocol):
 
 @define(eq=False)
 class Strangers:
-    """Those of one node."""
+    """Limits the number and the time of these connections."""
 
     refusals: Refusals
-    """What is logged of those who are turned away."""
+    """Logs refused connections."""
     patience_s: float
     most: int
     closed: int = 0
-    """Because there were too many, or because they said nothing in time."""
-    _crowd: Crowd[Stranger] = field(factory=Crowd)
+    """Connections that were closed because there were too many, or they were too slow."""
+    _pending: PendingConnections[Stranger] = field(factory=PendingConnections)
 
     def __len__(self) -> int:
-        return len(self._crowd)
+        return len(self._pending)
 
     def came(self, stranger: Stranger, now_s: float) -> None:
-        """Somebody connected."""
-        if len(self._crowd) >= self.most and (one := self._crowd.one_to_go()) is not None:
+        """Add a new connection, and close another if there are too many."""
+        if len(self._pending) >= self.most and (one := self._pending.one_to_drop()) is not None:
             self._close(one, "too many others have not said HELLO")
-        self._crowd.add(stranger, now_s)
+        self._pending.add(stranger, now_s)
 
     def left(self, stranger: Stranger) -> None:
-        """It has said HELLO, or its connection has ended."""
-        self._crowd.discard(stranger)
+        """Remove a connection that has sent HELLO, or was closed."""
+        self._pending.discard(stranger)
 
     def excuse(self, late_s: float) -> None:
-        """This node itself was late: they have so much more time."""
-        self._crowd.excuse(late_s)
+        """Give all connections `late_s` more seconds, because this node did not run."""
+        self._pending.excuse(late_s)
 
     def tick(self, now_s: float) -> None:
         """Close those whose time is over."""
-        for stranger in self._crowd.come_before(now_s - self.patience_s):
+        for stranger in self._pending.added_before(now_s - self.patience_s):
             self._close(stranger, "it did not say HELLO")
 
     def _close(self, stranger: Stranger, reason: str) -> None:

@@ -21,7 +21,7 @@ _NO_LIST = (
 
 @frozen
 class Databases:
-    """Those of a node."""
+    """The numbered databases of a node."""
 
     engine: Engine
     count: int

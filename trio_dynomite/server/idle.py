@@ -19,7 +19,7 @@ _LOOK_S = 1.0
 
 @define(eq=False)
 class IdleClients:
-    """Those of one node."""
+    """Disconnects the idle clients of a node."""
 
     server: Server
     timeout_s: int = 0

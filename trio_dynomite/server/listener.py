@@ -45,7 +45,7 @@ class Listener:
     serve: Callable[[Channel, str], None]
     output_max: int = 64 << 20
     gate: Gate | None = None
-    """What is said here must be safe first."""
+    """Holds output back until storage has confirmed the writes."""
     traffic: Traffic = field(factory=Traffic, kw_only=True)
     keepalive_s: Callable[[], int] = field(kw_only=True, default=lambda: 0)
     """After how many seconds of silence the system asks whether the other side is there; 0: never."""

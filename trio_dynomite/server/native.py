@@ -1,4 +1,4 @@
-"""The native core beside the server: what they tell each other.
+"""The interface between the native core and the server.
 
 The core runs the requests of clients who are free for it. Here it learns, after each turn of Python's,
 whether it may, and where keys belong; and from here come the numbers of what it has run.
@@ -60,7 +60,7 @@ class NativeServer:
             engine.turn.soon(partial(read, fd))
 
     def ended(self) -> None:
-        """A turn of Python's has ended: how is it now?"""
+        """Update the core after a turn in Python."""
         server, engine = self.server, self.server.engine
         keyspace, store = engine.keyspace, engine.keyspace.store
         if engine.table.view is not self._view:
@@ -136,7 +136,7 @@ def native_server(server: Server, begin: Callable[[], None]) -> NativeServer | N
 
 
 def core_of(server: Server) -> str:
-    """What runs quick commands on a node, and why it is not the native core, if it is not."""
+    """Describe which core runs simple commands, and why, if it is not the native one."""
     if server.native is not None:
         return "native"
     why = why_missing() or "the native core needs storage in memory, slots, and no repair.read_chance"

@@ -82,7 +82,7 @@ class Server:
     """Of sessions that chose none."""
     write_level: Level
     snapshots: Saver | None = None
-    """What makes snapshots or backups, where there are any."""
+    """Makes snapshots or backups, if the storage has any."""
     statistics: Mapping[str, object] = field(factory=dict)
     """More numbers for INFO stats, by name; read when asked."""
     session_kind: type[Session] = Session
@@ -103,11 +103,11 @@ class Server:
     """How long clients waited for their replies."""
     history: History = field(init=False)
     work: Work = field(init=False)
-    """What it copies, compares and delivers."""
+    """The progress of syncs, comparisons and hint delivery."""
     troubles: Troubles = field(init=False)
-    """What is wrong here."""
+    """The problems of this node."""
     startup_bytes: int = field(factory=resident_bytes)
-    """What the process held in memory when the node was made."""
+    """The memory of the process when the node was made."""
     certificate_days: Callable[[float], float] = lambda now_s: inf
     """Given the Unix time: days until a certificate of this node expires."""
     protocol_errors: int = 0
@@ -116,7 +116,7 @@ class Server:
     touched: list[Outbox] = field(factory=list)
     """Sessions for which replies have come in this turn."""
     config: dict[str, bytes] = field(factory=dict)
-    """What CONFIG SET was given and CONFIG GET tells."""
+    """The values of CONFIG SET, which CONFIG GET returns."""
     modes: int = 0
     """What takes every session's commands off the short way (`modes`)."""
     databases: Databases = field(init=False)
@@ -124,7 +124,7 @@ class Server:
     users: Users = field(factory=Users)
     scripts: ScriptHost = field(init=False)
     share_users: Callable[[Callable[[], None]], None] = lambda then: then()
-    """Tells the other nodes what was changed about users, and calls what it is given when they know it."""
+    """Sends changes of users to the other nodes, and calls its argument when they have them."""
     rewrite: Callable[[Callable[[bytes], None]], None] | None = None
     """CONFIG REWRITE: writes the configuration file, and calls what it is given with the reply."""
     gate: Gate = permission.refusal
@@ -139,9 +139,9 @@ class Server:
     slowlog: SlowLog = field(factory=SlowLog)
     latency: LatencyMonitor = field(factory=LatencyMonitor)
     tracks_latency: bool = True
-    """How long each command takes is told by INFO latencystats and LATENCY HISTOGRAM."""
+    """Whether INFO latencystats and LATENCY HISTOGRAM report the durations of commands."""
     percentiles: tuple[float, ...] = (50.0, 99.0, 99.9)
-    """Which of them INFO latencystats tells."""
+    """The percentiles in INFO latencystats."""
     is_looking: bool = False
     """A pipeline was slow: for a while each command is timed by itself."""
     _rests_until_s: float = 0.0
@@ -292,7 +292,7 @@ class Server:
         }
 
     def after(self, seconds: float, act: Callable[[], None]) -> None:
-        """Do this in a turn that begins so many seconds from now, or a tick later."""
+        """Run a function in a turn after a delay in seconds, up to a tick late."""
         self._alarms_set += 1
         heappush(self._alarms, (self.engine.turn.mono_s + seconds, self._alarms_set, act))
 
@@ -304,7 +304,7 @@ class Server:
                 session.drain()
 
     def is_shard_of(self, route: Route) -> bool:
-        """Do clients take this node for the primary of `route`?"""
+        """Whether cluster clients take this node for the primary of `route`."""
         return next(iter(alive(replicas_of(route, self.engine), self.engine)), None) is self.engine.node
 
     def forget(self, session: Session) -> None:

@@ -57,7 +57,7 @@ class Session(Paced):
     write_level: Level
     resp: int = 2
     user: User = field(init=False)
-    """Who it is: its permissions count at once when they are changed."""
+    """The client's user. Changes of its permissions apply immediately."""
     name: bytes = b""
     capabilities: bytes = b""
     """Letters of CLIENT CAPA."""
@@ -78,7 +78,7 @@ class Session(Paced):
     tracking: Tracking | None = None
     """What CLIENT TRACKING asked for."""
     transaction: Transaction | None = None
-    """What it has queued since MULTI."""
+    """The commands queued since MULTI."""
     is_executing: bool = False
     """Its command is one of those that EXEC runs, and may not take its time."""
     watched: dict[bytes, int] = field(factory=dict)
@@ -90,7 +90,7 @@ class Session(Paced):
     is_secure: bool = False
     """It is connected with TLS."""
     client: Client | None = None
-    """What the native core knows of it, where there is one."""
+    """The client in the native core, if there is one."""
 
     new_reader: ClassVar[Callable[[Limits], RequestReader]] = RequestReader
     """Makes what reads its requests."""
@@ -152,7 +152,7 @@ class Session(Paced):
             self._offer(self.client)
 
     def _offer(self, client: Client) -> None:
-        """Let the core serve it from here on, if nothing is under way and nobody wants a closer look."""
+        """Let the core serve this client, if no request is pending and no feature needs Python."""
         client.resp, client.read_level, client.write_level = self.resp, self.read_level, self.write_level
         client.is_free = not (
             self.modes
@@ -384,7 +384,7 @@ class Session(Paced):
 
     @property
     def is_blocked(self) -> bool:
-        """Does its command block, or CLIENT PAUSE hold it back?"""
+        """Whether its command blocks, or CLIENT PAUSE holds it back."""
         blocked = bool(self._queue) and self._queue[-1].is_blocked and self._is_put_off
         return blocked or self in self.server.pause.held
 

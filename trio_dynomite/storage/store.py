@@ -119,7 +119,7 @@ class Store(Listing):
     def close(self) -> None:
         """Write the remaining changes and close the storage."""
 
-    # What some engines must have fetched before a turn may look at it: here all is at hand
+    # Remote engines must fetch records before a turn uses them; here, all are available
 
     def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
         """Whether these records are in memory. If not, they are fetched, and `then` is called in a later

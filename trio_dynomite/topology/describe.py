@@ -13,7 +13,7 @@ Row = tuple[str, str, str, str]
 
 
 def describe(view: View) -> str:
-    """Return the racks of each datacenter with each node's tokens and shares, the ranges, and any doubts.
+    """Return the racks of each datacenter with each node's tokens and shares, the ranges, and warnings.
 
     "owns" is the fraction of the ring that a node has a replica of, 100 % for a rack together. "primary" is
     the fraction for which it is the preferred primary, 100 % for a datacenter together.

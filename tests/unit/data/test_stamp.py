@@ -47,7 +47,7 @@ def test_a_full_counter_carries_into_the_milliseconds() -> None:
 @pytest.mark.parametrize("stamp", [(1 << 96) - 1, 1 << 95, 1 << 200, -1])
 def test_no_peer_brings_a_clock_to_the_last_stamps(stamp: int) -> None:
     clock = HybridClock(1)
-    with pytest.raises(ValueError, match="no clock has given"):
+    with pytest.raises(ValueError, match="impossible timestamp"):
         clock.hear(stamp)
     assert clock.last == 1
 

@@ -52,7 +52,7 @@ def read_stream(reader: Reader, form: StreamForm) -> StreamBody:
     require(length == len(body) and last_id >= body.last_id)
     body.last_id, body.added = last_id, length
     if form >= StreamForm.REDIS_7:
-        _id(reader)  # the first id, which the entries tell
+        _id(reader)  # the first id, which follows from the entries
         body.max_deleted_id, body.added = _id(reader), reader.length()
     for _ in range(reader.length()):
         name = reader.string()

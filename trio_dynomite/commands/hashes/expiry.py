@@ -72,7 +72,7 @@ def _notify_moved(ks: Keyspace, key: bytes, *, is_past: bool) -> None:
 
 
 def httl(ks: Keyspace, args: list[bytes]) -> bytes:
-    """HTTL key FIELDS number field [field ...]: seconds left, to the nearest; -1: for ever; -2: no field."""
+    """HTTL key FIELDS number field [field ...]: seconds left, rounded; -1: no expiry; -2: no field."""
     return _times(ks, args, origin_ms=ks.now_ms, unit_ms=1000)
 
 

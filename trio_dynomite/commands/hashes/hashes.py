@@ -145,7 +145,7 @@ def _float(value: bytes | None) -> long_double.LongDouble:
 
 
 def hrandfield(ks: Keyspace, args: list[bytes]) -> bytes:
-    """HRANDFIELD key [count [WITHVALUES]]: a field by chance, or so many (a negative count: with repeats)."""
+    """HRANDFIELD key [count [WITHVALUES]]: one random field, or `count` (negative: with repeats)."""
     if len(args) == 2:
         drawn = ks.hash_at(args[1]).random(1, distinct=True)
         return bulk(drawn[0][0]) if drawn else NULL[ks.resp]

@@ -85,12 +85,12 @@ def conditions_hold(words: set[bytes], when_ms: int, old_ms: int) -> bool:
 
 
 def ttl(ks: Keyspace, args: list[bytes]) -> bytes:
-    """TTL key: seconds left, to the nearest; -1: for ever; -2: no such key."""
+    """TTL key: seconds left, rounded; -1: no expiry; -2: no such key."""
     return _time(ks, args[1], origin_ms=ks.now_ms, unit_ms=1000)
 
 
 def pttl(ks: Keyspace, args: list[bytes]) -> bytes:
-    """PTTL key: milliseconds left; -1: for ever; -2: no such key."""
+    """PTTL key: milliseconds left; -1: no expiry; -2: no such key."""
     return _time(ks, args[1], origin_ms=ks.now_ms, unit_ms=1)
 
 

@@ -35,7 +35,7 @@ def linsert(ks: Keyspace, args: list[bytes]) -> bytes:
 
 
 def lrem(ks: Keyspace, args: list[bytes]) -> bytes:
-    """LREM key count element: remove so many from the left, or (negative) the right; 0: all. How many."""
+    """LREM key count element: remove `count` from the left, or (negative) the right; 0: all."""
     count = signed_argument(args[2])
     key = args[1]
     elements = ks.list_at(key)

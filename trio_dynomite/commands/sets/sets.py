@@ -94,7 +94,7 @@ def _pop(ks: Keyspace, key: bytes, count: int) -> list[bytes]:
 
 
 def srandmember(ks: Keyspace, args: list[bytes]) -> bytes:
-    """SRANDMEMBER key [count]: a member by chance, or so many (a negative count: with repeats)."""
+    """SRANDMEMBER key [count]: one random member, or `count` (negative: with repeats)."""
     if len(args) == 2:
         drawn = ks.set_at(args[1]).random(1, distinct=True)
         return bulk(drawn[0]) if drawn else NULL[ks.resp]

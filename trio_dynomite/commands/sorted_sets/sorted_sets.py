@@ -186,7 +186,7 @@ def _rank_reply(ks: Keyspace, view: SortedSet, member: bytes, rank: int | None, 
 
 
 def zrandmember(ks: Keyspace, args: list[bytes]) -> bytes:
-    """ZRANDMEMBER key [count [WITHSCORES]]: a member by chance, or so many (negative: with repeats)."""
+    """ZRANDMEMBER key [count [WITHSCORES]]: one random member, or `count` (negative: with repeats)."""
     if len(args) == 2:
         drawn = ks.sorted_set_at(args[1]).random(1, distinct=True)
         return bulk(drawn[0][0]) if drawn else NULL[ks.resp]

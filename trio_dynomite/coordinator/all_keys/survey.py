@@ -177,7 +177,7 @@ def _scan(
     found: list[bytes] = []
     looked = 0
     slots = _slots_from(engine, first, last, cursor)
-    if not slots:  # the ring was cut anew, and the cursor is behind this part of it
+    if not slots:  # the ring has changed, and the cursor is behind this part of it
         return [None, found, looked]
     for slot in slots:
         base = slot << PLACE_BITS
@@ -242,7 +242,7 @@ _LOOKS: dict[bytes, Callable[..., Any]] = {KEYS: _keys, COUNT: _count, RANDOM: _
 
 _A_TURN = 500
 _A_REQUEST = 20_000
-"""Keys that are deleted before whoever asks hears how far that has come: it has a deadline."""
+"""Keys that are deleted before progress is reported, because the request has a deadline."""
 
 
 @define(eq=False)

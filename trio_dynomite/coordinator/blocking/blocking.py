@@ -169,7 +169,7 @@ class Blocking:
                     return
         self.leave(peer, values[0])
 
-    # What waits here for others
+    # Commands of other nodes that wait here
 
     def _on_block(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
         token, number, read_level, write_level, resp, args, *until_ms = values
@@ -185,7 +185,7 @@ class Blocking:
         if not route.may_block or (until_ms and until_ms[0] <= self.engine.turn.steady_ms):
             answer([b"moved"])
             return
-        # It comes with its reply, or with None when this node does not lead the keys any more.
+        # The reply is None if this node is no longer primary for the keys.
         done = ReplyTo(lambda reply: answer([b"moved"] if reply is None else [b"done", reply]))
         levels = (Level(read_level), Level(write_level))
         attempt = Request(self.engine, row, args, *levels, resp, None, done)

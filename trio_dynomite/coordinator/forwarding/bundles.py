@@ -185,7 +185,7 @@ class Compared:
             self._end()
 
     def _answer_each(self, unconfirmed: Container[int]) -> None:
-        """Answer the clients one by one; run the doubted reads again, each with its own comparison and
+        """Answer the clients one by one; repeat unconfirmed reads, each with its own comparison and
         repair."""
         engine, bundle, start = self.engine, self.bundle, 0
         terms = _terms(bundle)

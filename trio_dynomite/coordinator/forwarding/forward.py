@@ -261,5 +261,5 @@ def may_wait(route: Route) -> bool:
 def refusal(route: Route, row: Row, caller: Caller) -> bytes:
     """Return the error for a request that no node can serve."""
     if row.write:
-        return nothing_done(route.write_shortfall[caller.write_level] or "no replica can lead")
+        return nothing_done(route.write_shortfall[caller.write_level] or "no replica can become primary")
     return error(f"NOREPLICAS {route.read_shortfall[caller.read_level] or 'no replica can answer'}")

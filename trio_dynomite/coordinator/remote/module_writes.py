@@ -145,7 +145,7 @@ class ModuleWrite(Request):
         if not self.row.write or not route.is_ready or route.stint != self.stint:
             engine.keyspace.effects = None
             engine.execute(row, self.args, self.resp)
-            return self._unknown("another node may have led meanwhile")
+            return self._unknown("another node may have been primary meanwhile")
         need = route.acks[self.write_level]
         if need == VERIFIED and self._can_verify():
             return VerifiedWrite.start(engine, route, row, self.args, self)

@@ -60,11 +60,11 @@ class Invalidation:
             return
         for peer in self.followed.keys() - wanted.keys():
             if peer.is_open:
-                self.broadcasts.send(peer, FOLLOW, [False], _nobody)
+                self.broadcasts.send(peer, FOLLOW, [False], _ignore)
         before, self.followed = self.followed, wanted
         for peer, link in wanted.items():
             if before.get(peer) is not link:
-                self.broadcasts.send(peer, FOLLOW, [True], _nobody)
+                self.broadcasts.send(peer, FOLLOW, [True], _ignore)
         if before:
             self.on_written([FLUSHED])
 
@@ -73,7 +73,7 @@ class Invalidation:
         if self.followed:
             self.on_written(keys)
 
-    # Those who follow this node
+    # Peers that follow this node's writes
 
     def _on_follow(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
         answer(1)
@@ -124,5 +124,5 @@ class Invalidation:
             self.written_keys.listeners.discard(self._notify)
 
 
-def _nobody(answer: Any) -> None:
-    """Nobody waits for the answer."""
+def _ignore(answer: Any) -> None:
+    """Ignore the answer."""

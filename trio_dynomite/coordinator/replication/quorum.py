@@ -102,7 +102,7 @@ class Comparison:
         elif self.route.is_changing:
             self.try_again(f"{self.level.name}: the ring has changed meanwhile")
         else:
-            self._fail(f"{self.level.name}: {lost.name} went away and nobody can take its place")
+            self._fail(f"{self.level.name}: {lost.name} is down, and no other replica can take its place")
 
     def _spares(self) -> list[Peer]:
         others = [peer for peer in self.route.everywhere() if peer not in self.compared]
@@ -301,7 +301,7 @@ class WriteReply(Comparison):
     def _if_still_primary(self, reply: bytes) -> bytes:
         if self.route.is_ready and self.route.stint == self.stint:
             return reply
-        return self.failure(f"{self.level.name}: another node may have led meanwhile")
+        return self.failure(f"{self.level.name}: another node may have been primary meanwhile")
 
 
 @define(eq=False)

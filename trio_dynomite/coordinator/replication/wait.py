@@ -47,10 +47,10 @@ class Acknowledgements:
         def counted(number: int) -> None:
             counts.append(number)
             if len(counts) > 1:
-                answer(min(counts) % _ANY)  # nobody has a copy of anything: 0
+                answer(min(counts) % _ANY)  # 0 if there are no replicas
 
         def heard(answers: list[Any]) -> None:
-            # A node of another datacenter, or an older one, tells no number.
+            # A node of another datacenter, or an older one, returns no number.
             counted(min([number for number in answers if type(number) is int], default=_ANY))
 
         self.broadcasts.send_all(WAIT, [self.node.datacenter, need, timeout_s], heard)

@@ -82,7 +82,7 @@ class Lane:
             request.tried.clear()
         self.go_on()
 
-    # Those under way
+    # Requests in flight
 
     def follows(self, peer: Peer | None) -> bool:
         """Whether a request to `peer` stays in order behind those under way."""

@@ -109,7 +109,7 @@ class Request:
         terms = (caller.read_level, caller.write_level, caller.resp, caller.lanes)
         return cls(engine, row, args, *terms, waiter, deadline_s=deadline_s, **more)
 
-    # Its life
+    # Beginning and end
 
     def begin(self) -> None:
         """Start to wait: count the request and set its deadline."""
@@ -136,7 +136,7 @@ class Request:
         """End the request at its deadline."""
         raise NotImplementedError
 
-    # As the caller of what it leads to
+    # As the caller of its own parts
 
     def note(self, reading: Route | None, change: int) -> None:
         """Ignored: this is a single request."""

@@ -171,7 +171,7 @@ class Route:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
         if self.is_ready and not before:
             self.stint, self.has_acted = self.stint + 1, True
-            self.sent = Batch()  # what is known here may be known to nobody else
+            self.sent = Batch()  # this node may have writes that no other replica has
         elif not self.is_ready:
             self.batch.is_urgent = True  # under the agreement that it was made under
         self.note()

@@ -49,7 +49,7 @@ def within_s(counts: Sequence[int], share: float) -> float | None:
 
 @define(eq=False)
 class Durations:
-    """Those of one node's clients since it started."""
+    """The durations of a node's requests since its start."""
 
     counts: list[int] = field(factory=lambda: [0] * BUCKETS)
     total_s: float = 0.0

@@ -55,7 +55,7 @@ def between(first: Note, last: Note) -> Point:
 
 @define(eq=False)
 class History:
-    """That of one node."""
+    """The recent figures of one node."""
 
     look: Callable[[], Note]
     """Reads the counters."""

@@ -80,7 +80,7 @@ class MemcachedDriver:
         data = rest[:-2]
         token = next((flag[1:] for flag in head.split()[2:] if flag[:1] == b"c"), None)
         if token is None:
-            raise ProtocolError(f"memcached does not tell a key's version: {_shown(head)}")
+            raise ProtocolError(f"memcached did not return a key's version: {_shown(head)}")
         return Entry(_written(data) or (_FOREIGN, data, 0, 0, None), token)
 
     def write(self, key: bytes, entry: Entry, now_ms: int) -> bytes:

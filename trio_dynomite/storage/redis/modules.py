@@ -124,7 +124,7 @@ def replies_in(reply: bytes) -> list[bytes]:
 
 def _became(reply: bytes) -> Became | None:
     if error := failed(reply):
-        raise ProtocolError(f"the server cannot tell what a module has done: {error}")
+        raise ProtocolError(f"the server cannot return the result of a module's command: {error}")
     state = value_in(reply)
     if not state:
         return None

@@ -55,7 +55,7 @@ class ListedStore(RemoteStore):
     def _make_slots(self) -> list[ListedSlot]:
         return [ListedSlot(self.cache, self.driver.check, self.sums, slot) for slot in range(SLOTS)]
 
-    # The beginning of a life
+    # Start of a session
 
     def begin(self, then: Callable[[], None]) -> None:
         """Read what the server has, and call `then`."""

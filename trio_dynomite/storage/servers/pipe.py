@@ -95,7 +95,7 @@ class ServerPipe:
         """Close the connection."""
         self.pipe.close(reason)
 
-    # What the hub tells
+    # Called by the hub
 
     def received(self, data: bytes) -> None:
         """Take bytes from the server."""
@@ -107,7 +107,7 @@ class ServerPipe:
             return
         askers, at, count = self._askers, 0, len(replies)
         if count > self.waiting:
-            self.close(f"the server said what nobody asked for: {replies[-1][:100]!r}")
+            self.close(f"the server sent a reply without a request: {replies[-1][:100]!r}")
             return
         self.answered += count
         self.waiting -= count

@@ -66,7 +66,7 @@ def config_set(session: Session, args: list[bytes]) -> bytes | None:
         act()
     server, shares = session.server, [SHARED[name] for name in acts if name in SHARED]
     for share in shares[:-1]:
-        share(server, lambda: None)  # peers take what they are told in order
+        share(server, lambda: None)  # peers apply messages in order
     return reply_of(session, lambda done: shares[-1](server, lambda: done(OK))) if shares else OK
 
 

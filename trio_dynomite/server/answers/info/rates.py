@@ -9,7 +9,7 @@ _SPAN_S = 1.0
 
 @define
 class Rates:
-    """Those of some counters."""
+    """The rates of some counters."""
 
     totals: Callable[[], Mapping[str, int]]
     """Returns the current counters by name."""

@@ -1,13 +1,14 @@
-"""A crowd: connections that have yet to prove who they are, of which a node keeps only so many.
+"""Connections that are not authenticated yet, and which one to drop when there are too many.
 
-One too many takes the place of the oldest from the address that has the most. So whoever opens thousands
-pushes out its own connections, and a node or client at another address still gets in.
+A new one replaces the oldest from the address that has the most. So a program that opens thousands pushes out
+its own connections, and a node or client at another address still gets in.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
+from itertools import takewhile
 from typing import Generic, Protocol, TypeVar
 
 from attrs import define, field
@@ -25,7 +26,7 @@ T = TypeVar("T", bound=Arrival)
 
 
 @define(eq=False)
-class Crowd(Generic[T]):
+class PendingConnections(Generic[T]):
     """Such connections, the oldest first."""
 
     _since_s: dict[T, float] = field(factory=dict)
@@ -36,30 +37,27 @@ class Crowd(Generic[T]):
         return len(self._since_s)
 
     def add(self, arrival: T, now_s: float) -> None:
-        """It has come."""
+        """Add a new connection."""
         self._since_s[arrival] = now_s
         self._counts[arrival.caller] += 1
 
     def discard(self, arrival: T) -> None:
-        """It is known now, or has gone."""
+        """Remove a connection that is authenticated or closed."""
         if self._since_s.pop(arrival, None) is not None:
             self._counts[arrival.caller] -= 1
             if not self._counts[arrival.caller]:
                 del self._counts[arrival.caller]
 
     def excuse(self, late_s: float) -> None:
-        """All of them have so much more time."""
+        """Give all connections `late_s` more seconds."""
         self._since_s = {arrival: since_s + late_s for arrival, since_s in self._since_s.items()}
 
-    def come_before(self, then_s: float) -> Iterator[T]:
-        """Those who are here since `then_s` or longer."""
-        for arrival, since_s in list(self._since_s.items()):
-            if since_s > then_s:
-                return
-            yield arrival
+    def added_before(self, then_s: float) -> list[T]:
+        """Return the connections that were added at `then_s` or earlier."""
+        return list(takewhile(lambda arrival: self._since_s[arrival] <= then_s, self._since_s))
 
-    def one_to_go(self, may_go: Callable[[T], bool] = lambda arrival: True) -> T | None:
-        """Who has to make room for another; None: nobody may go."""
+    def one_to_drop(self, may_go: Callable[[T], bool] = lambda arrival: True) -> T | None:
+        """Choose the connection to drop; None if `may_go` allows none."""
         most = max(self._counts.values(), default=0)
         candidates = (arrival for arrival in self._since_s if self._counts[arrival.caller] == most)
         return next(filter(may_go, candidates), None) or next(filter(may_go, self._since_s), None)
