@@ -9,7 +9,7 @@ import pytest
 import tomli
 
 from tests.fuzz.spoiling import fuzz, spoil
-from tests.unit.migration.test_convert import RACK, REDIS
+from tests.unit.migration.samples import RACK, REDIS, REDIS_TLS
 from trio_dynomite.config.load import load
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.membership.seeds import parse_seeds
@@ -97,9 +97,10 @@ def test_so_does_what_comes_from_elsewhere(tmp_path: Path) -> None:
     fuzz(read, FROM_OUTSIDE, spoil_text)
 
 
-@pytest.mark.parametrize(("name", "text"), [("dynomite.yml", RACK), ("redis.conf", REDIS)])
+@pytest.mark.parametrize(("name", "text"), [("dynomite.yml", RACK), ("redis.conf", REDIS + REDIS_TLS)])
 def test_what_is_converted_is_a_configuration_or_refused(tmp_path: Path, name: str, text: str) -> None:
     source, target = tmp_path / name, tmp_path / "cluster.toml"
+    (tmp_path / "cluster.secret").write_text("s" * 32)
 
     def read(text: bytes) -> None:
         source.write_bytes(text)

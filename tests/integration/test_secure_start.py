@@ -6,6 +6,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 import httpx
@@ -13,7 +14,7 @@ import pytest
 import redis
 
 from trio_dynomite.admin.application import ENDPOINTS
-from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
+from trio_dynomite.testing.local import HOST, LocalCluster, free_ports, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -41,17 +42,47 @@ def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
     )
 
 
+@contextmanager
+def started(folder: Path) -> Iterator[None]:
+    """Run node1 of the configuration in `folder`."""
+    command = [sys.executable, "-m", "trio_dynomite", "--node", "node1"]
+    environment = {**os.environ, "PYTHONPATH": str(TOP)}
+    with (folder / "log").open("wb") as log:
+        node = subprocess.Popen(command, cwd=folder, env=environment, stdout=log, stderr=log)
+    try:
+        wait_until(lambda: "ready" in (folder / "log").read_text(), "the node serves", timeout_s=60)
+        yield
+    finally:
+        node.send_signal(signal.SIGTERM)
+        node.wait(20)
+
+
+@pytest.mark.ends_within(120)
+def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path) -> None:
+    port, tls_port, peer_port, admin_port = free_ports(4)
+    for words in (["init"], ["node", "redis"], ["client", "shop"]):
+        assert run(tmp_path, "certs", *words, "--folder", "pki").returncode == 0
+    (tmp_path / "redis.conf").write_text(
+        f"bind {HOST}\nport {port}\ntls-port {tls_port}\ntls-cluster yes\nsave 3600 1\n"
+        "tls-ca-cert-file pki/ca.pem\ntls-cert-file pki/redis.pem\ntls-key-file pki/redis.key\n"
+    )
+    done = run(tmp_path, "convert", "redis.conf")
+    text = done.stdout.replace("= 8101\n", f"= {peer_port}\n").replace("= 22222\n", f"= {admin_port}\n")
+    (tmp_path / "cluster.toml").write_text(text)
+    (make_secret,) = [line for line in done.stderr.splitlines() if line.startswith(" ")]
+    subprocess.run(["sh", "-c", make_secret], cwd=tmp_path, check=True)
+    with started(tmp_path):
+        assert run(tmp_path, "cli", "set", "a", "b").stdout == "OK\n"
+        assert run(tmp_path, "cli", str(port), "get", "a").stdout == "b\n"
+        assert run(tmp_path, "cli", "--ca", "pki/ca.pem", str(tls_port), "ping").returncode, "no certificate"
+
+
 @pytest.mark.ends_within(120)
 def test_a_new_cluster_speaks_tls(tmp_path: Path) -> None:
     port = json.loads(run(tmp_path, "init", "--tls", "--nodes", "1", "--json").stdout)["port"]
     for words in (["certs", "init"], ["certs", "node"]):
         assert run(tmp_path, *words).returncode == 0
-    command = [sys.executable, "-m", "trio_dynomite", "--node", "node1"]
-    environment = {**os.environ, "PYTHONPATH": str(TOP)}
-    with (tmp_path / "log").open("wb") as log:
-        node = subprocess.Popen(command, cwd=tmp_path, env=environment, stdout=log, stderr=log)
-    try:
-        wait_until(lambda: "ready" in (tmp_path / "log").read_text(), "the node serves", timeout_s=60)
+    with started(tmp_path):
         assert run(tmp_path, "cli", "set", "a", "b").stdout == "OK\n"
         assert run(tmp_path, "cli", f"{HOST}:{port}", "get", "a").stdout == "b\n"
         assert json.loads(run(tmp_path, "status", "--json").stdout)["answered_by"] == "node1"
@@ -63,9 +94,6 @@ def test_a_new_cluster_speaks_tls(tmp_path: Path) -> None:
         assert refused.returncode == 3
         assert "certificate is not trusted" in " ".join(refused.stderr.split())
         assert run(tmp_path / "elsewhere", *at, "--ca", "../certs/ca.pem").returncode == 0
-    finally:
-        node.send_signal(signal.SIGTERM)
-        node.wait(20)
 
 
 @pytest.fixture

@@ -41,7 +41,10 @@ def run(options: Namespace) -> int:
         return 2
     if options.json:
         without = [{"line": line, "reason": reason} for line, reason in draft.without]
-        sys.stdout.write(json.dumps({"toml": draft.text(), "without": without}, indent=1) + "\n")
+        result = {"toml": draft.text(), "without": without, "todo": draft.todo}
+        sys.stdout.write(json.dumps(result, indent=1) + "\n")
     else:
         sys.stdout.write(draft.text())
+        if not sys.stdout.isatty():  # the user does not see the comments
+            sys.stderr.writelines([f"To do: {step}\n" for step in [*draft.open, *draft.todo]])
     return 0

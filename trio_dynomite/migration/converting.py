@@ -7,6 +7,7 @@ from typing import Any
 import tomli
 
 from trio_dynomite.config.load import settle
+from trio_dynomite.config.security import SECRET_LEAST
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.config.text import read_text
 from trio_dynomite.migration import dynomite_yml, redis_conf
@@ -50,6 +51,9 @@ def _yaml(text: str, path: Path) -> Any:
 def _checked(draft: Draft) -> Draft:
     """Add the problems that `trio-dynomite check` would report, which the user has to solve."""
     problems: list[Problem] = []
-    settle(tomli.loads(draft.text()), problems)
+    tree = tomli.loads(draft.text())
+    if "peers" in tree:
+        tree["peers"]["secret"] = "x" * SECRET_LEAST  # its file does not exist yet; `draft.todo` says so
+    settle(tree, problems)
     draft.open = [f"{'.'.join(map(str, place))}: {message}" for place, message in problems]
     return draft

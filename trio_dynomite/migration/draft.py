@@ -8,7 +8,10 @@ from typing import Any
 
 from attrs import define, field, frozen
 
-_ORDER = ("cluster", "consistency", "storage", "redis", "memcached", "timeouts", "limits", "access", "admin")
+from trio_dynomite.config.load import KEYS
+from trio_dynomite.config.security import MAKE_SECRET
+
+_SECRET = "cluster.secret"
 _WIDTH = 110
 
 
@@ -35,12 +38,22 @@ class Draft:
     """Lines without a counterpart, with the reason."""
     open: list[str] = field(factory=list)
     """Problems that `trio-dynomite check` would report."""
+    todo: list[str] = field(factory=list)
+    """Steps that the user must take before the first start."""
 
     def put(self, name: str, value: Any, why: str) -> None:
         """Set `section.key`, and replace an earlier value."""
         section, _, key = name.partition(".")
         lines = [line for line in self.sections.get(section, []) if line.key != key]
         self.sections[section] = [*lines, Setting(key, value, why)]
+
+    def require_secret(self, why: str) -> None:
+        """Set `peers.secret` to a file that the user creates, so that no secret is printed."""
+        self.put("peers.secret", {"file": _SECRET}, why)
+        self.todo.append(
+            "Create the peer secret beside cluster.toml, and copy it to every machine:\n"
+            f"    (umask 077; {MAKE_SECRET} > {_SECRET})"
+        )
 
     def drop(self, line: str, why: str) -> None:
         """Note a line without a counterpart."""
@@ -53,7 +66,10 @@ class Draft:
             "original line. Lines without a counterpart are listed at the end, with the reason."
         )
         found = [_comment(head), *[_comment(f"STILL TO DECIDE: {problem}") for problem in self.open]]
-        for section in sorted(self.sections, key=_ORDER.index):
+        for step in self.todo:
+            text, *commands = step.splitlines()
+            found.append("\n# ".join([_comment(f"TO DO: {text}"), *commands]))
+        for section in sorted(self.sections, key=list(KEYS).index):
             found.append(_table(f"[{section}]", self.sections[section]))
         found += [_table("[[access.users]]", user) for user in self.users]
         found += [_table("[[nodes]]", node) for node in self.nodes]
@@ -94,9 +110,5 @@ def _value(value: Any) -> str:
         return "{ " + ", ".join([f"{key} = {_value(each)}" for key, each in value.items()]) + " }"
     if isinstance(value, list):
         return "[" + ", ".join(map(_value, value)) + "]"
-    return json.dumps(value)
-
-
-def milliseconds(number: int) -> str:
-    """A duration in the format of `cluster.toml`."""
-    return f"{number // 1000}s" if number % 1000 == 0 else f"{number}ms"
+    # TOML has no escapes for surrogate pairs, and needs one for DEL.
+    return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")

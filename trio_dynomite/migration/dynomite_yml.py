@@ -12,7 +12,9 @@ from typing import Any
 from attrs import define
 
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
-from trio_dynomite.migration.draft import Draft, Setting, milliseconds
+from trio_dynomite.config.security import ALL, DATACENTERS, NONE, RACKS
+from trio_dynomite.config.units import written_ms
+from trio_dynomite.migration.draft import Draft, Setting
 from trio_dynomite.migration.entries import MigrationError
 
 _UNUSED = "Dynomite reads it but does not use it"
@@ -31,6 +33,7 @@ _REASONS: Mapping[str, str] = {
     "dyn_connections": _UNUSED,
     "gos_interval": "gossip finds a dead node within seconds; see [gossip]",
     "enable_gossip": "gossip is always on",
+    "pem_key_file": "each node has its own certificate and key; see [tls]",
     "recon_key_file": _UNUSED,
     "recon_iv_file": _UNUSED,
     "env": "announce_host of each node is the address for the others",
@@ -42,6 +45,7 @@ _REASONS: Mapping[str, str] = {
     "remote_peer_connections": "a node has one connection to each other node",
     "read_repairs_enabled": "replicas are always repaired",
 }
+_SCOPES = {"none": NONE, "datacenter": DATACENTERS, "rack": RACKS, "all": ALL}
 _LEVELS = ("DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM")
 _CLIENT, _PEER, _ADMIN = ("0.0.0.0", 8102), ("0.0.0.0", 8101), ("0.0.0.0", 22222)
 
@@ -80,9 +84,7 @@ class _Conversion:
         self._ring()
         self._each("read_consistency", lambda value, line: self._level("read", value, line))
         self._each("write_consistency", lambda value, line: self._level("write", value, line))
-        self._each(
-            "timeout", lambda value, line: draft.put("timeouts.request", milliseconds(int(value)), line)
-        )
+        self._each("timeout", lambda value, line: draft.put("timeouts.request", written_ms(value), line))
         self._each("max_msgs", lambda value, line: draft.put("limits.requests_in_flight", int(value), line))
         is_memcached = str(pool.get("data_store", 0)) == "1"
         engine = "memcached" if is_memcached else "redis"
@@ -90,7 +92,7 @@ class _Conversion:
         pool.pop("data_store", None)
         self._server(engine)
         self._nodes()
-        self._security()
+        self._each("secure_server_option", self._security)
         for key, value in pool.items():
             reason = _REASONS.get(key, "unknown to Dynomite, perhaps a typo")
             draft.drop(f"{key}: {value}", reason)
@@ -223,14 +225,22 @@ class _Conversion:
                 )
         return found
 
-    def _security(self) -> None:
-        plain = "nodes do not encrypt their connections"
-        for key in ("secure_server_option", "pem_key_file"):
-            line, value = self._line(key), str(self.pool.pop(key, "none"))
-            if key == "secure_server_option" and value != "none":
-                self.draft.drop(line, f"{plain.upper()}: keep peer_port in a private network")
-            elif line:
-                self.draft.drop(line, plain)
+    def _security(self, value: Any, line: str) -> None:
+        draft, scope = self.draft, _SCOPES.get(str(value).lower())
+        if scope is None:
+            raise ValueError
+        if scope == NONE:
+            draft.drop(
+                line, "plain text is the default; on an untrusted network, set peers.secret and peers.tls"
+            )
+            return
+        draft.put("peers.tls", scope, line)
+        draft.require_secret("peers.tls needs it")
+        draft.put("admin.open_reads", True, "as in Dynomite; admin.token instead of this line is safer")
+        draft.todo.append(
+            "Create certificates, and copy certs/ca.pem and each node's two files to its machine:\n"
+            "    trio-dynomite certs init && trio-dynomite certs node"
+        )
 
 
 def _place(node: _Other) -> tuple[str, str, list[int], str, int]:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from attrs import define, field
 
 from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.security import ALL, NONE, OPTIONAL, REQUIRED
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.migration.draft import Draft, Setting
 from trio_dynomite.migration.entries import MigrationError
@@ -17,7 +18,6 @@ from trio_dynomite.server.output import parse_size
 Words = list[str]
 
 _EQUALS = "there are no fixed primaries: all nodes are equal, and each rack has a full copy of the data"
-_CLEAR = "clients speak without TLS here: put a TLS proxy in front, or keep the ports in a private network"
 _SERVICE = "nodes run in the foreground and log to standard error; use your service manager for the rest"
 _FILES = "file names are fixed; storage.path is their directory"
 _CLUSTER = "every node is part of a cluster; [[nodes]] lists them"
@@ -48,10 +48,14 @@ _REASONS: Mapping[str, str] = {
     "daemonize": _SERVICE,
     "supervised": _SERVICE,
     "logfile": _SERVICE,
+    "tls-ca-cert-dir": "put the authorities into one file, tls.ca",
+    "tls-key-file-pass": "nodes need a key without a password: openssl pkey -in OLD -out NEW",
+    "tls-auth-clients-user": "a certificate does not log a client in; clients use AUTH",
     "port": "nodes need a TCP port: 8102 is used instead",
 }
 _KINDS: Mapping[str, str] = {
-    "tls-": _CLEAR,
+    "tls-client-": "a node uses tls.cert and tls.key for all its connections",
+    "tls-": "nodes accept TLS 1.2 and 1.3 with default settings, and reload certificates by themselves",
     "syslog-": _SERVICE,
     "repl-": _EQUALS,
     "replica-": _EQUALS,
@@ -127,8 +131,15 @@ _SIMPLE: Mapping[str, tuple[str, Callable[[str], object]]] = {
     "client-query-buffer-limit": ("limits.client_input", _size),
     "requirepass": ("access.requirepass", str),
 }
+_TLS_FILES = {"tls-ca-cert-file": "tls.ca", "tls-cert-file": "tls.cert", "tls-key-file": "tls.key"}
+_TLS_PEERS = ("tls-cluster", "tls-replication")
+_CLIENT_CERTIFICATES = {"yes": REQUIRED, "optional": OPTIONAL, "no": NONE}
 _ONCE = frozenset(
     [
+        *_TLS_FILES,
+        *_TLS_PEERS,
+        "tls-port",
+        "tls-auth-clients",
         *_SIMPLE,
         "bind",
         "port",
@@ -188,6 +199,7 @@ class _Conversion:
                 self._put(put, *self.found.pop(name))
         self._storage()
         self._node()
+        self._tls()
         for line, name in others:
             is_secret = "auth" in name or "pass" in name
             self.draft.drop(name if is_secret else line, _reason(name))
@@ -197,7 +209,7 @@ class _Conversion:
         where, read = setting
         try:
             self.draft.put(where, read(words[0]), "" if where == "access.requirepass" else line)
-        except ValueError:
+        except (KeyError, ValueError):
             raise MigrationError(f"{self.draft.source}: {line!r} has a value that Redis refuses") from None
 
     def _user(self, line: str, words: Words) -> None:
@@ -244,7 +256,7 @@ class _Conversion:
     def _node(self) -> None:
         """Add the node. Like Redis, it serves only its own machine if there is no password."""
         draft = self.draft
-        bind, port = self.found.pop("bind", None), self.found.pop("port", None)
+        bind = self.found.pop("bind", None)
         announced, protected = (
             self.found.pop("cluster-announce-ip", None),
             self.found.pop("protected-mode", None),
@@ -262,18 +274,56 @@ class _Conversion:
                 Setting("host", "0.0.0.0", line),
                 Setting("announce_host", where, "the address for other nodes"),
             ]
+            draft.require_secret("other machines can reach peer_port")
             if not has_users:
                 draft.put(
                     "access.allow_unprotected", True, f"{protected[0] if protected else ''}, no password"
                 )
         if protected:
             draft.drop(protected[0], _REASONS["protected-mode"])
-        number = int(port[1][0]) if port and port[1][0].isdecimal() else 6379
-        if port and not number:
-            draft.drop(port[0], _REASONS["port"])
-        node.append(Setting("client_port", number or 8102, port[0] if port else "the default"))
-        node += [Setting("peer_port", 8101, ""), Setting("admin_port", 22222, "")]
+        node += [*self._client_ports(), Setting("peer_port", 8101, ""), Setting("admin_port", 22222, "")]
         draft.nodes.append(node)
+
+    def _client_ports(self) -> list[Setting]:
+        """Return the ports for clients. If Redis served only TLS, so does the node."""
+        line, (text, *_) = self.found.pop("port", ("the default", [""]))
+        port = int(text) if text.isdecimal() else 6379
+        tls_line, (text, *_) = self.found.get("tls-port", ("", ["0"]))
+        if not (tls_port := int(text)):
+            if not port:
+                self.draft.drop(line, _REASONS["port"])
+            return [Setting("client_port", port or 8102, line)]
+        del self.found["tls-port"]
+        auth = self.found.pop("tls-auth-clients", ("tls-auth-clients yes, Redis's default", ["yes"]))
+        self._put(("tls.client_certificates", lambda word: _CLIENT_CERTIFICATES[word.lower()]), *auth)
+        if port:
+            return [Setting("client_port", port, line), Setting("client_tls_port", tls_port, tls_line)]
+        self.draft.put("tls.ports", ["client_port"], f"{line}: no plain text")
+        return [Setting("client_port", tls_port, tls_line)]
+
+    def _tls(self) -> None:
+        """Convert TLS between nodes, and the certificates if any connection needs them."""
+        draft, found = self.draft, self.found
+        peers = [name for name in _TLS_PEERS if name in found and found[name][1][0].lower() == "yes"]
+        if peers:
+            if "peers" not in draft.sections:
+                draft.require_secret("peers.tls needs it")
+            draft.put("peers.tls", ALL, "; ".join([found.pop(name)[0] for name in peers]))
+            draft.todo.append(
+                "Before you add nodes, give each a certificate for its name or host, valid for both server"
+                " and client authentication. {node} in tls.cert and tls.key stands for the node's name."
+            )
+        if peers or "tls" in draft.sections:
+            for name, setting in _TLS_FILES.items():
+                if name not in found:
+                    draft.todo.append(f"Set {setting}: nodes need it for TLS, and there is no {name}.")
+                    continue
+                line, (path, *_) = found.pop(name)
+                draft.put(setting, path, line)
+                if not path.startswith("/"):
+                    draft.todo.append(f"Check {setting}: a relative path starts at cluster.toml's directory.")
+        for line, _ in found.values():
+            draft.drop(line, "TLS is off for these connections")
 
 
 def _reason(name: str) -> str:

@@ -6,6 +6,7 @@ import hiredis
 import pytest
 
 from tests.servers import KINDS, connected, shared
+from tests.unit.migration.samples import RACK, REDIS, REDIS_TLS
 from trio_dynomite.cli import command
 from trio_dynomite.config import Settings, load
 from trio_dynomite.launch import command_line
@@ -13,34 +14,16 @@ from trio_dynomite.migration.converting import converted
 from trio_dynomite.migration.entries import MigrationError
 from trio_dynomite.model import Level
 
-RACK = """\
-dyn_o_mite:
-  datacenter: dc
-  rack: rack2
-  dyn_listen: 127.0.0.2:8101
-  dyn_seeds:
-  - 127.0.0.1:8101:rack1:dc:1383429731
-  - 127.0.0.3:8101:rack3:dc:1383429731 third
-  listen: 127.0.0.2:8102
-  servers:
-  - 127.0.0.2:22122:1
-  tokens: '1383429731'
-  secure_server_option: datacenter
-  pem_key_file: conf/dynomite.pem
-  data_store: 0
-  timeout: 1500
-  hash_tag: "{}"
-  read_consistency : dc_quorum
-  write_consistency : DC_SAFE_QUORUM
-  stats_listen: 0.0.0.0:22222
-"""
-
 
 def convert(tmp_path: Path, name: str, text: str) -> tuple[Settings, str]:
     """The settings that `check` finds in the result, and its text."""
     source, target = tmp_path / name, tmp_path / "cluster.toml"
     source.write_text(text, encoding="utf-8")
-    made = converted(source, "db1.example.com").text()
+    draft = converted(source, "db1.example.com")
+    made = draft.text()
+    assert not draft.open
+    if "> cluster.secret" in made:
+        (tmp_path / "cluster.secret").write_text("s" * 32)
     target.write_text(made, encoding="utf-8")
     return load(target, {}), made
 
@@ -56,7 +39,15 @@ def test_a_dynomite_yml_keeps_its_ring_its_levels_and_its_ports(tmp_path: Path) 
         ("127.0.0.3", "rack3", (1383429731,), 8102),
     ]
     assert "trio-dynomite import 127.0.0.2:22122" in text
-    assert "NODES DO NOT ENCRYPT" in text
+
+
+@pytest.mark.parametrize(
+    ("option", "scope"), [("none", "none"), ("rack", "racks"), ("datacenter", "datacenters"), ("all", "all")]
+)
+def test_encrypted_connections_of_dynomite_stay_encrypted(tmp_path: Path, option: str, scope: str) -> None:
+    settings, text = convert(tmp_path, "dynomite.yml", RACK.replace(": datacenter", f": {option}"))
+    assert settings.peers.tls == scope
+    assert (settings.peers.secret is not None) == ("certs node" in text) == (scope != "none")
 
 
 def test_what_a_dynomite_yml_leaves_out_is_as_in_dynomite(tmp_path: Path) -> None:
@@ -86,14 +77,14 @@ def test_every_key_of_dynomite_is_known(tmp_path: Path) -> None:
         read_consistency:DC_ONE write_consistency:DC_ONE stats_listen:127.0.0.1:3 stats_interval:5
         mbuf_size:16384
         max_msgs:200000 datastore_connections:1 local_peer_connections:1 remote_peer_connections:1
-        read_repairs_enabled:true redis_requirepass:secret
+        read_repairs_enabled:true redis_requirepass:sesame
     """
     lines = ["  " + word.replace(":", ": ", 1) for word in keys.split()]
     settings, text = convert(tmp_path, "dynomite.yml", "\n".join(["dyn_o_mite:", *lines]))
     assert settings.cluster.partitioner == "hsieh_unsigned"
     assert settings.members[0].tokens == (1, 2)
     assert "perhaps a typo" not in text
-    assert "secret" not in text
+    assert "sesame" not in text
     assert [name for word in keys.split() if (name := word.partition(":")[0]) not in text] == []
 
 
@@ -103,6 +94,7 @@ def test_every_key_of_dynomite_is_known(tmp_path: Path) -> None:
         ("listen: 5", "not a dynomite.yml"),
         ("dyn_o_mite: {", "line 1"),
         ("dyn_o_mite:\n  read_consistency: TWO", "has a value that Dynomite refuses"),
+        ("dyn_o_mite:\n  secure_server_option: dc", "has a value that Dynomite refuses"),
         ("dyn_o_mite:\n  tokens: 13$4", r"13\$4"),
         ("dyn_o_mite:\n  listen: 0.0.0.0:" + "9" * 5000, "4300"),
         ("dyn_o_mite: " + "[" * 500, "recursion"),
@@ -111,24 +103,6 @@ def test_every_key_of_dynomite_is_known(tmp_path: Path) -> None:
 def test_what_is_no_dynomite_yml_is_refused(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(MigrationError, match=message):
         convert(tmp_path, "dynomite.yml", text)
-
-
-REDIS = """\
-# comment
-bind 0.0.0.0
-port 7000
-requirepass "a long one"
-user shop on ~shop:* +@read
-timeout 30
-databases 4
-maxmemory 2gb
-maxmemory-policy allkeys-lru
-save 900 1 300 10
-appendonly no
-masterauth hidden
-hz 10
-hzz 10
-"""
 
 
 def test_a_redis_conf_keeps_what_has_a_meaning(tmp_path: Path) -> None:
@@ -163,6 +137,43 @@ def test_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
 def test_nobody_gets_in_who_did_not_before(tmp_path: Path, conf: str, host: str, is_open: bool) -> None:
     settings, _ = convert(tmp_path, "redis.conf", conf)
     assert (settings.nodes[0].host, settings.access.allow_unprotected) == (host, is_open)
+    assert (settings.peers.secret is None) == (host == "127.0.0.1")
+
+
+@pytest.mark.parametrize(
+    ("more", "ports", "certificates", "scope"),
+    [
+        ("", (6379, 6380), "required", "none"),
+        ("port 0\ntls-auth-clients no", (6380, 6380), "none", "none"),
+        ("tls-auth-clients Optional\ntls-cluster yes\ntls-replication no", (6379, 6380), "optional", "all"),
+        ("tls-port 0\ntls-replication yes", (6379, 0), "none", "all"),
+    ],
+)
+def test_tls_of_redis_is_kept(
+    tmp_path: Path, more: str, ports: tuple[int, int], certificates: str, scope: str
+) -> None:
+    settings, _ = convert(tmp_path, "redis.conf", REDIS_TLS + more)
+    (node,), tls = settings.members, settings.tls
+    assert (node.client_port, node.client_tls_port) == ports
+    assert (tls.client_certificates, settings.peers.tls) == (certificates, scope)
+    assert (tls.ca, tls.cert, tls.key) == (
+        "/etc/redis/ca.crt",
+        "/etc/redis/redis.crt",
+        "/etc/redis/redis.key",
+    )
+
+
+def test_remaining_steps_for_tls_are_listed(tmp_path: Path) -> None:
+    _, text = convert(tmp_path, "redis.conf", "tls-port 6380\ntls-cert-file a.crt\ntls-key-file-pass sesame")
+    assert all(step in text for step in ("Set tls.ca", "Check tls.cert", "key without a password"))
+    assert "sesame" not in text
+    assert not convert(tmp_path, "redis.conf", REDIS_TLS + "tls-port 0")[0].uses_tls("node1")
+    with pytest.raises(MigrationError, match="Redis refuses"):
+        convert(tmp_path, "redis.conf", REDIS_TLS + "tls-auth-clients maybe")
+
+
+def test_a_password_can_have_any_character(tmp_path: Path) -> None:
+    assert convert(tmp_path, "redis.conf", "requirepass \N{KEY}\x7f")[0].access.requirepass
 
 
 @pytest.mark.parametrize("kind", KINDS)
