@@ -6,6 +6,7 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
+from tests.integration.admin_port import base, get
 from tests.integration.cluster import QUORUM, client
 from trio_dynomite.admin.application import ENDPOINTS
 from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
@@ -20,14 +21,6 @@ BEARER = {"Authorization": f"Bearer {TOKEN}"}
 def cluster() -> Iterator[LocalCluster]:
     with LocalCluster(sections={"admin": {"token": TOKEN}}) as cluster:
         yield cluster
-
-
-def base(node: LocalNode) -> str:
-    return f"http://{HOST}:{node.admin_port}"
-
-
-def get(node: LocalNode, path: str, **headers: str) -> httpx.Response:
-    return httpx.get(base(node) + path, headers=headers, timeout=20)
 
 
 def post(

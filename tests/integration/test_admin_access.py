@@ -10,7 +10,7 @@ import httpx
 import pytest
 import trio
 
-from tests.integration.test_admin import base, get
+from tests.integration.admin_port import base, get
 from trio_dynomite.launch import command_line
 from trio_dynomite.seeds.fetch import fetch
 from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
@@ -20,6 +20,7 @@ pytestmark = pytest.mark.integration
 TOKENS = [
     {"name": "grafana", "role": "viewer", "token": "see"},
     {"name": "anna", "role": "operator", "token": "do"},
+    {"name": "jo", "role": "viewer", "token": "grüß-€"},
 ]
 GUARDED = (
     "/api/cluster",
@@ -59,6 +60,11 @@ def test_reading_needs_a_token_where_viewers_have_one(node: LocalNode) -> None:
         assert httpx.get(base(node) + path, auth=("prometheus", "see"), timeout=20).status_code == 200
 
 
+def test_the_host_header_does_not_select_a_cached_reply(node: LocalNode) -> None:
+    assert "answered_by" in get(node, "/api/cluster", **bearer("see")).text
+    assert "answered_by" not in get(node, "/", Host=f"{HOST}:{node.admin_port}/api/cluster?").text
+
+
 def test_health_checks_and_the_page_need_none(node: LocalNode) -> None:
     for path in OPEN:
         assert (path, get(node, path).status_code) == (path, 200)
@@ -94,8 +100,10 @@ def test_commands_send_the_token_that_they_find(
     monkeypatch.chdir(tmp_path)
     assert command_line.run(where) == 1
     assert "reading needs a token: --token-file" in " ".join(capsys.readouterr().err.split())
-    monkeypatch.setenv("TRIO_DYNOMITE_ADMIN_TOKEN", "see")
-    assert command_line.run(where) == 0
+    for token, code in (("see", 0), ("grüß-€", 0), ("sesame\nsesame", 2)):
+        monkeypatch.setenv("TRIO_DYNOMITE_ADMIN_TOKEN", token)
+        assert command_line.run(where) == code
+    assert "sesame" not in capsys.readouterr().err
 
 
 def test_tokens_change_without_a_restart(node: LocalNode) -> None:

@@ -22,6 +22,7 @@ def beside() -> Iterator[Beside]:
     """A node with a second port, that port, and what to trust."""
     cluster, (port,) = LocalCluster({"dc1": [1]}, {"tls": {}}), free_ports(1)
     cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__ADMIN_TLS_PORT"] = str(port)
+    cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__CLIENT_TLS_PORT"] = str(free_ports(1)[0])
     trusted = certify(cluster)
     with cluster:
         yield cluster, port, trusted
@@ -39,6 +40,12 @@ def test_both_ports_serve(beside: Beside) -> None:
     assert get(port, trusted, "/api/cluster").json()["answered_by"] == "node1"
     with pytest.raises(httpx.ConnectError, match="CERTIFICATE_VERIFY_FAILED"):
         httpx.get(f"https://localhost:{port}/readyz", timeout=20)
+
+
+def test_dyno_learns_the_tls_port(beside: Beside) -> None:
+    cluster, port, trusted = beside
+    (node,) = get(port, trusted, "/REST/v1/admin/cluster_describe").json()
+    assert node["secure_port"] == cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__CLIENT_TLS_PORT"]
 
 
 def test_who_speaks_plain_text_is_told(beside: Beside) -> None:

@@ -81,7 +81,9 @@ def _answer(site: Site, endpoint: Endpoint) -> Callable[[Request], Awaitable[Res
 
 
 def _log_change(request: Request, name: str) -> None:
-    log.info("admin.changed", path=request.url.path, by=name or "nobody known", address=_address(request))
+    log.info(
+        "admin.changed", path=request.scope["path"], by=name or "nobody known", address=_address(request)
+    )
 
 
 def _address(request: Request) -> str:
@@ -90,7 +92,7 @@ def _address(request: Request) -> str:
 
 async def _unknown(request: Request, error: Exception) -> Response:
     assert isinstance(error, HTTPException)
-    path = request.url.path
+    path = request.scope["path"]
     what = {404: f"there is no {path}", 405: f"{path} is not asked with {request.method}"}
     reason = what.get(error.status_code, error.detail)
     return error_reply(error.status_code, f"{reason}; /api/openapi.json lists what there is", error.headers)

@@ -80,7 +80,7 @@ async def shared(
 ) -> Response:
     """An answer that all who ask within a moment get."""
     new = partial(Shared, make) if age_max_s is None else partial(Shared, make, age_max_s)
-    path = request.url.path
+    path = request.scope["path"]  # not request.url, which older Starlettes let the Host header change
     answer = site.shared.get(path) or site.shared.setdefault(path, new())
     zipped = "gzip" in request.headers.get("Accept-Encoding", "")
     body, is_zipped = await answer.get(zipped=zipped)

@@ -49,7 +49,7 @@ async def cluster_describe(site: Site, request: Request) -> Response:
                 "hostname": node.host,
                 "ip": node.host,
                 "port": str(node.client_port),
-                "secure_port": str(node.client_port),
+                "secure_port": str(node.client_tls_port or node.client_port),
                 "peer_port": str(node.peer_port),
                 "rack": node.rack,
                 "zone": node.rack,

@@ -327,8 +327,8 @@ def _certificate_expires(name: str, trouble: Trouble) -> Problem:
         trouble.since,
         f"A certificate of {name} {when}",
         "Then clients and other nodes refuse to connect to it with TLS.",
-        "Replace it; the node reads new files by itself:",
-        f"trio-dynomite certs node {name}",
+        "`trio-dynomite certs` shows which one. To replace the node's own, without a restart:",
+        f"trio-dynomite certs node {name} --renew",
     )
 
 

@@ -4,6 +4,7 @@ Importing more would take longer than the answer.
 """
 
 import json
+import os
 import threading
 import time
 from argparse import Namespace
@@ -14,7 +15,7 @@ from typing import Any
 from trio_dynomite.cli import _words as words
 from trio_dynomite.cli._document import Document, address
 from trio_dynomite.cli._nodes import Place, Whom, whom
-from trio_dynomite.cli._running import FAILED, NOBODY, RefusedError
+from trio_dynomite.cli._running import FAILED, MISUSE, NOBODY, RefusedError
 
 _NEXT_S = 0.5
 """After so long without an answer the next node is asked, too; the first answer counts."""
@@ -56,7 +57,7 @@ def ask(asked: Whom, path: str) -> tuple[Place, Any]:
         try:
             answers.put((place, _fetch(place, path), ""))
         except RefusedError as refusal:
-            answers.put((place, None, str(refusal)))
+            answers.put((place, refusal, str(refusal)))
 
     failures: dict[Place, str] = {}
     waiting = list(asked.places)
@@ -73,8 +74,8 @@ def ask(asked: Whom, path: str) -> tuple[Place, Any]:
             continue
         if not why:
             return place, answer
-        if why == _NEEDS_TOKEN:  # so do the others
-            raise RefusedError(f"{place}: {why}")
+        if why == _NEEDS_TOKEN or answer.code == MISUSE:  # other nodes would give the same result
+            raise RefusedError(f"{place}: {why}", answer.code)
         failures[place] = why
     if any(_UNTRUSTED in why for why in failures.values()):
         asked = asked._replace(advice="Name the file with their authority: tls.ca, or --ca.", command="")
@@ -110,7 +111,9 @@ def _exchange(
 
     headers = {"Accept": "application/json"}
     if token is not None:
-        headers["Authorization"] = f"Bearer {token}"
+        if "\n" in token or "\r" in token:  # http.client would raise an error that shows the token
+            raise RefusedError("the token must be a single line", MISUSE)
+        headers["Authorization"] = f"Bearer {os.fsencode(token).decode('latin-1')}"
     wire = None
     try:
         wire = connect(place, _ANSWER_S)

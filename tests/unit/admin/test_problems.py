@@ -169,3 +169,8 @@ def test_failing_requests_are_not_told_twice() -> None:
     told = document(is_readable=False, is_writable=False, serving=1)
     found = find_problems(told, {"a1": [Trouble("requests_fail", NOW - 60, figure=0.5)]}, SETTINGS)
     assert [problem["kind"] for problem in found] == ["keys_unavailable"]
+
+
+def test_the_command_for_an_expiring_certificate_replaces_it() -> None:
+    (problem,) = find_problems(document(), {"a1": [Trouble("certificate_expires", 0, figure=9)]}, SETTINGS)
+    assert problem["command"] == "trio-dynomite certs node a1 --renew"

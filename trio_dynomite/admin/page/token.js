@@ -11,10 +11,13 @@ try {
   /* then it does not */
 }
 
+/** A header has one byte for each character, and the node expects UTF-8. */
+const utf8 = text => String.fromCharCode(...new TextEncoder().encode(text));
+
 /** What the node answers. */
 export const get = path =>
   fetch(path, {
-    headers: kept.token ? { Authorization: `Bearer ${kept.token}` } : {},
+    headers: kept.token ? { Authorization: `Bearer ${utf8(kept.token)}` } : {},
     signal: AbortSignal.timeout(TIMEOUT_MS),
   });
 
