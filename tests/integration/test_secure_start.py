@@ -75,6 +75,9 @@ def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path) -> None:
         assert run(tmp_path, "cli", "set", "a", "b").stdout == "OK\n"
         assert run(tmp_path, "cli", str(port), "get", "a").stdout == "b\n"
         assert run(tmp_path, "cli", "--ca", "pki/ca.pem", str(tls_port), "ping").returncode, "no certificate"
+        assert run(tmp_path, "cli", "--cert", "pki/shop.pem", "ping").stdout == "PONG\n"
+        assert run(tmp_path, "status", "--ca", "pki/ca.pem").returncode == 3, "never plain text instead"
+        assert run(tmp_path, "backup").returncode == 0
 
 
 @pytest.mark.ends_within(120)

@@ -144,6 +144,8 @@ def read_authority(path: Path, key_path: Path) -> Pair:
         raise RefusedError(f"{key_path} holds no key in PEM form without a password", FAILED) from None
     for certificate in known:
         if isinstance(key, _Key) and certificate.public_key() == key.public_key():
+            if certificate.not_valid_after_utc <= datetime.now(UTC):
+                raise RefusedError(f"The authority in {path} has expired: run `certs init --renew` first")
             return Pair(certificate, key)
     raise RefusedError(f"{key_path} is not the key of a certificate in {path}", FAILED)
 

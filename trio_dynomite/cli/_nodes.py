@@ -63,7 +63,7 @@ def whom(options: Namespace) -> Whom:
         door = Door(partial(token, options), _trust(options) if has_tls else None)
         return Whom([parse(typed)._replace(door=door)], "Is the node started, and is that its admin_port?")
     trust = None
-    plain = None if options.port is not None else _plainly(options.file, os.environ)
+    plain = None if options.port is not None or options.ca else _plainly(options.file, os.environ)
     if plain is None:
         from trio_dynomite.config.reaching import admin_ports
 
@@ -71,7 +71,7 @@ def whom(options: Namespace) -> Whom:
         ports = admin_ports(found)
         addresses = zip(found.nodes, ports.addresses, strict=True)
         plain = [(node.name, node.announced, port) for node, (_, port) in addresses], found.admin.host
-        trust = _trust(options, found) if ports.has_tls else None
+        trust = _trust(options, found) if ports.has_tls or options.ca else None
     nodes, listens_on = plain
     advice = "Is the cluster started?"
     if listens_on not in _EVERY and any(host not in (listens_on, _HERE, "localhost") for _, host, _ in nodes):
@@ -137,7 +137,7 @@ def secret_in(path: str, section: str, key: str) -> str | None:
     except ConfigError:  # with --at there need be none
         return None
     sources.apply(tree, os.environ, ())
-    if secrets.resolve(tree, os.environ, Path(path).parent):
+    if (section, key) in dict(secrets.resolve(tree, os.environ, Path(path).parent)):
         return None
     found = tree.get(section, {}).get(key)
     return found if isinstance(found, str) and not found.startswith("sha256:") else None

@@ -4,6 +4,7 @@ import os
 import threading
 import time
 from argparse import ArgumentParser, Namespace
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
@@ -51,8 +52,12 @@ def run(options: Namespace) -> int:
         raise RefusedError(
             f"there is no node {unknown[0]!r}; the nodes are {', '.join(sorted(nodes))}", MISUSE
         )
-    login = Login(options.user, password(options), tuple(_tls(options.file).items()))
-    saved = save_all([nodes[name] for name in options.node or nodes], login)
+    tls, ports = _tls(options)
+    login = Login(options.user, password(options), tuple(tls.items()))
+    chosen = [nodes[name] for name in options.node or nodes]
+    if tls:
+        chosen = [{**node, "client_port": ports[node["name"]] or node["client_port"]} for node in chosen]
+    saved = save_all(chosen, login)
     paths = folders(options.file, document)
     if options.json:
         _options.write_json({"time": document["time"], "backups": rows(saved, paths)})
@@ -72,15 +77,19 @@ def password(options: Namespace) -> str | None:
     return None if options.user else secret_in(options.file, "access", "requirepass")
 
 
-def _tls(path: str) -> Mapping[str, Any]:
-    """What clients need where `client_port` speaks TLS; the configuration tells."""
-    if not os.path.exists(path):
-        return {}
+def _tls(options: Namespace) -> tuple[Mapping[str, Any], Mapping[str, int]]:
+    """The TLS settings for a client, and each node's TLS port. Both are empty unless all nodes have one."""
+    if not os.path.exists(options.file):
+        return {}, {}
     from trio_dynomite.cli._tls import can_read
-    from trio_dynomite.config.reaching import client_tls
+    from trio_dynomite.config.reaching import client_ports, client_tls
 
-    found = settings(path)
-    return client_tls(found, can_read) if "client_port" in found.tls.ports else {}
+    found = settings(options.file, base_port=options.port)
+    if not client_ports(found).has_tls:
+        return {}, {}
+    # With seeds, the file lists only some nodes; the others are assumed to use the same port.
+    ports = {node.name: node.client_tls_port for node in found.nodes}
+    return client_tls(found, can_read), defaultdict(lambda: found.nodes[0].client_tls_port, ports)
 
 
 def save_all(nodes: Sequence[Document], login: Login) -> list[Saved]:

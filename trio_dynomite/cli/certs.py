@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import glob
+import json
 import os
+import shlex
 import time
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Iterable, Iterator, Sequence
@@ -141,8 +143,9 @@ class Places(NamedTuple):
 
     def existing(self) -> list[Path]:
         """The files with certificates that there are, the authorities' first."""
-        nodes = glob.glob(glob.escape(self.cert).replace("{node}", "*"))
-        others = sorted({*map(Path, nodes), *self.ca.parent.glob("*.pem")})
+        nodes, keys = [glob.glob(glob.escape(each).replace("{node}", "*")) for each in (self.cert, self.key)]
+        skipped = set(map(Path, keys)) if self.key != self.cert else set()
+        others = sorted({*map(Path, nodes), *self.ca.parent.glob("*.pem")} - skipped)
         return [path for path in dict.fromkeys([self.ca, *others]) if path.exists()]
 
     def _checked(self, name: str, found: tuple[Path, Path]) -> tuple[Path, Path]:
@@ -187,9 +190,13 @@ def _nodes(options: Namespace, places: Places, found: Settings | None) -> Made:
     if found is not None and found.cluster.seeds is None:
         _refuse_unknown(options, list(known))
     wanted = {name: places.of_node(_name(name)) for name in options.names or known}
+    paths = [path for pair in wanted.values() for path in pair]
+    if twice := next((path for path in paths if paths.count(path) > 1), None):
+        advice = "tls.cert and tls.key must differ, and contain {node} if there are several nodes"
+        raise RefusedError(f"{twice} would be written twice: {advice}", MISUSE)
     kept = []
     if options.names:
-        _refuse_existing([path for pair in wanted.values() for path in pair], options)
+        _refuse_existing(paths, options)
     elif not options.renew:
         kept = [name for name, pair in wanted.items() if any(path.exists() for path in pair)]
     signer = authority.read_authority(places.ca, places.ca_key)
@@ -283,18 +290,26 @@ def _again(options: Namespace, what: str) -> str:
 
 def _next(options: Namespace, found: Settings | None) -> list[str]:
     """What to type or to set."""
+    from trio_dynomite.config.security import MAKE_SECRET
+
     if found is None:
         return []
-    if found.peers.tls != "none" or found.tls.ports or any(node.client_tls_port for node in found.nodes):
+    if any(found.uses_tls(node.name) for node in found.nodes):
         file = "" if options.file == _options.FILE else f" {options.file}"
         return [
             "Next, start the nodes. Those that run use new certificates within seconds:",
             f"  {_program.typed()}{file}",
         ]
-    return [
-        f"To use them, set in {options.file}:",
-        '  [peers]\n  tls = "all"\n  [tls]\n  ports = ["client_port", "admin_port"]',
-    ]
+    steps, lines = [], ["[peers]", 'tls = "all"', "[tls]", 'ports = ["client_port", "admin_port"]']
+    if found.peers.secret is None:
+        secret = Path(options.file).with_suffix(".secret")
+        lines.insert(1, f"secret = {{ file = {json.dumps(secret.name)} }}")
+        if not secret.exists():
+            steps = [
+                "TLS between nodes needs a peer secret. Create it, and copy it to every machine:",
+                f"  (umask 077; {MAKE_SECRET} > {shlex.quote(str(secret))})",
+            ]
+    return [*steps, f"To use the certificates, set in {options.file}:", *[f"  {line}" for line in lines]]
 
 
 def _show(options: Namespace, places: Places) -> int:

@@ -100,9 +100,9 @@ def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tupl
         raise RefusedError(str(error), MISUSE) from None
     ports = client_ports(settings)
     has_tls = ports.has_tls and (typed is None or typed[1] in [port for _, port in ports.addresses])
-    if not options.cert:
-        trust = Trust(options.ca or settings.tls.ca, *shown_certificate(settings, can_read))
-    return [typed] if typed else list(ports.addresses), trust if has_tls else None
+    own = (options.cert, "") if options.cert else shown_certificate(settings, can_read)
+    trust = Trust(options.ca or settings.tls.ca, *own)
+    return [typed] if typed else list(ports.addresses), trust if has_tls or options.ca else None
 
 
 def _credentials(options: Namespace) -> tuple[bytes, ...]:

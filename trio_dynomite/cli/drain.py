@@ -94,7 +94,7 @@ def admin_port(node: Document, places: Iterable[Place]) -> Place:
     """Where this very node can be asked. Raises RefusedError."""
     places = list(places)
     door = next((place.door for place in places), None)
-    named = [place for place in places if place.name == node["name"]]
+    named = [place._replace(name=node["name"]) for place in places if place.name in (node["name"], "")]
     own = [Place(node["host"], node["admin_port"], node["name"], door)]
     near = [Place(place.host, node["admin_port"], node["name"], door) for place in places]
     for place in dict.fromkeys([*named, *near, *own]):

@@ -62,3 +62,21 @@ def test_when_a_backup_is_over() -> None:
     assert _saving.is_over(failed, idle, 0)
     assert not _saving.is_over(failed, failed, 0), "that may be the failure of the one before"
     assert _saving.is_over(failed, failed, 9)
+
+
+def test_the_password_goes_to_the_tls_port(
+    typed: Typed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    used = []
+
+    def save(it: backup.Document, login: Login) -> Saved:
+        used.append((it["client_port"], dict(login.tls).get("tls"), login.password))
+        return Saved(it["name"])
+
+    monkeypatch.setattr(backup, "save", save)
+    monkeypatch.delenv(backup.PASSWORD, raising=False)
+    secrets = "access.requirepass = 'secret'\npeers.secret = { file = 'unreadable' }"
+    with serving({"/api/cluster": document(node("n0"))}) as admin:
+        (tmp_path / "cluster.toml").write_text(f"{secrets}\n{toml(admin.port)}\nclient_tls_port = 7")
+        assert typed("backup", str(tmp_path / "cluster.toml"))[0] == 0
+    assert used == [(7, True, "secret")]

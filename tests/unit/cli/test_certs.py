@@ -3,16 +3,21 @@
 import json
 import socket
 import ssl
+import subprocess
 import threading
 import time
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
 from tests.unit.cli.running import Typed
+from trio_dynomite.cli import _authority
 from trio_dynomite.config import Settings, load
 from trio_dynomite.network import certificates
 from trio_dynomite.peers.security import why_not
+
+PEERS = "[peers]\ntls = 'all'\nsecret = 'sixteen letters or more'"
 
 
 @pytest.fixture(autouse=True)
@@ -55,7 +60,7 @@ def test_nodes_can_use_what_was_made_for_them(typed: Typed) -> None:
     assert "Made certificates for n0 and n1" in told
     assert "ports = [" in told  # the configuration has no TLS yet
 
-    settings = configured("[peers]\ntls = 'all'")
+    settings = configured(PEERS)
     here, there = [certificates.read(settings.of_node(name).tls) for name in ("n0", "n1")]
     shown = shaken(there.peers, here.calls, "n1")
     assert why_not(shown, ["n1"]) is None
@@ -102,7 +107,7 @@ def test_nothing_is_replaced_unless_that_is_typed(typed: Typed) -> None:
 
 
 def test_nodes_trust_each_other_while_the_authority_is_replaced(typed: Typed) -> None:
-    settings = configured("[peers]\ntls = 'all'")
+    settings = configured(PEERS)
     for words in (["init"], ["node"], ["init", "--renew"], ["node", "n0", "--renew"]):
         assert typed("certs", *words)[0] == 0
     new, old = [certificates.read(settings.of_node(name).tls) for name in ("n0", "n1")]
@@ -162,3 +167,34 @@ def test_paths_are_those_of_the_configuration(typed: Typed, tmp_path: Path) -> N
     assert Path("etc/pki/root.key").exists()
     assert Path("etc/pki/n1/key.pem").exists()
     assert len(json.loads(typed("certs", "--file", "etc/cluster.toml", "--json")[1])["certificates"]) == 3
+
+
+def test_the_advice_gives_a_valid_configuration(typed: Typed) -> None:
+    configured()
+    typed("certs", "init")
+    command, *lines = [line for line in typed("certs", "node")[1].splitlines() if line.startswith(" ")]
+    subprocess.run(["sh", "-c", command], check=True)
+    assert configured("\n".join(lines)).peers.tls == "all"
+
+
+@pytest.mark.parametrize("paths", ["key = 'node.key'", "cert = '{node}.pem'\nkey = '{node}.pem'"])
+def test_files_do_not_overwrite_each_other(typed: Typed, paths: str) -> None:
+    configured(f"[tls]\n{paths}")
+    typed("certs", "init")
+    code, _, errors = typed("certs", "node")
+    assert (code, "would be written twice" in errors) == (2, True)
+
+
+def test_the_list_skips_keys(typed: Typed) -> None:
+    configured("[tls]\nkey = 'certs/{node}-key.pem'")
+    typed("certs", "init")
+    typed("certs", "node")
+    assert len(json.loads(typed("certs", "--json")[1])["certificates"]) == 3
+
+
+def test_an_expired_authority_signs_nothing(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+    with monkeypatch.context() as past:
+        past.setattr(_authority, "_EARLIER", timedelta(days=9))
+        _authority.write(_authority.new_authority("old", -1), Path("certs/ca.pem"), Path("certs/ca.key"))
+    code, _, errors = typed("certs", "client", "shop")
+    assert (code, "has expired" in errors) == (1, True)

@@ -81,3 +81,9 @@ def test_refusals_are_said(typed: Typed) -> None:
 def test_it_fits(told: Any) -> None:
     for said in (drain.served("a" * 90), drain.drained(told, "node1")):
         assert max(map(columns, drain.lines(said, 50, PLAIN))) <= 50
+
+
+def test_a_node_with_only_a_tls_port_is_found(typed: Typed) -> None:
+    with serving({}) as admin:
+        admin.answers |= answers(0, node("n2", rack="b"), node("n3", rack="c"))  # it has no admin_port
+        assert typed("drain", "n1", "--at", admin.at)[0] == 0
