@@ -13,7 +13,7 @@ from starlette.routing import Route
 
 from trio_dynomite.admin import changes, cluster, dynomite, health, manager
 from trio_dynomite.admin.endpoint import Endpoint
-from trio_dynomite.admin.gate import Gate
+from trio_dynomite.admin.limits import Gate
 from trio_dynomite.admin.openapi import openapi
 from trio_dynomite.admin.permission import check
 from trio_dynomite.admin.replies import RefusedError, error_reply, json_reply

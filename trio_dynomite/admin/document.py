@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from trio_dynomite import __version__
-from trio_dynomite.admin.others import FRESH_S, Heard
+from trio_dynomite.admin.reports import FRESH_S, Heard
 from trio_dynomite.model import NodeState
 from trio_dynomite.server.report.report import Report
 from trio_dynomite.server.statistics.history import POINTS, STEP_S

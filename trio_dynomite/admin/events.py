@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from trio_dynomite.server.report.happenings import Event
+from trio_dynomite.server.report.events import Event
 
 _NEWEST = 30
 _SAME_S = 5.0

@@ -9,10 +9,10 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.admin import document
+from trio_dynomite.admin.availability import Levels, Places, places_of
 from trio_dynomite.admin.events import merged
-from trio_dynomite.admin.others import Others
-from trio_dynomite.admin.places import Levels, Places, places_of
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
+from trio_dynomite.admin.reports import Others
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.topology.view import owned_share
 

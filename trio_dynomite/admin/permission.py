@@ -8,8 +8,8 @@ from hmac import compare_digest
 from typing import TYPE_CHECKING
 
 from trio_dynomite.access.passwords import hashed
+from trio_dynomite.admin.origins import is_json, is_known_host, why_foreign
 from trio_dynomite.admin.replies import RefusedError
-from trio_dynomite.admin.visitors import is_json, is_known_host, why_foreign
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import OPERATOR
 

@@ -11,10 +11,10 @@ from typing import Any
 from cryptography import x509
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _authority as authority
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._ink import BUSY, DOWN, SERVES, SIGN_COLOURS, Ink
 from trio_dynomite.cli._lines import Cell, Column, table
+from trio_dynomite.cli._style import BUSY, DOWN, SERVES, SIGN_COLOURS, Ink
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 
 FIELDS = ("file", "kind", "name", "hosts", "expires", "days_left")

@@ -6,8 +6,8 @@ The document is that of `GET /api/cluster`. What is not known in it is None.
 from collections.abc import Mapping
 from typing import Any
 
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._ink import BUSY, DOWN, SERVES
+from trio_dynomite.admin import words
+from trio_dynomite.cli._style import BUSY, DOWN, SERVES
 
 Document = Mapping[str, Any]
 """Any part of it, too."""

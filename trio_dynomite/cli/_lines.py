@@ -3,8 +3,8 @@
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._ink import Ink
+from trio_dynomite.admin import words
+from trio_dynomite.cli._style import Ink
 
 _GAP = 2
 

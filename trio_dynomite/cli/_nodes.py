@@ -16,7 +16,7 @@ from trio_dynomite.cli._document import address
 from trio_dynomite.cli._running import MISUSE, RefusedError
 
 if TYPE_CHECKING:
-    from trio_dynomite.cli._door import Door
+    from trio_dynomite.cli._access import Door
     from trio_dynomite.cli._tls import Trust
     from trio_dynomite.config import Settings
 
@@ -55,7 +55,7 @@ class Whom(NamedTuple):
 
 def whom(options: Namespace) -> Whom:
     """The admin ports to ask, in this order. Raises RefusedError."""
-    from trio_dynomite.cli._door import Door
+    from trio_dynomite.cli._access import Door
 
     if options.at is not None:
         typed = options.at.removeprefix("https://")

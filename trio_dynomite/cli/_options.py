@@ -7,9 +7,9 @@ from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NoReturn
 
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._ink import Ink, in_ascii
+from trio_dynomite.admin import words
 from trio_dynomite.cli._running import CODES, WIDTH
+from trio_dynomite.cli._style import Ink, in_ascii
 
 FILE = "cluster.toml"
 _BARE_TERMINALS = ("linux", "dumb")

@@ -3,7 +3,7 @@
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from trio_dynomite.cli import _words as words
+from trio_dynomite.admin import words
 from trio_dynomite.cli._document import (
     Document,
     address,
@@ -13,9 +13,9 @@ from trio_dynomite.cli._document import (
     state,
     state_since,
 )
-from trio_dynomite.cli._ink import BLOCKS, BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
 from trio_dynomite.cli._lines import Cell, Column, paragraph, table
-from trio_dynomite.cli._matters import matters, remaining
+from trio_dynomite.cli._problems import matters, remaining
+from trio_dynomite.cli._style import BLOCKS, BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
 
 HELP = "q quit   ↑↓ enter one node   r p m sort   / find a key   space pause"
 BACK = "q quit   esc all nodes   / find a key   space pause"

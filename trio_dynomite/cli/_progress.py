@@ -3,8 +3,8 @@
 import sys
 from types import TracebackType
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
 
 
 class Progress:

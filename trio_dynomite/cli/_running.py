@@ -6,7 +6,7 @@ import sys
 from argparse import Namespace
 from collections.abc import Callable
 
-from trio_dynomite.cli import _words as words
+from trio_dynomite.admin import words
 
 WIDTH = 80
 """Columns of a line at most."""

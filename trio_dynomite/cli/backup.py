@@ -9,16 +9,16 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import cluster
 from trio_dynomite.cli._document import Document, nodes_by_name
-from trio_dynomite.cli._ink import DOWN, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, paragraph, table
 from trio_dynomite.cli._nodes import read_secret, secret_in, settings
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._saving import Login, Saved, save
+from trio_dynomite.cli._style import DOWN, SERVES, SIGN_COLOURS, Ink
 
 SUMMARY = "have the nodes make backups, and say where they are"
 

@@ -12,12 +12,12 @@ from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options, _program
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._ink import PLAIN
 from trio_dynomite.cli._lines import paragraph
 from trio_dynomite.cli._nodes import settings
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, RefusedError
+from trio_dynomite.cli._style import PLAIN
 
 if TYPE_CHECKING:
     from trio_dynomite.config import NodeSettings, Settings

@@ -7,11 +7,11 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple, get_args
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._ink import Ink
 from trio_dynomite.cli._lines import Cell, Column, table
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
+from trio_dynomite.cli._style import Ink
 
 SUMMARY = "the settings in force, and where each came from"
 

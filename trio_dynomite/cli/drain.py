@@ -5,15 +5,15 @@ import time
 from argparse import ArgumentParser, Namespace
 from collections.abc import Iterable, Sequence
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import ask, fetch
 from trio_dynomite.cli._document import Document, nodes_by_name, reach, sentence, sign
-from trio_dynomite.cli._ink import BUSY, DOWN, SERVES, Ink
+from trio_dynomite.cli._http import ask, fetch
 from trio_dynomite.cli._lines import command, paragraph
 from trio_dynomite.cli._nodes import Place, token, whom
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, NOBODY, RefusedError
+from trio_dynomite.cli._style import BUSY, DOWN, SERVES, Ink
 
 SUMMARY = "have a node hand over to others before it is stopped"
 

@@ -2,13 +2,13 @@
 
 from argparse import ArgumentParser, Namespace
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import cluster
 from trio_dynomite.cli._document import Document, nodes_by_name, sign, state
-from trio_dynomite.cli._ink import SERVES, Ink
+from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, paragraph, table
 from trio_dynomite.cli._running import DONE
+from trio_dynomite.cli._style import SERVES, Ink
 
 SUMMARY = "what is owed to nodes that are away"
 

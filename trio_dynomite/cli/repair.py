@@ -3,16 +3,16 @@
 import time
 from argparse import ArgumentParser, Namespace
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import cluster, fetch
 from trio_dynomite.cli._document import Document
-from trio_dynomite.cli._ink import Ink
+from trio_dynomite.cli._http import cluster, fetch
 from trio_dynomite.cli._lines import paragraph
-from trio_dynomite.cli._matters import job_lines
 from trio_dynomite.cli._nodes import token
+from trio_dynomite.cli._problems import job_lines
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
+from trio_dynomite.cli._style import Ink
 
 SUMMARY = "what is being compared and copied, and for how long still"
 

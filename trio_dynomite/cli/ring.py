@@ -4,13 +4,13 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import cluster
 from trio_dynomite.cli._document import Document, copies, nodes_by_name, sign, state, state_since
-from trio_dynomite.cli._ink import BUSY, DOWN, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import paragraph
 from trio_dynomite.cli._running import DONE
+from trio_dynomite.cli._style import BUSY, DOWN, SERVES, SIGN_COLOURS, Ink
 
 SUMMARY = "who has which part of the keys"
 

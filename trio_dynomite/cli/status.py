@@ -4,14 +4,14 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Container, Iterator, Mapping
 from typing import Any
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options, _running
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import cluster
 from trio_dynomite.cli._document import Document, reserve, sentence, sign, state_since
-from trio_dynomite.cli._ink import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, paragraph, table
-from trio_dynomite.cli._matters import matters
+from trio_dynomite.cli._problems import matters
 from trio_dynomite.cli._running import NOBODY
+from trio_dynomite.cli._style import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
 
 SUMMARY = "can every key be read and written, and what is wrong"
 

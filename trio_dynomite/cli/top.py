@@ -9,15 +9,15 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Callable
 from queue import Empty, SimpleQueue
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import ask, fetch
 from trio_dynomite.cli._document import Document
-from trio_dynomite.cli._ink import in_ascii
+from trio_dynomite.cli._http import ask, fetch
 from trio_dynomite.cli._nodes import Place, Whom, whom
 from trio_dynomite.cli._overview import SORTS, View, order, screen
 from trio_dynomite.cli._running import DONE, RefusedError
 from trio_dynomite.cli._screen import opened
+from trio_dynomite.cli._style import in_ascii
 from trio_dynomite.cli.status import FIELDS, rows, without
 
 SUMMARY = "the same as status, live, with load"

@@ -5,13 +5,13 @@ from argparse import ArgumentParser, Namespace
 from collections.abc import Iterator
 from typing import Any
 
+from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli import _words as words
-from trio_dynomite.cli._asking import cluster, fetch
 from trio_dynomite.cli._document import Document, address, copies, nodes_by_name, sign, state, state_since
-from trio_dynomite.cli._ink import SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._http import cluster, fetch
 from trio_dynomite.cli._lines import Cell, Column, paragraph, table
 from trio_dynomite.cli._running import DONE, FAILED
+from trio_dynomite.cli._style import SERVES, SIGN_COLOURS, Ink
 
 SUMMARY = "who has a key, and who leads it"
 

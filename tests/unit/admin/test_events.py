@@ -7,7 +7,7 @@ import structlog
 from trio_dynomite import logs
 from trio_dynomite.admin.events import merged
 from trio_dynomite.logs import Record
-from trio_dynomite.server.report.happenings import events_of
+from trio_dynomite.server.report.events import events_of
 
 
 def test_what_several_nodes_saw_at_once_is_told_once() -> None:

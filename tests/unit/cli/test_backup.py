@@ -7,10 +7,10 @@ import pytest
 
 from tests.unit.cli.documents import document, down, node, serving
 from tests.unit.cli.running import Typed, toml
+from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import _saving, backup
-from trio_dynomite.cli._ink import PLAIN
 from trio_dynomite.cli._saving import Login, Saved
-from trio_dynomite.cli._words import columns
+from trio_dynomite.cli._style import PLAIN
 
 NODES = node("n0"), node("n1", rack="b", engine="rocksdb"), down("n2", rack="c")
 

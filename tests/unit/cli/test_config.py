@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from tests.unit.cli.running import Typed
+from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import config
-from trio_dynomite.cli._ink import PLAIN
-from trio_dynomite.cli._words import columns
+from trio_dynomite.cli._style import PLAIN
 
 FILE = """
 [cluster]

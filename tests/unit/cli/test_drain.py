@@ -7,9 +7,9 @@ import pytest
 
 from tests.unit.cli.documents import document, down, node, serving
 from tests.unit.cli.running import Typed
+from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import drain
-from trio_dynomite.cli._ink import PLAIN
-from trio_dynomite.cli._words import columns
+from trio_dynomite.cli._style import PLAIN
 
 
 @pytest.fixture(autouse=True)

@@ -9,8 +9,8 @@ import pytest
 from tests.unit.cli.documents import NOW, document, down, hint, job, node, serving, warm_up
 from tests.unit.cli.running import Typed
 from trio_dynomite.cli import _nodes, hints, repair
-from trio_dynomite.cli._ink import PLAIN
 from trio_dynomite.cli._running import RefusedError
+from trio_dynomite.cli._style import PLAIN
 
 DOWN = down("n2", rack="b", heard_seconds=848.3)
 

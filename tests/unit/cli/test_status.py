@@ -12,9 +12,9 @@ import pytest
 from tests.unit.cli import documents
 from tests.unit.cli.documents import document, down, node, serving
 from tests.unit.cli.running import Typed, toml
+from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import status
-from trio_dynomite.cli._ink import PLAIN, Ink, in_ascii
-from trio_dynomite.cli._words import columns
+from trio_dynomite.cli._style import PLAIN, Ink, in_ascii
 
 LONG = "a-node-whose-name-says-all-that-is-known-of-the-machine-on-which-it-runs"
 COLOURS = re.compile("\x1b\\[[0-9;]*m")

@@ -13,10 +13,10 @@ import time
 import pytest
 
 from tests.unit.cli.documents import document, down, job, node, serving, warm_up
+from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import _screen, top
-from trio_dynomite.cli._ink import PLAIN
 from trio_dynomite.cli._overview import HELP, View, blocks, screen
-from trio_dynomite.cli._words import columns
+from trio_dynomite.cli._style import PLAIN
 
 LONG = "a-name-that-is-as-long-as-those-which-machines-give-to-machines"
 SLOW = {

@@ -6,9 +6,9 @@ import pytest
 
 from tests.unit.cli.documents import catching_up, document, down, node, serving
 from tests.unit.cli.running import Typed
+from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import ring, where
-from trio_dynomite.cli._ink import PLAIN
-from trio_dynomite.cli._words import columns
+from trio_dynomite.cli._style import PLAIN
 
 LONG = "a-name-that-is-as-long-as-those-which-machines-give-to-machines"
 NODES = [node("a1"), node("a2"), down("b1", rack="b"), catching_up("c1", rack="c"), node("d1", rack="d")]

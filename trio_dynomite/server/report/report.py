@@ -17,7 +17,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.redaction import REDACTED
-from trio_dynomite.server.report.happenings import Event, events_of
+from trio_dynomite.server.report.events import Event, events_of
 from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.server.report.work import Job
 from trio_dynomite.storage.contract import SLOTS

@@ -2,10 +2,10 @@
 
 from collections.abc import Iterable
 
-from trio_dynomite.cli import _words as words
+from trio_dynomite.admin import words
 from trio_dynomite.cli._document import Document
-from trio_dynomite.cli._ink import BUSY, DOWN, PAIR, Ink
 from trio_dynomite.cli._lines import bar, command, ends, paragraph
+from trio_dynomite.cli._style import BUSY, DOWN, PAIR, Ink
 
 _TITLE, _PERCENT, _LEFT = 38, 6, 12
 _BAR_LEAST = 6

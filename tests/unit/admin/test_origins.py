@@ -2,7 +2,7 @@
 
 import pytest
 
-from trio_dynomite.admin.visitors import is_json, is_known_host, why_foreign
+from trio_dynomite.admin.origins import is_json, is_known_host, why_foreign
 
 
 @pytest.mark.parametrize(

@@ -2,7 +2,7 @@
 
 import pytest
 
-from trio_dynomite.cli import _words as words
+from trio_dynomite.admin import words
 
 
 @pytest.mark.parametrize(

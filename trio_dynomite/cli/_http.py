@@ -12,7 +12,7 @@ from collections.abc import Mapping, Sequence
 from queue import Empty, SimpleQueue
 from typing import Any
 
-from trio_dynomite.cli import _words as words
+from trio_dynomite.admin import words
 from trio_dynomite.cli._document import Document, address
 from trio_dynomite.cli._nodes import Place, Whom, whom
 from trio_dynomite.cli._running import FAILED, MISUSE, NOBODY, RefusedError
@@ -106,7 +106,7 @@ def _exchange(
     """Status and body of the answer. Raises RefusedError."""
     from http.client import HTTPException
 
-    from trio_dynomite.cli._door import connect
+    from trio_dynomite.cli._access import connect
     from trio_dynomite.cli._tls import why
 
     headers = {"Accept": "application/json"}
