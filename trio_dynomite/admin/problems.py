@@ -12,6 +12,7 @@ from typing import Any
 
 from attrs import frozen
 
+from trio_dynomite.admin import words
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.troubles import Trouble
 
@@ -127,14 +128,14 @@ def _needs(
 
 
 def _start(missing: Sequence[str]) -> tuple[str, str]:
-    return f"Ask one of them. If none answers, start {_names(missing, 'and')}.", ""
+    return f"Ask one of them. If none answers, start {words.names(missing, 'and')}.", ""
 
 
 def _way_out(
     datacenter: Mapping[str, Any], missing: Sequence[str], lost: Sequence[Mapping[str, Any]]
 ) -> tuple[str, str]:
     """Advice and a command."""
-    start = f"Start {_names(missing, 'or')}." if missing else "See which nodes are reached from there."
+    start = f"Start {words.names(missing, 'or')}." if missing else "See which nodes are reached from there."
     levels = datacenter["read_consistency"], datacenter["write_consistency"]
     if levels == (Level.DC_ONE.name, Level.DC_ONE.name) or not all([part["serving"] for part in lost]):
         return start, ""
@@ -272,7 +273,7 @@ def _hints_lost(name: str, trouble: Trouble) -> Problem:
         NOTICE,
         trouble.nodes,
         trouble.since,
-        f"{name} could not keep all writes for {_names(trouble.nodes)}",
+        f"{name} could not keep all writes for {words.names(trouble.nodes)}",
         "There were too many, or they were kept for too long.",
         "Comparing replicas finds the rest, once they can be reached.",
     )
@@ -284,7 +285,7 @@ def _rings_differ(name: str, trouble: Trouble) -> Problem:
         WARNING,
         [name, *trouble.nodes],
         trouble.since,
-        f"{_names([name, *trouble.nodes])} do not agree who has which keys",
+        f"{words.names([name, *trouble.nodes])} do not agree who has which keys",
         "They know different nodes, or different tokens.",
         "Give all of them the same configuration. What each of them knows:",
         "CLUSTER NODES",
@@ -299,7 +300,7 @@ def _tombstones_held(name: str, trouble: Trouble) -> Problem:
         trouble.nodes,
         trouble.since,
         f"{name} cannot forget deleted keys",
-        f"{_names(trouble.nodes)} must hear of it first. Until then they take memory.",
+        f"{words.names(trouble.nodes)} must hear of it first. Until then they take memory.",
         f"Start {whom}, or take {whom} out of the cluster for good.",
     )
 
@@ -319,7 +320,7 @@ def _memory_nearly_full(name: str, trouble: Trouble) -> Problem:
 
 def _certificate_expires(name: str, trouble: Trouble) -> Problem:
     days = int(trouble.figure)
-    when = "has expired" if trouble.figure <= 0 else f"expires in {days} day{'' if days == 1 else 's'}"
+    when = "has expired" if trouble.figure <= 0 else f"expires in {words.many(days, 'day')}"
     return _problem(
         "certificate_expires",
         CRITICAL if trouble.figure <= _DAYS_TO_ACT else WARNING,
@@ -359,10 +360,6 @@ _TEXTS = {
 
 
 # Words
-
-
-def _names(names: Sequence[str], last: str = "and") -> str:
-    return "".join(names) if len(names) < 2 else f"{', '.join(names[:-1])} {last} {names[-1]}"
 
 
 def _count(number: float) -> str:

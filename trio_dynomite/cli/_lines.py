@@ -70,6 +70,12 @@ def paragraph(text: str, width: int, indent: int = 0, *, colour: str = "", ink: 
     return [" " * indent + ink(colour, line) for line in words.wrap(text, width - indent)]
 
 
+def item(sign: str, text: str, width: int, ink: Ink) -> list[str]:
+    """An indented paragraph that starts with a sign."""
+    first, *more = paragraph(text, width, 2, ink=ink)
+    return [f"{ink.sign(sign)} {first[2:]}", *more]
+
+
 def command(text: str, width: int, ink: Ink, indent: int = 4) -> list[str]:
     """What can be copied into a shell, also where it takes several lines."""
     lines = words.wrap(text, width - indent - 2)

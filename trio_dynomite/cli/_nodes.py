@@ -111,6 +111,8 @@ def settings(path: str, overrides: Sequence[str] = (), base_port: int | None = N
 
 def token(options: Namespace) -> str | None:
     """The token of the admin port: of `--token-file`, the environment, or the file. Raises RefusedError."""
+    from trio_dynomite.migration.credentials import secret_in
+
     if options.token_file is not None:
         return read_secret("--token-file", options.token_file)
     return os.environ.get(TOKEN) or secret_in(options.file, "admin", "token")
@@ -125,22 +127,6 @@ def read_secret(option: str, path: str) -> str:
     except (OSError, UnicodeDecodeError) as error:
         why = getattr(error, "strerror", None) or "not UTF-8"
         raise RefusedError(f"{option} {path}: {why}", MISUSE) from None
-
-
-def secret_in(path: str, section: str, key: str) -> str | None:
-    """A password as the configuration has it: settings have its hash only. None where that has no more."""
-    from trio_dynomite.config import secrets, sources
-    from trio_dynomite.errors import ConfigError
-
-    try:
-        tree = sources.read_file(Path(path))
-    except ConfigError:  # with --at there need be none
-        return None
-    sources.apply(tree, os.environ, ())
-    if (section, key) in dict(secrets.resolve(tree, os.environ, Path(path).parent)):
-        return None
-    found = tree.get(section, {}).get(key)
-    return found if isinstance(found, str) and not found.startswith("sha256:") else None
 
 
 def parse(text: str) -> Place:

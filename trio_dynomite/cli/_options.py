@@ -53,6 +53,7 @@ def misuse_is(parser: ArgumentParser, code: int) -> None:
         parser.print_usage(sys.stderr)
         parser.exit(code, f"{parser.prog}: error: {message}\n")
 
+    parser.set_defaults(misuse_code=code)
     parser.error = fail  # type: ignore[method-assign]
 
 

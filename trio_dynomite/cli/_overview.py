@@ -13,7 +13,7 @@ from trio_dynomite.cli._document import (
     state,
     state_since,
 )
-from trio_dynomite.cli._lines import Cell, Column, paragraph, table
+from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._problems import matters, remaining
 from trio_dynomite.cli._style import BLOCKS, BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
 
@@ -244,8 +244,7 @@ def _one(document: Document, name: str, width: int, ink: Ink) -> list[str]:
     node, now = nodes_by_name(document)[name], document["time"]
     mark = sign(node)
     since = "" if node["since"] is None else f", since {words.clock(node['since'], now)}"
-    lines = paragraph(f"{name} {state(node)}{since}", width, 2, ink=ink)
-    lines[0] = f"{ink.sign(mark)} {lines[0][2:]}"
+    lines = item(mark, f"{name} {state(node)}{since}", width, ink)
     about = [each for each in document["problems"] if name in each["nodes"]]
     found = matters({**document, "problems": about, "work": []}, width, ink)
     concerned = [line for each in found for line in each]

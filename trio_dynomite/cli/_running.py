@@ -30,7 +30,7 @@ class RefusedError(Exception):
         self.code = code
 
 
-def carry_out(work: Callable[[Namespace], int], options: Namespace, misuse: int = MISUSE) -> int:
+def carry_out(work: Callable[[Namespace], int], options: Namespace) -> int:
     """Do `work`, with every foreseeable end in words; returns the exit code."""
     if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
@@ -43,6 +43,7 @@ def carry_out(work: Callable[[Namespace], int], options: Namespace, misuse: int 
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return DONE
     except RefusedError as refusal:
+        misuse = getattr(options, "misuse_code", MISUSE)
         return _say(str(refusal), misuse if refusal.code == MISUSE else refusal.code)
     return code
 

@@ -13,8 +13,8 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document, nodes_by_name
 from trio_dynomite.cli._http import cluster
-from trio_dynomite.cli._lines import Cell, Column, paragraph, table
-from trio_dynomite.cli._nodes import read_secret, secret_in, settings
+from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
+from trio_dynomite.cli._nodes import read_secret, settings
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._saving import Login, Saved, save
@@ -70,6 +70,8 @@ def run(options: Namespace) -> int:
 
 def password(options: Namespace) -> str | None:
     """Of the user: of `--password-file`, the environment, or the file."""
+    from trio_dynomite.migration.credentials import secret_in
+
     if options.password_file is not None:
         return read_secret("--password-file", options.password_file)
     if given := os.environ.get(PASSWORD):
@@ -149,8 +151,7 @@ def lines(saved: Sequence[Saved], paths: Mapping[str, str], width: int, ink: Ink
     for each in saved:
         mark = DOWN if each.failure else SERVES
         if each.failure:
-            first, *more = paragraph(f"{each.node} has made no backup: {each.failure}", width, 2, ink=ink)
-            failures += [f"{ink.sign(mark)} {first[2:]}", *more]
+            failures += item(mark, f"{each.node} has made no backup: {each.failure}", width, ink)
         else:
             took = words.span(each.seconds)
             cells.append(

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from getpass import getpass
 
 from trio_dynomite.cli import _replies as replies
-from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError, carry_out
+from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._session import LostError, Session
 from trio_dynomite.cli._tls import Trust, can_read, context
 from trio_dynomite.errors import ConfigError, ProtocolError
@@ -51,10 +51,6 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Do it; returns the exit code."""
-    return carry_out(_run, options)
-
-
-def _run(options: Namespace) -> int:
     words: list[str] = options.words
     if words and _ADDRESS.fullmatch(words[0]):
         typed, words = _place(words[0]), words[1:]

@@ -10,7 +10,7 @@ import attrs
 from attrs import frozen
 
 from trio_dynomite.cli import _parsers
-from trio_dynomite.cli._running import CODES, DONE, carry_out
+from trio_dynomite.cli._running import CODES, DONE
 
 SUMMARY = "print what has bash, zsh or fish complete commands and options"
 
@@ -49,10 +49,6 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Do it; returns the exit code."""
-    return carry_out(_write, options)
-
-
-def _write(options: Namespace) -> int:
     commands = {name: _options(_parsers.parser_of(name)) for name in ("", *_parsers.summaries())}
     if options.json:
         told = {name or "run": [attrs.asdict(option) for option in each] for name, each in commands.items()}

@@ -9,7 +9,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document, nodes_by_name, reach, sentence, sign
 from trio_dynomite.cli._http import ask, fetch
-from trio_dynomite.cli._lines import command, paragraph
+from trio_dynomite.cli._lines import command, item
 from trio_dynomite.cli._nodes import Place, token, whom
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, NOBODY, RefusedError
@@ -162,5 +162,4 @@ def drained(document: Document, name: str) -> Sequence[str]:
 def lines(said: Sequence[str], width: int, ink: Ink) -> list[str]:
     """A paragraph with its sign."""
     sign, text, typed = said
-    first, *more = paragraph(text, width, 2, ink=ink)
-    return [f"{ink.sign(sign)} {first[2:]}", *more, *(command(typed, width, ink) if typed else [])]
+    return [*item(sign, text, width, ink), *(command(typed, width, ink) if typed else [])]

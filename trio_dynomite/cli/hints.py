@@ -6,7 +6,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document, nodes_by_name, sign, state
 from trio_dynomite.cli._http import cluster
-from trio_dynomite.cli._lines import Cell, Column, paragraph, table
+from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._running import DONE
 from trio_dynomite.cli._style import SERVES, Ink
 
@@ -72,8 +72,7 @@ def _owed(document: Document, peer: str, kept: list[Document], width: int, ink: 
             waiting = problem["detail"].removeprefix(f"{node['reason']}. ")
         does = "is down" if node["liveness"] == "down" else state(node)
         said = f"{peer} {does}{since}. {waiting}"
-    first, *more = paragraph(said, width, 2, ink=ink)
-    return [f"{ink.sign(mark)} {first[2:]}", *more]
+    return item(mark, said, width, ink)
 
 
 def _cells(hint: Document) -> list[Cell]:

@@ -10,8 +10,9 @@ from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Iterator
 from pathlib import Path
 
+from trio_dynomite.admin.words import many
 from trio_dynomite.cli import _program
-from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError, carry_out
+from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError
 
 SUMMARY = "write a commented cluster.toml that can be started as it is"
 
@@ -77,18 +78,14 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--json", action="store_true", help="say in JSON what was written")
 
 
-def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
-    return carry_out(_init, options)
-
-
 def _count(text: str) -> int:
     if not text.isdecimal() or not 1 <= int(text) <= _NODES_MAX:
         raise ArgumentTypeError(f"must be from 1 to {_NODES_MAX}, not {text!r}")
     return int(text)
 
 
-def _init(options: Namespace) -> int:
+def run(options: Namespace) -> int:
+    """Do it; returns the exit code."""
     path = Path(options.file)
     last = options.nodes * 10
     port = options.port or next(_free_ports(last), _FIRST_PORT)
@@ -112,7 +109,7 @@ def _init(options: Namespace) -> int:
     first = [f"  {_program.typed()} certs {what}{_file(options.file)}\n" for what in ("init", "node")]
     kept = "" if is_new else "was there before, and stays. It "
     sys.stdout.write(
-        f"{path} has {_nodes(options.nodes)}, from port {port} on. To start:\n"
+        f"{path} has {many(options.nodes, 'node')}, from port {port} on. To start:\n"
         f"{''.join(first) if options.tls else ''}  {start}\n"
         f"{secret} {kept}admits nodes to the cluster."
         " Copy it to all machines, and keep it secret.\n"
@@ -140,7 +137,7 @@ def text(
 ) -> str:
     """The file; `secret` is the name of the one beside it."""
     more = "Leave out what you do not change." if is_full else "Every setting: trio-dynomite init --full FILE"
-    head = _HEAD.format(nodes=_nodes(nodes), start=start, more=more)
+    head = _HEAD.format(nodes=many(nodes, "node"), start=start, more=more)
     given = f"{{ file = {json.dumps(secret)} }}"
     if is_full:
         sections = _all_settings(port).replace(_SECRET_COMMENTED, f"secret = {given}")
@@ -162,10 +159,6 @@ def _all_settings(port: int) -> str:
     first = nodes.partition("\n[[nodes]]\n")[0]
     remarks = "".join([f"# {line.removeprefix('# ')}\n" for line in first.strip().splitlines()])
     return sections.replace("\n# base_port = 7100", f"\nbase_port = {port}") + "\n# [[nodes]]\n" + remarks
-
-
-def _nodes(count: int) -> str:
-    return f"{count} node{'s' if count > 1 else ''}"
 
 
 def _free_ports(count: int) -> Iterator[int]:

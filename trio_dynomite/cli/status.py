@@ -5,10 +5,10 @@ from collections.abc import Container, Iterator, Mapping
 from typing import Any
 
 from trio_dynomite.admin import words
-from trio_dynomite.cli import _options, _running
+from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document, reserve, sentence, sign, state_since
 from trio_dynomite.cli._http import cluster
-from trio_dynomite.cli._lines import Cell, Column, paragraph, table
+from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._problems import matters
 from trio_dynomite.cli._running import NOBODY
 from trio_dynomite.cli._style import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
@@ -49,10 +49,6 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Do it; returns the exit code."""
-    return _running.carry_out(_status, options, misuse=NOBODY)
-
-
-def _status(options: Namespace) -> int:
     _, document = cluster(options)
     if options.json:
         _options.write_json(without(document, _LEFT_OUT))
@@ -103,11 +99,7 @@ def calm(document: Document, width: int, ink: Ink) -> list[list[str]]:
         said.append(
             (PAIR, f"{words.count(rate)} requests a second. {fail}. 99 of 100 take less than {took}.")
         )
-    found = []
-    for each, text in said:
-        first, *more = paragraph(text, width, 2, ink=ink)
-        found.append([f"{ink.sign(each)} {first[2:]}", *more])
-    return found
+    return [item(mark, text, width, ink) for mark, text in said]
 
 
 def node_lines(document: Document, width: int, ink: Ink, *, has_all: bool) -> list[str]:

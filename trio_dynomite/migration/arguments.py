@@ -7,14 +7,14 @@ from attrs import evolve
 
 from trio_dynomite.client.errors import DataError
 from trio_dynomite.client.options import PORT, Options, make_options, parse_url
-from trio_dynomite.config import load, secrets, sources
+from trio_dynomite.config import load
 from trio_dynomite.config.reaching import client_ports, client_tls
+from trio_dynomite.migration.credentials import secret_in
 from trio_dynomite.migration.entries import MigrationError
 
 _REDIS_PORT = 6379
 SOURCE_PASSWORD, TARGET_PASSWORD = "SOURCE_PASSWORD", "TARGET_PASSWORD"
 """Environment variables for passwords, which would be visible in the list of processes otherwise."""
-_HASHED = "sha256:"
 
 
 def file_of(text: str) -> Path | None:
@@ -59,10 +59,4 @@ def _of_configuration(path: Path) -> Options:
     settings = load(path, os.environ)
     ports = client_ports(settings)
     options = Options(seeds=ports.addresses, **(client_tls(settings, _can_read) if ports.has_tls else {}))
-    if settings.access.requirepass is None:
-        return options
-    tree = sources.read_file(path)
-    sources.apply(tree, os.environ, ())
-    secrets.resolve(tree, os.environ, path.parent)
-    password = str(tree["access"]["requirepass"])
-    return evolve(options, password="" if password.startswith(_HASHED) else password)
+    return evolve(options, password=secret_in(path, "access", "requirepass") or "")

@@ -10,6 +10,8 @@ from typing import TextIO
 import trio
 from attrs import define, field, frozen
 
+from trio_dynomite.admin.words import span
+
 _EVERY_S = 0.25
 _CLEAR = "\r\x1b[K"
 _SHOWN = 10
@@ -87,7 +89,7 @@ class FollowStatus:
 def described(outcome: Outcome) -> str:
     """The result as text."""
     rate = outcome.keys / max(outcome.seconds, 0.001)
-    lines = [f"{outcome.keys:,} keys copied in {duration(outcome.seconds)} ({rate:,.0f} a second)"]
+    lines = [f"{outcome.keys:,} keys copied in {span(outcome.seconds)} ({rate:,.0f} a second)"]
     if outcome.libraries:
         lines.append(f"{outcome.libraries} libraries of functions copied")
     if outcome.expired:
@@ -142,21 +144,11 @@ class Progress:
             self.out.flush()
 
 
-def duration(seconds: float) -> str:
-    """A duration as text."""
-    whole = round(seconds)
-    if whole < 60:
-        return f"{whole} s" if seconds >= 1 else f"{seconds:.1f} s"
-    if whole < 3600:
-        return f"{whole // 60} min {whole % 60} s"
-    return f"{whole // 3600} h {whole % 3600 // 60} min"
-
-
 def state(done: int, expected: int, since_s: float) -> str:
     """The number of copied keys, the rate, and the remaining time."""
     passed_s = max(time.monotonic() - since_s, 0.001)
     if not expected:
         return f"{done:,} keys, {done / passed_s:,.0f} a second"
     share = min(done / expected, 1.0)
-    left = f", {duration(passed_s / share * (1 - share))} left" if share > 0.01 else ""
+    left = f", {span(passed_s / share * (1 - share))} left" if share > 0.01 else ""
     return f"{done:,} of {expected:,} keys, {done / passed_s:,.0f} a second{left}"
