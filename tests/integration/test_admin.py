@@ -129,7 +129,7 @@ def test_a_wrong_request_is_told_what_is_right(
     ("headers", "status", "said"),
     [
         ({}, 401, "Authorization: Bearer"),
-        ({"Authorization": "Bearer guessed"}, 401, "not the token"),
+        ({"Authorization": "Bearer guessed"}, 401, "wrong token"),
         (BEARER | {"Content-Type": "text/plain"}, 415, "application/json"),
     ],
 )

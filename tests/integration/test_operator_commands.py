@@ -28,10 +28,10 @@ def test_a_night_of_an_operator(cluster: LocalCluster, typed: Typed, tmp_path: P
         return typed(*words, file, "--color", "always")[1]
 
     wait_until(lambda: typed("status", file)[0] == 0, "all is well")
-    assert "All 3 nodes serve." in human("status")
+    assert "All 3 nodes are serving." in human("status")
     assert json.loads(typed("where", "key", file, "--json")[1])["position"] == 12539
-    assert "3 of 3 serve" in human("ring")
-    assert human("hints") == "Nobody is owed anything.\n"
+    assert "3 of 3 serving" in human("ring")
+    assert human("hints") == "No hints are waiting.\n"
     assert "were found equal" in human("repair", "now")
 
     code, output, errors = typed("backup", file)
@@ -50,7 +50,7 @@ def test_a_night_of_an_operator(cluster: LocalCluster, typed: Typed, tmp_path: P
         "STANDBY",
     ]
     assert typed("drain", "node1", file)[0] == 1, "a quorum needs it"
-    assert "node2 serves again." in human("drain", "node2", "--undo")
+    assert "node2 is serving again." in human("drain", "node2", "--undo")
 
     cluster["node3"].kill()
     wait_until(lambda: "node3 is down" in human("status"), "one is down")
@@ -59,7 +59,7 @@ def test_a_night_of_an_operator(cluster: LocalCluster, typed: Typed, tmp_path: P
     wait_until(lambda: "node3 is down since" in human("hints"), "somebody is owed something")
 
     cluster["node1"].freeze()
-    wait_until(lambda: typed("status", file)[0] == 2, "keys are out of reach, says the node that answers")
+    wait_until(lambda: typed("status", file)[0] == 2, "keys are unavailable, says the node that answers")
     cluster["node2"].freeze()
     code, output, errors = typed("status", file)
     assert (code, output) == (3, "")

@@ -75,15 +75,13 @@ def _answer(site: Site, endpoint: Endpoint) -> Callable[[Request], Awaitable[Res
             return error_reply(refusal.status, str(refusal), headers)
         except Exception as mistake:
             log.error("a request to the admin port failed", path=endpoint.path, exc_info=mistake)
-            return error_reply(500, "a mistake in the node: its log has the details")
+            return error_reply(500, "internal error: the node's log has the details")
 
     return answer
 
 
 def _log_change(request: Request, name: str) -> None:
-    log.info(
-        "admin.changed", path=request.scope["path"], by=name or "nobody known", address=_address(request)
-    )
+    log.info("admin.changed", path=request.scope["path"], by=name or "anonymous", address=_address(request))
 
 
 def _address(request: Request) -> str:
@@ -93,6 +91,6 @@ def _address(request: Request) -> str:
 async def _unknown(request: Request, error: Exception) -> Response:
     assert isinstance(error, HTTPException)
     path = request.scope["path"]
-    what = {404: f"there is no {path}", 405: f"{path} is not asked with {request.method}"}
+    what = {404: f"there is no {path}", 405: f"{path} does not accept {request.method}"}
     reason = what.get(error.status_code, error.detail)
-    return error_reply(error.status_code, f"{reason}; /api/openapi.json lists what there is", error.headers)
+    return error_reply(error.status_code, f"{reason}; /api/openapi.json lists all paths", error.headers)

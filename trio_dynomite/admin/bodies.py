@@ -25,7 +25,7 @@ async def given(request: Request, fields: tuple[Field, ...]) -> dict[str, Any]:
     if not isinstance(sent, dict):
         raise RefusedError(400, 'the body must be a JSON object, such as {"name": "value"}')
     known = {field.name: field for field in fields}
-    names = ", ".join(known) or "none is known here"
+    names = ", ".join(known) or "none"
     for name in sent:
         if name not in known:
             raise RefusedError(400, f"{name!r} is not known; the fields are: {names}")

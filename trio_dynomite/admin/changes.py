@@ -55,7 +55,7 @@ def set_state(site: Site, wanted: NodeState) -> str:
 
 def _refuse_if_stopping(site: Site) -> None:
     if site.task.is_stopping:
-        raise RefusedError(409, "the node stops: its state cannot be changed any more")
+        raise RefusedError(409, "the node is stopping: its state cannot be changed any more")
 
 
 async def consistency(site: Site, request: Request) -> Response:
@@ -128,7 +128,7 @@ _CONSISTENCY = (
     Field(name="read", meaning="the level of reads", choices=LEVELS, is_needed=False),
     Field(name="write", meaning="the level of writes", choices=LEVELS, is_needed=False),
 )
-_LOG_LEVEL = (Field(name="level", meaning="the least that is logged", choices=LOG_LEVELS),)
+_LOG_LEVEL = (Field(name="level", meaning="the lowest level that is logged", choices=LOG_LEVELS),)
 _REPAIR = (
     Field(name="first", meaning="the first slot; 0 if left out", type="integer", is_needed=False),
     Field(name="last", meaning="the last slot; 16383 if left out", type="integer", is_needed=False),
@@ -143,7 +143,7 @@ ENDPOINTS = tuple(
         (
             "/api/drain",
             drain,
-            "Other nodes take over, and what is under way is finished; for a stop",
+            "Before a stop: other nodes become primary, and running requests finish",
             (),
             (409,),
         ),
@@ -156,7 +156,7 @@ ENDPOINTS = tuple(
             (409,),
         ),
         ("/api/log-level", log_level, "What this node logs, until it starts again", _LOG_LEVEL, ()),
-        ("/api/repair", repair, "Every node compares its copies with the others now", _REPAIR, (409,)),
+        ("/api/repair", repair, "Every node compares its data with the other replicas now", _REPAIR, (409,)),
         ("/api/forget", forget, "Take a node that never comes back out of the ring", _FORGET, (404, 409)),
     )
 )

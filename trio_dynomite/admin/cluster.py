@@ -103,7 +103,7 @@ ENDPOINTS = (
     Endpoint(
         path="/api/where",
         answer=where,
-        summary="Which nodes have a key, and which one leads it",
+        summary="The replicas and the primary of a key",
         fields=(Field(name="key", meaning="the key"),),
         errors=(400,),
     ),

@@ -114,13 +114,13 @@ async def log_less(site: Site, request: Request) -> Response:
 
 
 async def reset_histograms(site: Site, request: Request) -> Response:
-    """Forget how long commands took."""
+    """Reset the latency histograms."""
     site.observer.server.tallies.forget_spans()
     return text_reply(OK)
 
 
 async def reset_peer(site: Site, request: Request) -> Response:
-    """Connect anew to a peer, or to all."""
+    """Reconnect to a peer, or to all."""
     name, peers = request.path_params["peer"], site.engine.roster.peers
     if name != "all" and name not in peers:
         raise RefusedError(
@@ -131,7 +131,7 @@ async def reset_peer(site: Site, request: Request) -> Response:
     def reset() -> None:
         for peer in chosen:
             if peer.link is not None:
-                peer.link.close("an operator has it connected anew")
+                peer.link.close("an operator reset the connection")
 
     site.observer.turn(reset)
     return text_reply(OK)
@@ -185,7 +185,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint(
         path="/set_consistency/{kind}/{level}",
         answer=set_consistency,
-        summary="Set one of them",
+        summary="Set a consistency level",
         gives=TEXT,
         changes=True,
         fields=(_KIND, _LEVEL),
@@ -209,7 +209,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint(
         path="/set_timeout_factor/{factor}",
         answer=set_timeout_factor,
-        summary="Set that, until the node starts again",
+        summary="Set the timeout factor, until the node starts again",
         gives=TEXT,
         changes=True,
         fields=(_FACTOR,),
@@ -227,14 +227,14 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint(
         path="/historeset",
         answer=reset_histograms,
-        summary="Forget how long commands took",
+        summary="Reset the latency histograms",
         gives=TEXT,
         changes=True,
     ),
     Endpoint(
         path="/peer/reset/{peer}",
         answer=reset_peer,
-        summary="Connect anew to other nodes",
+        summary="Reconnect to other nodes",
         gives=TEXT,
         changes=True,
         fields=(_PEER,),

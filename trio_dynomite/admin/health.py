@@ -23,15 +23,15 @@ def why_not_ready(engine: Engine) -> str:
     if state is NodeState.NORMAL:
         return ""
     if state is NodeState.INIT:
-        return "it starts: its storage is being opened"
+        return "starting: the node is opening its storage"
     if state is NodeState.JOINING:
-        return "it waits for the other nodes, to learn what they have"
+        return "joining: the node is waiting for its peers"
     if state is NodeState.STANDBY:
-        return "it was drained, or stops: other nodes serve"
+        return "drained or stopping: other nodes serve"
     if engine.roster.clocks.is_off:
         return "its clock differs from the others' by more than timeouts.max_clock_drift"
     left = sum([sync.slots_left for sync in engine.roster.syncs])
-    return f"it copies what it lacks from other nodes: {left} slots left"
+    return f"syncing with other nodes: {left} slots left"
 
 
 async def livez(site: Site, request: Request) -> Response:
@@ -51,7 +51,7 @@ ENDPOINTS = (
     Endpoint(
         path="/livez",
         answer=livez,
-        summary="The node's process is alive, also while it copies",
+        summary="The node's process is alive, also during its initial sync",
         is_open=True,
     ),
     Endpoint(

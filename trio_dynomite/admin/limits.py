@@ -61,7 +61,7 @@ async def _body(receive: Receive) -> bytes:
             if len(body) > BODY_MAX:
                 raise RefusedError(413, f"the body is longer than {BODY_MAX} bytes; send less")
         return body
-    raise RefusedError(408, f"the body was not there after {BODY_S:g} s; send it at once")
+    raise RefusedError(408, f"the body did not arrive within {BODY_S:g} s")
 
 
 def _given(body: bytes, receive: Receive) -> Receive:

@@ -128,7 +128,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
         answer=cluster_describe,
         summary="The nodes, for Netflix's Dyno client",
     ),
-    Endpoint(path=BASE + "status", answer=status, summary="Warm-up, backup and health of this node"),
+    Endpoint(path=BASE + "status", answer=status, summary="Initial sync, backup and health of this node"),
     Endpoint(path=BASE + "consistency", answer=consistency, summary="Both consistency levels"),
     Endpoint(path=BASE + "hashtag", answer=hash_tag, summary="`cluster.hash_tag`"),
     Endpoint(path=BASE + "version", answer=version, summary="The version of the manager's paths"),
@@ -141,7 +141,7 @@ ENDPOINTS: tuple[Endpoint, ...] = (
     Endpoint(
         path=BASE + "repair",
         answer=repair,
-        summary="Every node compares its copies with the others now",
+        summary="Every node compares its data with the other replicas now",
         changes=True,
         errors=(409,),
     ),

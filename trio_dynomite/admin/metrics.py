@@ -30,8 +30,8 @@ _STATES = tuple(
 
 _OWN = {
     "uptime_seconds": "Seconds since this node started",
-    "owned_ratio": "Part of its datacenter's keys of which this node has a copy",
-    "led_ratio": "Part of its datacenter's keys that this node leads now",
+    "owned_ratio": "Part of its datacenter's keys of which this node is a replica",
+    "led_ratio": "Part of its datacenter's keys for which this node is primary",
     "keys": "Keys in this node's own copy",
     "memory_bytes": "Memory of this node's process",
     "memory_limit_bytes": "Memory that keys may take; 0 for no limit",
@@ -44,20 +44,20 @@ _OWN = {
 _DATACENTER = {
     "readable_ratio": "Part of the keys that can be read at the consistency level of the datacenter",
     "writable_ratio": "Part of the keys that can be written at the consistency level of the datacenter",
-    "spare_replicas": "Replicas that may still fail everywhere; below 0, keys are out of reach",
-    "without_spare_ratio": "Part of the keys that the next failure may take",
+    "spare_replicas": "Replicas that may still fail everywhere; below 0, keys are unavailable",
+    "without_spare_ratio": "Part of the keys that the next failure may make unavailable",
 }
 _HINTS = {
     "hints": "Keys that are kept for a peer that is down",
-    "hints_bytes": "Memory that they take",
-    "hints_oldest_seconds": "For how long the oldest of them has been kept",
+    "hints_bytes": "Memory used by a peer's hints",
+    "hints_oldest_seconds": "Age of a peer's oldest hint",
 }
 _WORK = {
-    "slots": "Slots that a job is about; keys, if it delivers hints",
-    "slots_left": "How many of them are left",
-    "records": "Records that it has moved",
-    "bytes": "Bytes that it has moved",
-    "remaining_seconds": "How long it still takes, by its speed of the last 10 seconds",
+    "slots": "Slots that a job covers; keys, if it delivers hints",
+    "slots_left": "Slots or keys that a job has left",
+    "records": "Records that a job has moved",
+    "bytes": "Bytes that a job has moved",
+    "remaining_seconds": "Remaining time of a job, at its speed of the last 10 seconds",
 }
 
 
@@ -137,7 +137,7 @@ class NodeCollector(Collector):
         told = [({"kind": kind, "severity": each["severity"]}, 1) for kind, each in worst.items()]
         yield _gauge("problem", "1 for each kind of problem that there is now", told)
         since = [({"kind": kind}, each["since"]) for kind, each in worst.items()]
-        yield _gauge("problem_since_timestamp_seconds", "When it began", since)
+        yield _gauge("problem_since_timestamp_seconds", "When each kind of problem began", since)
 
     def _work(self) -> Iterator[Metric]:
         jobs = self.document["work"]

@@ -16,7 +16,7 @@ _REASONS = {
     400: "The request is wrong, and the error says how",
     401: "The token is missing or wrong",
     403: "The token is for reading only, none is configured, or a page of another site asks",
-    404: "There is no such thing",
+    404: "Not found",
     409: "The node cannot do this now, and the error says why",
     413: "The body is too long",
     415: "The body is not JSON",

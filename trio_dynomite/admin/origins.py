@@ -43,7 +43,7 @@ def why_foreign(method: str, headers: Mapping[str, str]) -> str:
     if headers.get("sec-fetch-site", "none") not in ("none", "same-origin"):
         return "the request comes from a page of another site"
     if method == "GET" and headers.get("user-agent", "").startswith("Mozilla/"):
-        return "a browser may not change anything with GET, for any page can make it do so; use curl"
+        return "a browser may not change anything with GET, because any page can make it do so; use curl"
     return ""
 
 

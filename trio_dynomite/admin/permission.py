@@ -21,10 +21,10 @@ if TYPE_CHECKING:
     from trio_dynomite.config.admin import AdminToken
 
 _NO_TOKEN = (
-    "nothing can be changed here yet: set admin.token in cluster.toml and send it as"
-    " 'Authorization: Bearer TOKEN', or set admin.open_changes = true to let everybody in"
+    "changes are disabled: set admin.token in cluster.toml and send it as"
+    " 'Authorization: Bearer TOKEN', or set admin.open_changes = true to need no token"
 )
-_WRONG = "that is not the token: admin.token or admin.tokens in cluster.toml has it, or its hash"
+_WRONG = "wrong token: send one from admin.token or admin.tokens in cluster.toml, and not its hash"
 _READS = (
     "reading needs a token here: send one of admin.token or admin.tokens as 'Authorization: Bearer TOKEN'"
 )
@@ -42,14 +42,14 @@ def check(site: Site, request: Request, endpoint: Endpoint) -> str:
     if token is None and (is_private or endpoint.changes) and not is_known_host(host, _names(site)):
         raise RefusedError(
             421,
-            f"{host!r} is no name of this node: ask its address, or localhost; a proxy has to set Host so",
+            f"{host!r} is not a name of this node: use its address or localhost, also in a proxy's Host",
         )
     if endpoint.changes:
         if token is None and (reason := why_foreign(request.method, request.headers)):
             raise RefusedError(403, reason)
         if request.method == "POST" and not is_json(request.headers):
             raise RefusedError(
-                415, "send JSON, with 'Content-Type: application/json'; {} where nothing is to be said"
+                415, "send JSON, with 'Content-Type: application/json'; {} if there are no fields"
             )
     return "" if token is None else token.name
 

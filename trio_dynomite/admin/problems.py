@@ -27,8 +27,8 @@ _PATIENCE_S = {"rings_differ": 30.0, "tombstones_held": 86_400.0}
 _DAYS_TO_ACT = 3
 """A certificate that expires as soon cannot wait for Monday."""
 
-_UNREACHABLE = "They are down, or the network between the datacenters is: then clients there notice nothing."
-_TAKEOVER = "Another node begins to lead these keys. That takes about two seconds, and reads go on."
+_UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
+_TAKEOVER = "Another node is becoming primary for these keys. That takes about two seconds; reads continue."
 
 Document = Mapping[str, Any]
 Problem = dict[str, Any]
@@ -123,8 +123,8 @@ def _needs(
     level, needed = datacenter[f"{which}_consistency"], datacenter[f"{which}_replicas_needed"]
     copies = max([len(part["replicas"]) for part in lost])
     if copies == 1:
-        return f"{rate}There is one copy of these keys."
-    return f"{rate}{level} needs {needed} of {copies} copies."
+        return f"{rate}There is one replica of these keys."
+    return f"{rate}{level} needs {needed} of {copies} replicas."
 
 
 def _start(missing: Sequence[str]) -> tuple[str, str]:
@@ -141,7 +141,7 @@ def _way_out(
         return start, ""
     one = Level.DC_ONE.name
     return (
-        f"{start} Or accept a single copy until then, on every node there:",
+        f"{start} Or accept a single replica until then, on every node there:",
         f"CONFIG SET read-consistency {one} write-consistency {one}",
     )
 
@@ -173,10 +173,10 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     whom = "it" if len(names) == 1 else "them"
     if kept:
         until = f" until {_clock(since + settings.hint_window_s)}" if settings.hint_window_s else ""
-        reasons.append(f"{_count(kept)} write{'s are' if kept != 1 else ' is'} kept for {whom}{until}.")
-    advice = "Start it under the same name, and it copies what it lacks:"
+        reasons.append(f"{_count(kept)} hint{'s are' if kept != 1 else ' is'} kept for {whom}{until}.")
+    advice = "Start it under the same name, and it syncs with its peers:"
     if len(names) > 1:
-        advice = "Start them under the same names, and they copy what they lack:"
+        advice = "Start them under the same names, and they sync with their peers:"
     command = f"trio-dynomite cluster.toml --node {names[0]}"
     return _problem("node_down", WARNING, names, since, text, " ".join(reasons), advice, command)
 
@@ -189,7 +189,7 @@ def _silent(node: Mapping[str, Any]) -> Problem:
         node["since"],
         f"{node['name']} does not answer",
         _sentence(node["reason"]),
-        "If it stays away, others take its place within seconds.",
+        "Unless it reconnects, other nodes take over within seconds.",
     )
 
 
@@ -202,10 +202,10 @@ def _warming(document: Document) -> Iterator[Problem]:
                 NOTICE,
                 [node["name"]],
                 node["since"],
-                f"{node['name']} {'looks for the others' if is_alone else 'catches up'}",
+                f"{node['name']} {'is joining' if is_alone else 'is syncing'}",
                 "It has found no node yet to copy from."
                 if is_alone
-                else "It takes writes already, and reads once it is done.",
+                else "It accepts writes, and serves reads after its initial sync.",
             )
 
 
@@ -237,7 +237,7 @@ def _clock_off(name: str, trouble: Trouble) -> Problem:
         [name],
         trouble.since,
         f"The clock of {name} is off",
-        f"It is {by} most others, so the node takes writes, and neither leads nor serves reads.",
+        f"It is {by} most others, so the node accepts writes, but is never primary and serves no reads.",
         "Set it, and see why time synchronisation does not work there:",
         "chronyc tracking",
     )
@@ -251,7 +251,7 @@ def _storage_fails(name: str, trouble: Trouble) -> Problem:
         trouble.since,
         f"{name} cannot write to its storage",
         _sentence(trouble.reason),
-        "It refuses writes until that is mended. Its log tells more.",
+        "It refuses writes until that is fixed. See its log for details.",
     )
 
 
@@ -263,7 +263,7 @@ def _disk_full(name: str, trouble: Trouble) -> Problem:
         trouble.since,
         f"The disk of {name} is full",
         _sentence(trouble.reason),
-        "Make room there: it refuses writes until then, and goes on by itself.",
+        "Free some space. The node refuses writes until then, and recovers by itself.",
     )
 
 
@@ -273,9 +273,9 @@ def _hints_lost(name: str, trouble: Trouble) -> Problem:
         NOTICE,
         trouble.nodes,
         trouble.since,
-        f"{name} could not keep all writes for {words.names(trouble.nodes)}",
+        f"{name} dropped hints for {words.names(trouble.nodes)}",
         "There were too many, or they were kept for too long.",
-        "Comparing replicas finds the rest, once they can be reached.",
+        "Anti-entropy repairs the missed writes when the nodes are reachable again.",
     )
 
 
@@ -285,9 +285,9 @@ def _rings_differ(name: str, trouble: Trouble) -> Problem:
         WARNING,
         [name, *trouble.nodes],
         trouble.since,
-        f"{words.names([name, *trouble.nodes])} do not agree who has which keys",
+        f"{words.names([name, *trouble.nodes])} have different rings",
         "They know different nodes, or different tokens.",
-        "Give all of them the same configuration. What each of them knows:",
+        "Give all of them the same configuration. To see the ring of each:",
         "CLUSTER NODES",
     )
 
@@ -299,9 +299,9 @@ def _tombstones_held(name: str, trouble: Trouble) -> Problem:
         NOTICE,
         trouble.nodes,
         trouble.since,
-        f"{name} cannot forget deleted keys",
-        f"{words.names(trouble.nodes)} must hear of it first. Until then they take memory.",
-        f"Start {whom}, or take {whom} out of the cluster for good.",
+        f"{name} cannot collect tombstones",
+        f"{words.names(trouble.nodes)} must receive the deletions first. Until then, tombstones use memory.",
+        f"Start {whom}, or take {whom} out of the cluster permanently.",
     )
 
 

@@ -17,7 +17,6 @@ _FRACTIONS = {
     "a quarter": 1 / 4,
     "three quarters": 3 / 4,
     "a sixth": 1 / 6,
-    "a tenth": 1 / 10,
 }
 _CLOSE = 0.006
 
@@ -37,7 +36,7 @@ def many(number: int, one: str) -> str:
 
 
 def size(number: float | None) -> str:
-    """Bytes: 512 MB."""
+    """Bytes: 512 MiB."""
     if number is None:
         return UNKNOWN
     unit = 0
@@ -45,7 +44,7 @@ def size(number: float | None) -> str:
         number /= 1024
         unit += 1
     shown = f"{number:.1f}" if unit and number < 9.95 else f"{number:.0f}"
-    return f"{shown} {('B', 'kB', 'MB', 'GB', 'TB')[unit]}"
+    return f"{shown} {('B', 'KiB', 'MiB', 'GiB', 'TiB')[unit]}"
 
 
 def short_time(seconds: float | None) -> str:
@@ -76,16 +75,16 @@ def clock(moment: float, now: float) -> str:
 
 
 def percent(ratio: float | None) -> str:
-    """17 %; nothing is 0 or 100 % that is only nearly so."""
+    """17%; never rounded to 0% or 100%."""
     if ratio is None:
         return UNKNOWN
     if 0 < ratio < 0.01:
-        return "< 1 %"
-    return "> 99 %" if 0.99 < ratio < 1 else f"{ratio * 100:.0f} %"
+        return "< 1%"
+    return "> 99%" if 0.99 < ratio < 1 else f"{ratio * 100:.0f}%"
 
 
 def share(ratio: float) -> str:
-    """`half`, where that is close enough; otherwise 12 %."""
+    """`half`, where that is close enough; otherwise 12%."""
     if ratio == 1:
         return "all"
     return next((word for word, part in _FRACTIONS.items() if abs(ratio - part) < _CLOSE), percent(ratio))
@@ -96,11 +95,6 @@ def names(all_of_them: Sequence[str], last: str = "and") -> str:
     if len(all_of_them) < 2:
         return "".join(all_of_them)
     return f"{', '.join(all_of_them[:-1])} {last} {all_of_them[-1]}"
-
-
-def capital(text: str) -> str:
-    """With a capital letter at the beginning."""
-    return text[:1].upper() + text[1:]
 
 
 def clean(text: str) -> str:

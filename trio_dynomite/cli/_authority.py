@@ -70,9 +70,7 @@ def general_name(host: str) -> x509.GeneralName:
     try:
         return x509.DNSName(host if host.isascii() else host.encode("idna").decode())
     except UnicodeError:
-        raise RefusedError(
-            f"{host!r} cannot stand in a certificate: it is no name of a host", MISUSE
-        ) from None
+        raise RefusedError(f"{host!r} is not a valid host name for a certificate", MISUSE) from None
 
 
 def _subject(name: str) -> x509.Name:

@@ -13,11 +13,11 @@ Document = Mapping[str, Any]
 """Any part of it, too."""
 
 _STATES = {
-    "WRITES_ONLY": "catches up",
-    "RESUMING": "catches up",
-    "JOINING": "looks for others",
-    "STANDBY": "stops",
-    "INIT": "starts",
+    "WRITES_ONLY": "syncing",
+    "RESUMING": "syncing",
+    "JOINING": "joining",
+    "STANDBY": "stopping",
+    "INIT": "starting",
 }
 
 
@@ -31,8 +31,13 @@ def sign(node: Document) -> str:
 def state(node: Document) -> str:
     """What a node does, in a word or two."""
     if node["liveness"] != "up":
-        return "down" if node["liveness"] == "down" else "does not answer"
-    return "clock is off" if node.get("clock_is_off") else _STATES.get(node["state"], "serves")
+        return "down" if node["liveness"] == "down" else "not answering"
+    return "clock is off" if node.get("clock_is_off") else _STATES.get(node["state"], "serving")
+
+
+def state_phrase(node: Document) -> str:
+    """The same as the rest of a sentence: "is down"."""
+    return "has a wrong clock" if state(node) == "clock is off" else f"is {state(node)}"
 
 
 def state_since(node: Document, now: float) -> str:
@@ -80,11 +85,11 @@ def reserve(document: Document) -> str:
     datacenters = document["datacenters"]
     whole = [each["name"] for each in datacenters if reach(each) == 1]
     if not whole:
-        return "The others can." if any(map(reach, datacenters)) else ""
+        return "The other keys are available." if any(map(reach, datacenters)) else ""
     if len(whole) < len(datacenters):
-        return f"In {words.names(whole)} every key can, and clients there notice nothing."
+        return f"Clients in {words.names(whole)} can read and write every key."
     if len(document["nodes"]) == 1:
-        return "There is one copy of each. With two more racks any node may fail."
+        return "There is one replica of each. With two more racks, any one node may fail."
     tight = [each for each in datacenters if each["spare_replicas"] <= 0]
     if not tight:
         spare = min(each["spare_replicas"] for each in datacenters)
@@ -92,18 +97,17 @@ def reserve(document: Document) -> str:
         return f"{many} may fail, and this stays true."
     part = max(each["without_spare_ratio"] for each in tight)
     where = f" in {words.names([each['name'] for each in tight], 'or')}" if len(datacenters) > 1 else ""
-    how_many = "all" if part == 1 else f"up to {words.share(part)}"
-    there = "there " if where else ""
-    return f"One more node down{where}, and {how_many} of the keys {there}are out of reach."
+    keys = "every key" if part == 1 else f"up to {words.share(part)} of the keys"
+    return f"If one more node fails{where}, {keys}{' there' if where else ''} may become unavailable."
 
 
 def copies(datacenter: Document, part: Document, *, has_needed: bool = False) -> tuple[str, str]:
     """How many copies of a range serve, and whether that is enough; with the colour for it."""
     needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
     serving, all_of_them = part["serving"], len(part["replicas"])
-    few = f"{serving} of {all_of_them} serve{f', {needed} needed:' if has_needed else ','}"
+    few = f"{serving} of {all_of_them} serving{f', {needed} needed:' if has_needed else ','}"
     if not (part["is_readable"] and part["is_writable"]):
-        return f"{few} out of reach", "bad"
+        return f"{few} unavailable", "bad"
     if serving < all_of_them and serving <= needed:
         return f"{few} none to spare", "careful"
-    return "the only copy serves" if all_of_them == 1 else few.rstrip(",:"), ""
+    return "the only replica is serving" if all_of_them == 1 else few.rstrip(",:"), ""

@@ -35,7 +35,7 @@ class SilentError(RefusedError):
     def __init__(self, asked: Whom, failures: Sequence[tuple[Place, str]]) -> None:
         shown = [_failure(place, why) for place, why in failures[:2]]
         more = [f"{len(failures) - 2} more"] if len(failures) > 2 else []
-        text = f"Nobody answers: {words.names([*shown, *more])}. {asked.advice}"
+        text = f"No node answers: {words.names([*shown, *more])}. {asked.advice}"
         super().__init__(f"{text}\n    {asked.command}" if asked.command else text, NOBODY)
 
 
@@ -78,7 +78,7 @@ def ask(asked: Whom, path: str) -> tuple[Place, Any]:
             raise RefusedError(f"{place}: {why}", answer.code)
         failures[place] = why
     if any(_UNTRUSTED in why for why in failures.values()):
-        asked = asked._replace(advice="Name the file with their authority: tls.ca, or --ca.", command="")
+        asked = asked._replace(advice="Give the file of their authority with --ca or tls.ca.", command="")
     silent = f"no answer in {_PATIENCE_S:g} s"
     raise SilentError(asked, [(place, failures.get(place, silent)) for place in asked.places])
 
@@ -128,7 +128,9 @@ def _exchange(
     except OSError as error:
         has_tls = place.door is not None and place.door.trusted is not None
         is_refusal = has_tls and isinstance(error, ConnectionResetError)
-        told = "closed the connection; it may want a certificate: --cert" if is_refusal else why(error)
+        told = (
+            "closed the connection; it may require a client certificate: --cert" if is_refusal else why(error)
+        )
         raise RefusedError(told[:1].lower() + told[1:], NOBODY) from None
     except HTTPException:
         raise RefusedError("does not speak HTTP", NOBODY) from None

@@ -26,21 +26,21 @@ def add(
     parser.epilog = f"example:\n  {example}\n\n{codes}"
     if has_file:
         parser.add_argument(
-            "file", metavar="FILE", nargs="?", default=FILE, help=f"the cluster's; default: {FILE}"
+            "file", metavar="FILE", nargs="?", default=FILE, help=f"the configuration; default: {FILE}"
         )
     if has_at:
-        parser.add_argument("--at", metavar="HOST:ADMIN_PORT", help="ask this node, whatever FILE says")
-        parser.add_argument("--ca", metavar="PATH", help="who signed nodes' certificates; default: tls.ca")
-        parser.add_argument("--cert", metavar="PATH", help="a certificate to show, its key beside it")
+        parser.add_argument("--at", metavar="HOST:ADMIN_PORT", help="ask this node instead of those in FILE")
+        parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this authority; default: tls.ca")
+        parser.add_argument("--cert", metavar="PATH", help="a client certificate, with its key beside it")
         parser.add_argument(
             "--token-file",
             metavar="PATH",
-            help="has admin.token; default: TRIO_DYNOMITE_ADMIN_TOKEN in the environment, then FILE",
+            help="a file with the token; default: TRIO_DYNOMITE_ADMIN_TOKEN in the environment, then FILE",
         )
-    parser.add_argument("--port", metavar="N", type=int, help="where the nodes were started with --port N")
+    parser.add_argument("--port", metavar="N", type=int, help="if the nodes were started with --port N")
     form = parser.add_mutually_exclusive_group()
     form.add_argument("--json", action="store_true", help="print JSON")
-    form.add_argument("--plain", action="store_true", help="print fields between tabs, as in a pipe")
+    form.add_argument("--plain", action="store_true", help="print tab-separated fields, as in a pipe")
     parser.add_argument(
         "--color", choices=("auto", "always", "never"), default="auto", help="default: on a terminal"
     )

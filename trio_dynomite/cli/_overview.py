@@ -10,7 +10,7 @@ from trio_dynomite.cli._document import (
     nodes_by_name,
     sentence,
     sign,
-    state,
+    state_phrase,
     state_since,
 )
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
@@ -75,7 +75,7 @@ def screen(document: Document, view: View, width: int, height: int, ink: Ink) ->
 def _foot(view: View, width: int, ink: Ink) -> str:
     text = BACK if view.found or view.is_open else HELP
     return ink(
-        "dim", words.cut(text.replace("space pause", "space go on") if view.is_paused else text, width)
+        "dim", words.cut(text.replace("space pause", "space continue") if view.is_paused else text, width)
     )
 
 
@@ -114,7 +114,7 @@ def _brief(document: Document, width: int, ink: Ink) -> str:
             break
         parts.append(f"{ink.sign(mark)} {ink(SIGN_COLOURS[mark], text)}")
         room -= words.columns(text) + 5
-    return "   ".join(parts) or words.cut("Nothing is wrong, and nothing under way.", width)
+    return "   ".join(parts) or words.cut("No problems, and no repair is running.", width)
 
 
 def _all(document: Document, view: View, width: int, room: int, ink: Ink) -> list[str]:
@@ -244,7 +244,7 @@ def _one(document: Document, name: str, width: int, ink: Ink) -> list[str]:
     node, now = nodes_by_name(document)[name], document["time"]
     mark = sign(node)
     since = "" if node["since"] is None else f", since {words.clock(node['since'], now)}"
-    lines = item(mark, f"{name} {state(node)}{since}", width, ink)
+    lines = item(mark, f"{name} {state_phrase(node)}{since}", width, ink)
     about = [each for each in document["problems"] if name in each["nodes"]]
     found = matters({**document, "problems": about, "work": []}, width, ink)
     concerned = [line for each in found for line in each]
@@ -256,24 +256,24 @@ def _one(document: Document, name: str, width: int, ink: Ink) -> list[str]:
 
 def _facts(document: Document, node: Document) -> list[tuple[str, str]]:
     limit = f" of {words.size(node['memory_limit_bytes'])}" if node["memory_limit_bytes"] else ""
-    owed = sum(hint["hints"] for hint in document["hints"] if hint["peer"] == node["name"])
+    hints = sum(hint["hints"] for hint in document["hints"] if hint["peer"] == node["name"])
     facts = [("where", f"{node['datacenter']}, rack {node['rack']}")]
     facts += [("address", address(node["host"], node["client_port"]))]
     tell: tuple[tuple[str, str, Callable[[Any], str]], ...] = (
-        ("holds", "owned_ratio", lambda ratio: f"{words.percent(ratio)} of the keys"),
-        ("leads", "led_ratio", words.percent),
+        ("replica of", "owned_ratio", lambda ratio: f"{words.percent(ratio)} of the keys"),
+        ("primary for", "led_ratio", words.percent),
         ("keys", "keys", words.count),
         ("memory", "memory_bytes", lambda size: words.size(size) + limit),
         ("clients", "clients", words.count),
-        ("half take", "latency_p50_seconds", lambda took: f"less than {words.short_time(took)}"),
-        ("99 of 100", "latency_p99_seconds", lambda took: f"less than {words.short_time(took)}"),
+        ("p50", "latency_p50_seconds", words.short_time),
+        ("p99", "latency_p99_seconds", words.short_time),
         ("longest pause", "turn_max_seconds", words.short_time),
         ("clock", "clock_ahead_seconds", _ahead),
         ("version", "version", str),
         ("engine", "engine", str),
     )
     facts += [(head, say(node[field])) for head, field, say in tell if node[field] is not None]
-    return [*facts, ("owed to it", words.many(owed, "write"))]
+    return [*facts, ("hints for it", words.count(hints))]
 
 
 def _ahead(seconds: float) -> str:

@@ -12,8 +12,8 @@ LEVELS = ("debug", "info", "warning", "error")
 CHECK, RESTORE, RUN = "check", "restore", "run"
 _OWN = {
     RUN: "start the nodes of this machine, as without a command",
-    CHECK: "validate FILE, and print the ring and who owns what",
-    RESTORE: "put a backup, made by BGSAVE, in the place of the data of a node that does not run",
+    CHECK: "validate FILE, and print the ring and each node's share",
+    RESTORE: "replace the data of a stopped node with a backup",
 }
 """The commands that are no modules of their own."""
 
@@ -59,8 +59,8 @@ class _Parser(argparse.ArgumentParser):
         """The usual, and what else can be typed."""
         told = "\n".join([f"  {command:<12} {about}" for command, about in summaries().items()])
         self.epilog = (
-            f"commands:\n{told}\n\n{PROGRAM} COMMAND --help tells more of each.\n"
-            "Exit codes: 0 stopped in order, 1 a node failed, 2 wrong configuration or usage, 3 a full disk."
+            f"commands:\n{told}\n\n{PROGRAM} COMMAND --help describes each command.\n"
+            "Exit codes: 0 clean stop, 1 a node failed, 2 wrong configuration or usage, 3 a full disk."
         )
         return super().format_help()
 
@@ -103,7 +103,7 @@ def _main_parser(name: str) -> argparse.ArgumentParser:
 def _restore_parser() -> argparse.ArgumentParser:
     parser = _parser(f"{PROGRAM} {RESTORE}", _OWN[RESTORE])
     _add_common(parser)
-    parser.add_argument("--node", metavar="NAME", required=True, help="whose data")
+    parser.add_argument("--node", metavar="NAME", required=True, help="the node to restore")
     parser.add_argument("--from", dest="source", metavar="DIR", help="default: the newest backup of NAME")
     return parser
 
@@ -117,11 +117,11 @@ def _add_common(parser: argparse.ArgumentParser) -> None:
         metavar="SECTION.KEY=VALUE",
         action="append",
         default=[],
-        help="change one setting (nodes.NAME.KEY=VALUE for a node's); may be given often",
+        help="change one setting (nodes.NAME.KEY=VALUE for a node's); may be repeated",
     )
     parser.add_argument(
         "--port",
         metavar="N",
         type=int,
-        help="other ports for all nodes: N and those after it, whatever FILE says",
+        help="give all nodes ports from N upwards instead of those in FILE",
     )

@@ -14,10 +14,10 @@ _BAR_LEAST = 6
 def title(job: Document) -> str:
     """Who does what with whom."""
     if job["kind"] == "warm_up":
-        return f"{job['node']} catches up"
+        return f"{job['node']} is syncing"
     peers = words.names(job["peers"])
     return (
-        f"{job['node']} delivers to {peers}"
+        f"{job['node']} sends hints to {peers}"
         if job["kind"] == "hints"
         else f"{job['node']} and {peers} compare"
     )

@@ -81,7 +81,7 @@ class Session:
             self._socket.settimeout(None)
             self._greet()
             return
-        raise RefusedError(f"Nobody answers: {', '.join(failures)}. Is the cluster started?", NOBODY)
+        raise RefusedError(f"No node answers: {', '.join(failures)}. Is the cluster started?", NOBODY)
 
     def close(self) -> None:
         """Hang up."""

@@ -38,7 +38,7 @@ def type_commands(session: Session, have_run: Callable[[Sequence[bytes]], int]) 
             sys.stdout.write("\n")
             session.close()
         except ProtocolError:
-            sys.stdout.write("Invalid argument(s): quotes do not close\n")
+            sys.stdout.write("Invalid argument(s): unbalanced quotes\n")
         except RefusedError as error:
             sys.stdout.write(f"{error}\n")
 

@@ -28,13 +28,13 @@ class Trust(NamedTuple):
 def context(trust: Trust) -> ssl.SSLContext:
     """What OpenSSL needs. Raises RefusedError."""
     key = trust.key or trust.cert.removesuffix(".pem") + ".key"
-    for option, path in (("--ca", trust.ca), ("--cert", trust.cert)):
+    for option, path in (("--ca or tls.ca", trust.ca), ("--cert", trust.cert)):
         try:
             if path:
                 open(path, "rb").close()
         except OSError as error:
             how = "; `trio-dynomite certs` makes certificates" if isinstance(error, FileNotFoundError) else ""
-            raise RefusedError(f"{path} ({option}, or tls.ca): {error.strerror}{how}", MISUSE) from None
+            raise RefusedError(f"{path} ({option}): {error.strerror}{how}", MISUSE) from None
     try:
         made = ssl.create_default_context(cafile=trust.ca or None)
         if trust.cert:
@@ -82,6 +82,6 @@ def why(error: OSError) -> str:
     if isinstance(error, ssl.SSLError):
         reason = error.reason or ""
         if "CERTIFICATE_REQUIRED" in reason:
-            return "it wants a certificate: --cert"
+            return "it requires a client certificate: --cert"
         return "it does not speak TLS" if reason in _PLAIN else f"no TLS: {reason.replace('_', ' ').lower()}"
     return error.strerror or str(error)

@@ -20,7 +20,7 @@ from trio_dynomite.cli._running import DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._saving import Login, Saved, save
 from trio_dynomite.cli._style import DOWN, SERVES, SIGN_COLOURS, Ink
 
-SUMMARY = "have the nodes make backups, and say where they are"
+SUMMARY = "back up the nodes, and print the paths of the backups"
 
 FIELDS = ("node", "is_made", "seconds", "path", "failure")
 PASSWORD = "REDISCLI_AUTH"
@@ -31,14 +31,14 @@ _POLL_S = 0.2
 def add_arguments(parser: ArgumentParser) -> None:
     """Say what can be typed after the command."""
     codes = (
-        "Exit codes: 0 every node has made one, 1 not all have, 2 wrong usage or configuration,\n"
+        "Exit codes: 0 all backups succeeded, 1 some failed, 2 wrong usage or configuration,\n"
         "3 no node answered."
     )
     _options.add(parser, "trio-dynomite backup --node node1", codes)
     parser.add_argument(
-        "--node", metavar="NAME", action="append", help="only this node; may be given often; default: all"
+        "--node", metavar="NAME", action="append", help="only this node; may be repeated; default: all"
     )
-    parser.add_argument("--user", metavar="NAME", help="of the cluster's users; default: the default user")
+    parser.add_argument("--user", metavar="NAME", help="log in as this user; default: the default user")
     parser.add_argument(
         "--password-file", metavar="PATH", help=f"default: {PASSWORD} in the environment, then FILE"
     )
@@ -109,7 +109,7 @@ def save_all(nodes: Sequence[Document], login: Login) -> list[Saved]:
             waiting.append(threading.Thread(target=one, args=(node,), daemon=True))
             waiting[-1].start()
     began_s = time.monotonic()
-    with Progress("Interrupted: the nodes go on, and their logs say when backups are there.") as progress:
+    with Progress("Interrupted: the backups continue; each node logs when it is done.") as progress:
         while any(thread.is_alive() for thread in waiting):
             told = f"{len(done)} of {len(nodes)} nodes are done, {words.span(time.monotonic() - began_s)}"
             progress.say(told)
@@ -151,7 +151,7 @@ def lines(saved: Sequence[Saved], paths: Mapping[str, str], width: int, ink: Ink
     for each in saved:
         mark = DOWN if each.failure else SERVES
         if each.failure:
-            failures += item(mark, f"{each.node} has made no backup: {each.failure}", width, ink)
+            failures += item(mark, f"{each.node} was not backed up: {each.failure}", width, ink)
         else:
             took = words.span(each.seconds)
             cells.append(
@@ -165,6 +165,6 @@ def lines(saved: Sequence[Saved], paths: Mapping[str, str], width: int, ink: Ink
     ]
     if cells and any(paths.values()):
         is_absolute = all(os.path.isabs(path) for path in paths.values())
-        below = "" if is_absolute else ", below the directory from which that was started"
-        answer += ["", *paragraph(f"Each is on the machine of its node{below}.", width, ink=ink)]
+        below = "" if is_absolute else ", relative to the node's working directory"
+        answer += ["", *paragraph(f"Each backup is on the machine of its node{below}.", width, ink=ink)]
     return answer

@@ -48,7 +48,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "names",
         metavar="NAME",
         nargs="*",
-        help="of nodes, by default all in the configuration; or of clients",
+        help="nodes or clients; default: all nodes in the configuration",
     )
     parser.add_argument("--file", metavar="FILE", help=f"the configuration; default: {_options.FILE}")
     parser.add_argument(
@@ -65,9 +65,9 @@ def add_arguments(parser: ArgumentParser) -> None:
         metavar="HOST",
         action="append",
         default=[],
-        help="another name or address in the certificate, besides those in FILE; may be given often",
+        help="another name or address in the certificate, besides those in FILE; may be repeated",
     )
-    parser.add_argument("--renew", action="store_true", help="replace what exists")
+    parser.add_argument("--renew", action="store_true", help="replace existing files")
 
 
 def run(options: Namespace) -> int:
@@ -211,7 +211,7 @@ def _nodes(options: Namespace, places: Places, found: Settings | None) -> Made:
     new = [name for name in wanted if name not in kept]
     told = [f"Made certificates for {words.names(new)}."] if new else []
     if kept:
-        told.append(f"{words.names(kept)}: there already, and not changed. --renew replaces them.")
+        told.append(f"{words.names(kept)}: existing certificates were kept. --renew replaces them.")
     is_spread = found is not None and len({node.announced for node in found.nodes}) > 1
     if is_spread and new:
         told.append(f"Every node needs its own two files on its machine, and {places.ca}.")
@@ -222,7 +222,7 @@ def _clients(options: Namespace, places: Places, found: Settings | None) -> Made
     from trio_dynomite.cli import _authority as authority
 
     if not options.names:
-        raise RefusedError("certs client: whose? For instance: certs client shop", MISUSE)
+        raise RefusedError("certs client: needs a name, for example: certs client shop", MISUSE)
     if options.host:
         raise RefusedError("--host: only nodes have hosts", MISUSE)
     nodes = [] if found is None else found.nodes
@@ -297,7 +297,7 @@ def _next(options: Namespace, found: Settings | None) -> list[str]:
     if any(found.uses_tls(node.name) for node in found.nodes):
         file = "" if options.file == _options.FILE else f" {options.file}"
         return [
-            "Next, start the nodes. Those that run use new certificates within seconds:",
+            "Next, start the nodes. Running nodes use new certificates within seconds:",
             f"  {_program.typed()}{file}",
         ]
     steps, lines = [], ["[peers]", 'tls = "all"', "[tls]", 'ports = ["client_port", "admin_port"]']

@@ -15,7 +15,7 @@ from trio_dynomite.cli._tls import Trust, can_read, context
 from trio_dynomite.errors import ConfigError, ProtocolError
 from trio_dynomite.protocol.inline import split_arguments
 
-SUMMARY = "type commands, or have one run: a small client with history"
+SUMMARY = "run one Redis command, or type commands in a shell with history"
 
 _ADDRESS = re.compile(r"(\S+:)?\d{1,5}", re.ASCII)
 _AS_TEXT = (
@@ -25,9 +25,9 @@ _AS_TEXT = (
 """What these answer is written for people already."""
 _EXAMPLE = """examples:
   trio-dynomite cli                                  type commands; Tab completes them
-  trio-dynomite cli set greeting hello               have one run
-  trio-dynomite cli 127.0.0.1:8302 get greeting      by a certain node
-  trio-dynomite cli < commands.txt                   a command a line"""
+  trio-dynomite cli set greeting hello               run one command
+  trio-dynomite cli 127.0.0.1:8302 get greeting      on a specific node
+  trio-dynomite cli < commands.txt                   one command per line"""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -35,12 +35,10 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.epilog = f"{_EXAMPLE}\n\n{CODES}\nA command that is answered with an error has failed."
     parser.add_argument("--file", metavar="FILE", default="cluster.toml", help="default: cluster.toml")
     parser.add_argument("--user", metavar="NAME", help="log in as NAME; the password is asked for")
-    parser.add_argument(
-        "--askpass", action="store_true", help="ask for the password; REDISCLI_AUTH may have it, too"
-    )
-    parser.add_argument("--ca", metavar="PATH", help="speak TLS, and trust this authority; default: FILE")
-    parser.add_argument("--cert", metavar="PATH", help="a certificate to show, its key beside it")
-    parser.add_argument("--json", action="store_true", help="print replies as JSON, one a line")
+    parser.add_argument("--askpass", action="store_true", help="ask for the password; default: REDISCLI_AUTH")
+    parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this authority; default: tls.ca")
+    parser.add_argument("--cert", metavar="PATH", help="a client certificate, with its key beside it")
+    parser.add_argument("--json", action="store_true", help="print replies as JSON, one per line")
     parser.add_argument(
         "words",
         metavar="[HOST:PORT] [COMMAND ...]",
@@ -115,7 +113,7 @@ def _lines() -> Iterator[list[bytes]]:
         try:
             words = split_arguments(line)
         except ProtocolError:
-            raise RefusedError(f"Quotes do not close: {line.decode(errors='replace').strip()}") from None
+            raise RefusedError(f"Unbalanced quotes: {line.decode(errors='replace').strip()}") from None
         if words:
             yield words
 

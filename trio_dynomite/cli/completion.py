@@ -12,7 +12,7 @@ from attrs import frozen
 from trio_dynomite.cli import _parsers
 from trio_dynomite.cli._running import CODES, DONE
 
-SUMMARY = "print what has bash, zsh or fish complete commands and options"
+SUMMARY = "print a completion script for bash, zsh or fish"
 
 _FILES = ("FILE", "PATH", "DIR")
 """Values of which Tab offers files."""

@@ -13,7 +13,7 @@ from trio_dynomite.cli._lines import Cell, Column, table
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
 from trio_dynomite.cli._style import Ink
 
-SUMMARY = "the settings in force, and where each came from"
+SUMMARY = "show the effective settings, and where each came from"
 
 FIELDS = ("setting", "value", "from")
 DEFAULT = "default"

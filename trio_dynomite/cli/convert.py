@@ -6,12 +6,12 @@ import sys
 from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 from pathlib import Path
 
-SUMMARY = "print a cluster.toml made of a dynomite.yml or redis.conf"
+SUMMARY = "convert a dynomite.yml or redis.conf, and print the cluster.toml"
 _EXAMPLE = """
 Example:
   trio-dynomite convert /etc/dynomite/dynomite.yml > cluster.toml
 
-Exit codes: 0 done, 2 the file cannot be read, or is neither.
+Exit codes: 0 done, 2 the file cannot be read or converted.
 """
 
 
@@ -24,7 +24,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "--host",
         metavar="ADDRESS",
         default=socket.gethostname(),
-        help="how others reach the node, where its file does not say; default: this machine's name",
+        help="the node's address, if FILE has none; default: this machine's name",
     )
     parser.add_argument("--json", action="store_true", help="print JSON")
 

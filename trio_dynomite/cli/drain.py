@@ -15,7 +15,7 @@ from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, NOBODY, RefusedError
 from trio_dynomite.cli._style import BUSY, DOWN, SERVES, Ink
 
-SUMMARY = "have a node hand over to others before it is stopped"
+SUMMARY = "let other nodes take over, so that a node can be stopped safely"
 
 FIELDS = ("node", "state", "led_ratio", "clients", "is_safe")
 _SERVING, _DRAINED = "NORMAL", "STANDBY"
@@ -30,8 +30,8 @@ def add_arguments(parser: ArgumentParser) -> None:
         "2 wrong usage or configuration, 3 no node answered."
     )
     _options.add(parser, "trio-dynomite drain node2", codes)
-    parser.add_argument("--force", action="store_true", help="drain it though its keys are out of reach then")
-    parser.add_argument("--undo", action="store_true", help="have a node that was drained serve again")
+    parser.add_argument("--force", action="store_true", help="drain it even if keys become unavailable")
+    parser.add_argument("--undo", action="store_true", help="return a drained node to service")
 
 
 def run(options: Namespace) -> int:
@@ -47,13 +47,13 @@ def run(options: Namespace) -> int:
     if not (options.undo or options.force) and (part := needed_for(document, node)):
         raise RefusedError(
             f"{options.node} is needed: without it {words.share(part)} of the keys in {node['datacenter']} "
-            "are out of reach. Start other nodes first, or drain it with --force"
+            "are unavailable. Start other nodes first, or drain it with --force"
         )
     place = admin_port(node, [answered, *asked.places])
     path, body = ("/api/state", {"state": _SERVING}) if options.undo else ("/api/drain", {})
     errand = Errand(place, path, body, token(options))
     wanted = _SERVING if options.undo else _DRAINED
-    goes_on = f"Interrupted: {options.node} goes on. `trio-dynomite status` tells how it is."
+    goes_on = f"Interrupted: {options.node} continues. `trio-dynomite status` shows its state."
     with Progress(goes_on) as progress:
         while True:
             is_over = errand.is_over()
@@ -61,7 +61,7 @@ def run(options: Namespace) -> int:
             node = nodes_by_name(document)[options.node]
             if is_over and node["state"] == wanted and (options.undo or not node["led_ratio"]):
                 break
-            progress.say(f"{options.node} leads {words.percent(node['led_ratio'])} of the keys")
+            progress.say(f"{options.node} is primary for {words.percent(node['led_ratio'])} of the keys")
             time.sleep(_POLL_S)
     return _show(options, document)
 
@@ -144,19 +144,19 @@ def _show(options: Namespace, document: Document) -> int:
 
 def served(name: str) -> Sequence[str]:
     """Sign, text, and what to type."""
-    return SERVES, f"{name} serves again.", ""
+    return SERVES, f"{name} is serving again.", ""
 
 
 def drained(document: Document, name: str) -> Sequence[str]:
     """The same of a node that leads nothing any more."""
     undo = f"trio-dynomite drain {name} --undo"
     if is_safe(document, name):
-        text = f"{name} leads nothing any more, and nothing is under way there. It is safe to stop it now."
-        return SERVES, f"{text} To have it serve again instead:", undo
+        text = f"{name} is drained. It is safe to stop it now."
+        return SERVES, f"{text} To return it to service instead:", undo
     if len(document["nodes"]) == 1:
-        return DOWN, f"{name} is the only node: nobody serves its keys now. To have it serve again:", undo
-    text = f"{name} leads nothing any more, but it is needed: {sentence(document)}"
-    return BUSY, f"{text} Start other nodes before you stop it, or have it serve again:", undo
+        return DOWN, f"{name} is the only node: all keys are unavailable. To return it to service:", undo
+    text = f"{name} is drained, but it is needed: {sentence(document)}"
+    return BUSY, f"{text} Start other nodes before you stop it, or return it to service:", undo
 
 
 def lines(said: Sequence[str], width: int, ink: Ink) -> list[str]:

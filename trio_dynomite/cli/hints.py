@@ -4,19 +4,19 @@ from argparse import ArgumentParser, Namespace
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli._document import Document, nodes_by_name, sign, state
+from trio_dynomite.cli._document import Document, nodes_by_name, sign, state_phrase
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._running import DONE
 from trio_dynomite.cli._style import SERVES, Ink
 
-SUMMARY = "what is owed to nodes that are away"
+SUMMARY = "show the hints that wait for nodes that were down"
 
 FIELDS = ("node", "peer", "hints", "hints_bytes", "hints_oldest_seconds", "hints_refused")
 _COLUMNS = (
     Column("", 1),
     Column("kept by", 8),
-    Column("writes", 11, is_right=True),
+    Column("hints", 11, is_right=True),
     Column("size", 8, is_right=True, rank=2),
     Column("oldest", 8, is_right=True, rank=3),
     Column("refused", 8, is_right=True, rank=1),
@@ -47,31 +47,30 @@ def lines(document: Document, width: int, ink: Ink) -> list[str]:
         if hint["hints"] or hint["hints_refused"]:
             hints.setdefault(hint["peer"], []).append(hint)
     if not hints:
-        return ["Nobody is owed anything."]
+        return ["No hints are waiting."]
     answer: list[str] = []
     for peer, kept in hints.items():
-        answer += [*([""] if answer else []), *_owed(document, peer, kept, width, ink), ""]
+        answer += [*([""] if answer else []), *_summary(document, peer, kept, width, ink), ""]
         answer += table(_COLUMNS, [_cells(hint) for hint in kept], width, ink)
     return answer
 
 
-def _owed(document: Document, peer: str, kept: list[Document], width: int, ink: Ink) -> list[str]:
+def _summary(document: Document, peer: str, kept: list[Document], width: int, ink: Ink) -> list[str]:
     """Why a node is owed something, in the words of the problem where there is one."""
     node, now = nodes_by_name(document).get(peer), document["time"]
     problem = next((each for each in document["problems"] if list(each["nodes"]) == [peer]), None)
-    writes = sum(hint["hints"] for hint in kept)
-    waiting = f"{words.many(writes, 'write')} {'is' if writes == 1 else 'are'} kept for it."
+    total = sum(hint["hints"] for hint in kept)
+    waiting = f"{words.many(total, 'hint')} {'is' if total == 1 else 'are'} kept for it."
     if node is None:
-        return paragraph(f"{peer} is no member any more. {waiting}", width, ink=ink)
+        return paragraph(f"{peer} is no longer a member. {waiting}", width, ink=ink)
     mark = sign(node)
     if mark == SERVES:
-        said = f"{peer} serves again, and gets what it has missed. {waiting}"
+        said = f"{peer} is serving again, and receives its hints. {waiting}"
     else:
         since = "" if node["since"] is None else f" since {words.clock(node['since'], now)}"
         if problem and problem["kind"] in ("node_down", "node_silent"):
             waiting = problem["detail"].removeprefix(f"{node['reason']}. ")
-        does = "is down" if node["liveness"] == "down" else state(node)
-        said = f"{peer} {does}{since}. {waiting}"
+        said = f"{peer} {state_phrase(node)}{since}. {waiting}"
     return item(mark, said, width, ink)
 
 

@@ -12,8 +12,8 @@ Examples:
   trio-dynomite import /var/lib/redis/dump.rdb db1:8102     from a snapshot
   trio-dynomite import /var/lib/redis/appendonlydir         from an append-only file
 
-Passwords can also stand in the environment: SOURCE_PASSWORD, TARGET_PASSWORD.
-Keys are written over those of the same name, so a copy that was interrupted can be begun again.
+Passwords can also be in the environment: SOURCE_PASSWORD, TARGET_PASSWORD.
+Keys replace those of the same name, so an interrupted import can be repeated.
 
 Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, 2 wrong usage, or the
 source or the cluster cannot be used, 130 interrupted.
@@ -49,7 +49,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         metavar="KEYS",
         type=int,
         default=1000,
-        help="how many are compared at the end; default: 1000",
+        help="how many keys are compared at the end; default: 1000",
     )
     parser.add_argument("--json", action="store_true", help="print JSON")
 

@@ -35,11 +35,11 @@ base_port = {port}
 
 [consistency] # how many replicas must have a write, or agree on a read, before the client is answered
 read = "DC_ONE"
-write = "DC_ONE" # DC_QUORUM for both: what was answered survives the death of a node
+write = "DC_ONE" # DC_QUORUM for both: acknowledged writes survive the loss of a node
 
 [storage]
-# With "memory" all is saved in "path" so often, and at an orderly stop; 0: never. With "rocksdb" it is
-# on disk, with "redis" in a Redis or Valkey below each node: both want snapshot_every = 0.
+# "memory" saves a snapshot in "path" at the interval snapshot_every (0: never), and at a clean stop.
+# "rocksdb" keeps data on disk, "redis" in a Redis or Valkey for each node; both need snapshot_every = 0.
 engine = "memory"
 snapshot_every = "1m"
 path = "data"
@@ -70,12 +70,12 @@ def add_arguments(parser: ArgumentParser) -> None:
         "--port",
         metavar="N",
         type=int,
-        help=f"the first port, of ten a node; default: {_FIRST_PORT}, or higher where that is taken",
+        help=f"the first port; ten for each node; default: {_FIRST_PORT}, or higher where that is taken",
     )
     parser.add_argument("--nodes", metavar="N", type=_count, default=_COPIES, help=f"default: {_COPIES}")
-    parser.add_argument("--full", action="store_true", help="with every setting that there is")
+    parser.add_argument("--full", action="store_true", help="include every setting")
     parser.add_argument("--tls", action="store_true", help="encrypt all connections; needs certificates")
-    parser.add_argument("--json", action="store_true", help="say in JSON what was written")
+    parser.add_argument("--json", action="store_true", help="print JSON")
 
 
 def _count(text: str) -> int:
@@ -90,7 +90,9 @@ def run(options: Namespace) -> int:
     last = options.nodes * 10
     port = options.port or next(_free_ports(last), _FIRST_PORT)
     if not 1 <= port <= 1 + 0xFFFF - last:
-        raise RefusedError(f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for so many nodes", MISUSE)
+        raise RefusedError(
+            f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for {options.nodes} nodes", MISUSE
+        )
     start = _program.typed() + ("" if options.file == _FILE else f" {shlex.quote(options.file)}")
     if path.exists():
         raise RefusedError(f"{path} exists, and stays as it is. Give another name.", FAILED)

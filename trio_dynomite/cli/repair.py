@@ -5,7 +5,7 @@ from argparse import ArgumentParser, Namespace
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli._document import Document
+from trio_dynomite.cli._document import Document, state_phrase
 from trio_dynomite.cli._http import cluster, fetch
 from trio_dynomite.cli._lines import paragraph
 from trio_dynomite.cli._nodes import token
@@ -14,7 +14,7 @@ from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
 from trio_dynomite.cli._style import Ink
 
-SUMMARY = "what is being compared and copied, and for how long still"
+SUMMARY = "show running syncs and comparisons, or compare all replicas now"
 
 FIELDS = ("kind", "node", "peers", "began", "slots", "slots_left", "records", "bytes", "remaining_seconds")
 _NOW = "now"
@@ -84,7 +84,7 @@ def _compare(options: Namespace, slots: tuple[int, int] | None) -> int:
 def _wait(options: Namespace, began: float) -> Document:
     """Until all replicas were found equal after `began`."""
     asked_s = time.monotonic()
-    with Progress("Interrupted: the nodes go on comparing.") as progress:
+    with Progress("Interrupted: the nodes continue comparing.") as progress:
         while True:
             _, document = cluster(options)
             is_patient = time.monotonic() - asked_s < _SILENT_S
@@ -151,7 +151,7 @@ def _equal(document: Document, width: int, ink: Ink) -> list[str]:
         )
     if silent := [node["name"] for node in up if node["heard_seconds"] is None]:
         verb = "has" if len(silent) == 1 else "have"
-        answer += paragraph(f"{words.names(silent)} {verb} not told yet.", width, ink=ink)
+        answer += paragraph(f"{words.names(silent)} {verb} not reported yet.", width, ink=ink)
     if never := [
         node["name"] for node in up if node["agreed_seconds"] is None and node["name"] not in silent
     ]:
@@ -159,9 +159,8 @@ def _equal(document: Document, width: int, ink: Ink) -> list[str]:
         answer += paragraph(f"{words.names(never)} {verb} not found equal yet.", width, ink=ink)
     for node in others:
         if node["liveness"] != "up":
-            does = "is down" if node["liveness"] == "down" else "does not answer"
             agreed = node["agreed_seconds"]
             moment = now - (node["heard_seconds"] or 0) - (agreed or 0)
             last = "" if agreed is None else f", and was found equal last at {words.clock(moment, now)}"
-            answer += paragraph(f"{node['name']} {does}{last}.", width, ink=ink)
+            answer += paragraph(f"{node['name']} {state_phrase(node)}{last}.", width, ink=ink)
     return answer

@@ -12,7 +12,7 @@ from trio_dynomite.cli._lines import paragraph
 from trio_dynomite.cli._running import DONE
 from trio_dynomite.cli._style import BUSY, DOWN, SERVES, SIGN_COLOURS, Ink
 
-SUMMARY = "who has which part of the keys"
+SUMMARY = "show the replicas and the primary of each part of the ring"
 
 FIELDS = ("datacenter", "first", "last", "leader", "replicas", "serving", "is_readable", "is_writable")
 _RACK_MAX = 12
@@ -134,7 +134,7 @@ def _tail(name: str, room: int) -> str:
 
 def _fitting(said: str, room: int) -> str:
     """As much of "2 of 3 serve, none to spare" as says something."""
-    shorter = (said, said.partition(",")[0], said.partition(" serve")[0])
+    shorter = (said, said.partition(",")[0], said.partition(" serving")[0])
     return next((text for text in shorter if len(text) < room), "")
 
 

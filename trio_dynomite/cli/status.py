@@ -13,7 +13,7 @@ from trio_dynomite.cli._problems import matters
 from trio_dynomite.cli._running import NOBODY
 from trio_dynomite.cli._style import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
 
-SUMMARY = "can every key be read and written, and what is wrong"
+SUMMARY = "show whether every key can be read and written, and any problems"
 
 CODES = {"ok": 0, "warning": 1, "critical": 2}
 _LEFT_OUT = ("ranges", "history", "slow_commands", "events")
@@ -27,9 +27,9 @@ FIELDS = (
 _COLUMNS = (
     Column(""),
     Column("node", 8),
-    Column("where", 12, rank=4),
+    Column("where", 10, rank=4),
     Column("state", 12),
-    Column("leads", 8, is_right=True, rank=2),
+    Column("primary for", 11, is_right=True, rank=2),
     Column("requests/s", 10, is_right=True, rank=1),
     Column("p99", 6, is_right=True, rank=1),
     Column("memory", 8, is_right=True, rank=3),
@@ -40,7 +40,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     """Say what can be typed after the command."""
     codes = (
         "Exit codes, which are those of a check for Nagios or Icinga: 0 all is well, 1 every key can be\n"
-        "read and written but something is wrong, 2 keys are out of reach, 3 no node answered."
+        "read and written but something is wrong, 2 keys are unavailable, 3 no node answered."
     )
     _options.add(parser, "trio-dynomite status --at 10.1.1.1:22222", codes)
     parser.add_argument("--all", action="store_true", help="all nodes and problems, however many there are")
@@ -88,17 +88,17 @@ def lines(document: Document, width: int, ink: Ink, *, has_all: bool = False) ->
 def calm(document: Document, width: int, ink: Ink) -> list[list[str]]:
     """What to say where nothing is wrong and nothing under way."""
     nodes = document["nodes"]
-    serve = f"All {len(nodes)} nodes serve." if len(nodes) > 1 else f"{nodes[0]['name']} serves."
-    said = [(SERVES, f"{serve} Nothing is being repaired, and nobody is owed anything.")]
+    serve = f"All {len(nodes)} nodes are serving." if len(nodes) > 1 else f"{nodes[0]['name']} is serving."
+    hints = sum(hint["hints"] for hint in document["hints"])
+    waiting = f"{words.many(hints, 'hint')} must be delivered" if hints else "no hints are waiting"
+    said = [(SERVES, f"{serve} No repair is running, and {waiting}.")]
     slowest = max((node["latency_p99_seconds"] or 0 for node in nodes), default=0)
     if slowest:
         rate = sum(node["requests_per_second"] or 0 for node in nodes)
         failing = sum(node["failed_per_second"] or 0 for node in nodes)
         fail = f"{words.count(failing)} fail" if failing else "None fails"
         took = words.short_time(slowest)
-        said.append(
-            (PAIR, f"{words.count(rate)} requests a second. {fail}. 99 of 100 take less than {took}.")
-        )
+        said.append((PAIR, f"{words.count(rate)} requests a second. {fail}. 99% take less than {took}."))
     return [item(mark, text, width, ink) for mark, text in said]
 
 
@@ -113,7 +113,7 @@ def node_lines(document: Document, width: int, ink: Ink, *, has_all: bool) -> li
     if len(shown) == len(nodes):
         return table_lines
     others = f"The other {len(nodes) - len(shown)}" if shown else f"All {len(nodes)}"
-    return [*(table_lines if shown else []), f"{others} nodes serve: --all lists them."]
+    return [*(table_lines if shown else []), f"{others} nodes are serving: --all lists them."]
 
 
 def _cells(node: Document, now: float) -> list[Cell]:

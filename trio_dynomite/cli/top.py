@@ -20,7 +20,7 @@ from trio_dynomite.cli._screen import opened
 from trio_dynomite.cli._style import in_ascii
 from trio_dynomite.cli.status import FIELDS, rows, without
 
-SUMMARY = "the same as status, live, with load"
+SUMMARY = "show status and load, live"
 
 _MANY_NODES = 20
 _OLD = 3

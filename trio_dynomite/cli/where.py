@@ -13,7 +13,7 @@ from trio_dynomite.cli._lines import Cell, Column, paragraph, table
 from trio_dynomite.cli._running import DONE, FAILED
 from trio_dynomite.cli._style import SERVES, SIGN_COLOURS, Ink
 
-SUMMARY = "who has a key, and who leads it"
+SUMMARY = "show the replicas and the primary of a key"
 
 FIELDS = ("key", "position", "datacenter", "node", "leader", "liveness", "state", "host", "client_port")
 _COLUMNS = (Column(""), Column("", 7), Column("", 12), Column("", rank=1))
@@ -106,8 +106,8 @@ def lines(document: Document, found: Document, width: int, ink: Ink) -> list[str
 def _cells(node: Document, now: float, *, is_leader: bool) -> list[Cell]:
     mark = sign(node)
     said = state_since(node, now)
-    if mark == SERVES and state(node) == "serves":
-        said = "leads" if is_leader else "has a copy"
+    if mark == SERVES and state(node) == "serving":
+        said = "primary" if is_leader else "replica"
     at = address(node["host"], node["client_port"])
     return [
         Cell(mark, SIGN_COLOURS[mark]),

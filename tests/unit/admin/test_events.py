@@ -35,8 +35,8 @@ def test_the_same_later_is_another_event_and_the_newest_comes_first() -> None:
     again = Record(102.0, "info", "node.state", {"state": "NORMAL"})
     told = merged({"n1": events_of("n1", [record, again])})
     assert [(event["time"], event["text"], event["seen_by"]) for event in told] == [
-        (102.0, "n1 serves", 1),
-        (100.0, "n1 serves", 1),
+        (102.0, "n1 is serving", 1),
+        (100.0, "n1 is serving", 1),
     ]
 
 
@@ -54,4 +54,4 @@ def test_events_are_kept_though_only_warnings_are_written() -> None:
     finally:
         structlog.reset_defaults()
     assert not stream.getvalue()
-    assert events_of("n1", logs.recent())[-1].text == "n1 stops"
+    assert events_of("n1", logs.recent())[-1].text == "n1 is stopping"

@@ -68,8 +68,8 @@ def test_keys_out_of_reach_come_first_and_say_what_fails() -> None:
         "nodes": ["b1", "c1"],
         "since": NOW - 48,
         "text": "Clients get NOREPLICAS",
-        "detail": "4,009 requests a second. DC_QUORUM needs 2 of 3 copies.",
-        "advice": "Start b1 or c1. Or accept a single copy until then, on every node there:",
+        "detail": "4,009 requests a second. DC_QUORUM needs 2 of 3 replicas.",
+        "advice": "Start b1 or c1. Or accept a single replica until then, on every node there:",
         "command": "CONFIG SET read-consistency DC_ONE write-consistency DC_ONE",
     }
 
@@ -78,7 +78,7 @@ def test_no_level_helps_where_no_copy_serves() -> None:
     nodes = [down("a1", "a")]
     found = find_problems(document(nodes, level="DC_ONE", is_readable=False, is_writable=False), {}, SETTINGS)
     problem = only(found, "keys_unavailable")
-    assert (problem["detail"], problem["advice"]) == ("There is one copy of these keys.", "Start a1.")
+    assert (problem["detail"], problem["advice"]) == ("There is one replica of these keys.", "Start a1.")
     assert problem["command"] == ""
 
 
@@ -93,7 +93,7 @@ def test_a_node_that_is_down_and_what_is_kept_for_it() -> None:
     told["hints"] = [{"peer": "b1", "hints": 30_000}, {"peer": "b1", "hints": 3_688}]
     problem = only(find_problems(told, {}, SETTINGS), "node_down")
     assert problem["text"] == "b1 is down"
-    assert problem["detail"] == "Connection refused. 33,688 writes are kept for it until 05:11."
+    assert problem["detail"] == "Connection refused. 33,688 hints are kept for it until 05:11."
     assert problem["command"] == "trio-dynomite cluster.toml --node b1"
     assert status_of([problem]) == "warning"
 
@@ -113,9 +113,9 @@ def test_a_silent_node() -> None:
 @pytest.mark.parametrize(
     ("state", "text"),
     [
-        ("JOINING", "b1 looks for the others"),
-        ("WRITES_ONLY", "b1 catches up"),
-        ("RESUMING", "b1 catches up"),
+        ("JOINING", "b1 is joining"),
+        ("WRITES_ONLY", "b1 is syncing"),
+        ("RESUMING", "b1 is syncing"),
     ],
 )
 def test_a_node_that_comes_back_is_no_warning(state: str, text: str) -> None:
@@ -128,13 +128,13 @@ TROUBLES = [
     (Trouble("clock_off", NOW - 60, figure=-2.34), "warning", "The clock of a1 is off"),
     (Trouble("storage_fails", NOW - 60, reason="i/o error"), "warning", "a1 cannot write to its storage"),
     (Trouble("disk_full", NOW - 60, reason="no space left"), "warning", "The disk of a1 is full"),
-    (Trouble("hints_lost", NOW - 60, ["b1"]), "notice", "a1 could not keep all writes for b1"),
+    (Trouble("hints_lost", NOW - 60, ["b1"]), "notice", "a1 dropped hints for b1"),
     (
         Trouble("rings_differ", NOW - 60, ["b1", "c1"]),
         "warning",
-        "a1, b1 and c1 do not agree who has which keys",
+        "a1, b1 and c1 have different rings",
     ),
-    (Trouble("tombstones_held", NOW - 90_000, ["b1"]), "notice", "a1 cannot forget deleted keys"),
+    (Trouble("tombstones_held", NOW - 90_000, ["b1"]), "notice", "a1 cannot collect tombstones"),
     (Trouble("certificate_expires", NOW, figure=20.5), "warning", "A certificate of a1 expires in 20 days"),
     (Trouble("certificate_expires", NOW, figure=1.5), "critical", "A certificate of a1 expires in 1 day"),
     (Trouble("certificate_expires", NOW, figure=-2), "critical", "A certificate of a1 has expired"),

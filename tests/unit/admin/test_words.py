@@ -18,7 +18,7 @@ def test_how_long(seconds: float, said: str) -> None:
 
 def test_sizes_and_numbers() -> None:
     assert [words.size(each) for each in (0, 999, 1000, 1_135_484, 536_400_000, 1_200_000_000)] == [
-        *("0 B", "999 B", "1.0 kB", "1.1 MB", "512 MB", "1.1 GB")
+        *("0 B", "999 B", "1.0 KiB", "1.1 MiB", "512 MiB", "1.1 GiB")
     ]
     assert [words.count(each) for each in (None, 0, 33_688, 1_234_567, 12_345_678)] == [
         *(words.UNKNOWN, "0", "33,688", "1.2 M", "12 M")
@@ -30,13 +30,13 @@ def test_sizes_and_numbers() -> None:
 
 def test_a_part_is_never_said_to_be_all_or_nothing() -> None:
     assert [words.percent(each) for each in (0, 0.001, 0.5, 0.999, 1)] == [
-        "0 %",
-        "< 1 %",
-        "50 %",
-        "> 99 %",
-        "100 %",
+        "0%",
+        "< 1%",
+        "50%",
+        "> 99%",
+        "100%",
     ]
-    assert [words.share(each) for each in (0.5, 0.334, 0.12, 1)] == ["half", "a third", "12 %", "all"]
+    assert [words.share(each) for each in (0.5, 0.334, 0.12, 1)] == ["half", "a third", "12%", "all"]
 
 
 def test_a_moment_has_its_date_when_it_is_long_ago() -> None:

@@ -151,8 +151,8 @@ def _is_down(it: Mapping[str, Any]) -> dict[str, Any]:
         "nodes": [it["name"]],
         "since": it["since"],
         "text": f"{it['name']} is down",
-        "detail": "Connection refused. 33,688 writes are kept for it until 05:11.",
-        "advice": "Start it under the same name, and it copies what it lacks:",
+        "detail": "Connection refused. 33,688 hints are kept for it until 05:11.",
+        "advice": "Start it under the same name, and it syncs with its peers:",
         "command": f"trio-dynomite cluster.toml --node {it['name']}",
     }
 

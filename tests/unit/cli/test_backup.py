@@ -49,7 +49,7 @@ def test_each_node_says_where_its_backup_is(
 def test_for_people() -> None:
     saved = [Saved("n0", "", 12.0), Saved("n1", "ERR " * 30)]
     lines = backup.lines(saved, {"n0": "data/" * 30}, 60, PLAIN)
-    assert lines[0].startswith("✕ n1 has made no backup: ERR")
+    assert lines[0].startswith("✕ n1 was not backed up: ERR")
     assert max(map(columns, lines)) <= 60
 
 

@@ -141,7 +141,7 @@ def test_the_list_says_when_each_expires(typed: Typed, monkeypatch: pytest.Monke
     [
         (["node", "n7"], 2, "has no node 'n7'"),
         (["node"], 1, "ca.pem cannot be read"),
-        (["client"], 2, "whose?"),
+        (["client"], 2, "needs a name"),
         (["client", "n0"], 2, "n0 is a node"),
         (["client", "10.0.0.5"], 2, "`certs node n1`"),
         (["client", "../up"], 2, "must be letters"),

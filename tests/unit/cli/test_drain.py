@@ -53,7 +53,7 @@ def test_a_node_that_is_needed_is_not_safe_to_stop(typed: Typed) -> None:
         admin.answers |= answers(admin.port, node("n2", rack="b"), down("n3", rack="c"))
         code, _, errors = typed("drain", "n1", "--at", admin.at)
         assert (code, admin.posted) == (1, [])
-        assert errors.startswith("n1 is needed: without it all of the keys in dc1 are out of reach.")
+        assert errors.startswith("n1 is needed: without it all of the keys in dc1 are unavailable.")
         code, output, _ = typed("drain", "n1", "--at", admin.at, "--color", "always", "--force")
         assert (code, len(admin.posted)) == (1, 1)
         assert typed("drain", "n3", "--at", admin.at)[2] == "n3 is down already\n"

@@ -19,18 +19,18 @@ def test_what_is_owed_to_whom() -> None:
     kept = [hint("n1", "n2"), hint("n3", "n2", hints=0, hints_refused=7), hint("n1", "n3", hints=1)]
     told = document(node("n1"), DOWN, node("n3", rack="c"), hints=[*kept, hint("n3", "n1", hints=0)])
     assert hints.lines(told, 80, PLAIN) == [
-        "✕ n2 is down since 02:11:56. 33,688 writes are kept for it until 05:11.",
+        "✕ n2 is down since 02:11:56. 33,688 hints are kept for it until 05:11.",
         "",
-        "  kept by        writes      size    oldest   refused",
-        "  n1             12,081    2.5 MB    14 min         0",
-        "  n3                  0    2.5 MB    14 min         7",
+        "  kept by         hints      size    oldest   refused",
+        "  n1             12,081   2.5 MiB    14 min         0",
+        "  n3                  0   2.5 MiB    14 min         7",
         "",
-        "● n3 serves again, and gets what it has missed. 1 write is kept for it.",
+        "● n3 is serving again, and receives its hints. 1 hint is kept for it.",
         "",
-        "  kept by        writes      size    oldest   refused",
-        "  n1                  1    2.5 MB    14 min         0",
+        "  kept by         hints      size    oldest   refused",
+        "  n1                  1   2.5 MiB    14 min         0",
     ]
-    assert hints.lines(document(), 80, PLAIN) == ["Nobody is owed anything."]
+    assert hints.lines(document(), 80, PLAIN) == ["No hints are waiting."]
 
 
 def test_what_is_compared_and_copied() -> None:
@@ -38,10 +38,10 @@ def test_what_is_compared_and_copied() -> None:
     nodes[-1]["agreed_seconds"] = None
     told = document(*nodes, work=[warm_up("n3", "n1"), job("comparison", "n4", "n1")])
     assert repair.lines(told, 80, PLAIN) == [
-        "◐ n3 catches up                       ━━━━━━━━━━━━━━━━━───────  71 %   41 s left",
-        "  From n1. 18,233 records, 5.8 MB, 2,376 of 8,192 slots to go, since 02:24:27.",
-        "⇄ n4 and n1 compare                   ━━━━━━━━━━━━━━━─────────  64 %  2 min left",
-        "  18,233 records, 5.8 MB, 2,964 of 8,192 slots to go, since 02:24:27.",
+        "◐ n3 is syncing                       ━━━━━━━━━━━━━━━━━───────   71%   41 s left",
+        "  From n1. 18,233 records, 5.8 MiB, 2,376 of 8,192 slots to go, since 02:24:27.",
+        "⇄ n4 and n1 compare                   ━━━━━━━━━━━━━━━─────────   64%  2 min left",
+        "  18,233 records, 5.8 MiB, 2,964 of 8,192 slots to go, since 02:24:27.",
         "",
         "n5 was found equal within the last 14 s.",
         "n6 was not found equal yet.",

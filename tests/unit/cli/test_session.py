@@ -75,7 +75,7 @@ def test_a_node_that_is_down_is_passed_over(nodes: list[Node]) -> None:
     assert session.place.endswith(str(nodes[0].place[1]))
     session.close()
 
-    with pytest.raises(RefusedError, match=r"Nobody answers: .*refused") as refused:
+    with pytest.raises(RefusedError, match=r"No node answers: .*refused") as refused:
         ask(Session([down]), b"PING")
     assert refused.value.code == NOBODY
 

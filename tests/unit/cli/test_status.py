@@ -35,13 +35,13 @@ def test_all_is_well() -> None:
 shop: every key can be read and written.
 Any one node may fail, and this stays true.
 
-● All 3 nodes serve. Nothing is being repaired, and nobody is owed anything.
-⇄ 5,883 requests a second. None fails. 99 of 100 take less than 1.9 ms.
+● All 3 nodes are serving. No repair is running, and no hints are waiting.
+⇄ 5,883 requests a second. None fails. 99% take less than 1.9 ms.
 
-  node      where         state            leads  requests/s     p99    memory
-● node1     dc1 rack1     serves            33 %       1,961  1.9 ms    512 MB
-● node2     dc1 rack2     serves            33 %       1,961  1.9 ms    512 MB
-● node3     dc1 rack3     serves            33 %       1,961  1.9 ms    512 MB"""
+  node      where       state         primary for  requests/s     p99    memory
+● node1     dc1 rack1   serving               33%       1,961  1.9 ms   512 MiB
+● node2     dc1 rack2   serving               33%       1,961  1.9 ms   512 MiB
+● node3     dc1 rack3   serving               33%       1,961  1.9 ms   512 MiB"""
     )
 
 
@@ -53,7 +53,7 @@ def test_trouble_comes_first_with_what_to_type() -> None:
         node("n4", rack="d"),
     ]
     warming = {"kind": "node_warming", "severity": "notice", "nodes": ["n3"], "since": documents.NOW - 97}
-    warming |= {"text": "n3 catches up", "detail": "It takes writes already.", "advice": "", "command": ""}
+    warming |= {"text": "n3 is syncing", "detail": "It takes writes already.", "advice": "", "command": ""}
     told = document(*nodes, work=[documents.warm_up("n3", "n1"), documents.job("comparison", "n1", "n4")])
     told["problems"].append(warming)
     assert (
@@ -62,18 +62,18 @@ def test_trouble_comes_first_with_what_to_type() -> None:
 shop: no key can be read or written.
 
 ✕ n2 is down                                                              14 min
-  Since 02:11:56. Connection refused. 33,688 writes are kept for it until 05:11.
-  Start it under the same name, and it copies what it lacks:
+  Since 02:11:56. Connection refused. 33,688 hints are kept for it until 05:11.
+  Start it under the same name, and it syncs with its peers:
     trio-dynomite cluster.toml --node n2
-◐ n3 catches up                       ━━━━━━━━━━━━━━━━━───────  71 %   41 s left
+◐ n3 is syncing                       ━━━━━━━━━━━━━━━━━───────   71%   41 s left
   It takes writes already.
-⇄ n1 and n4 compare                   ━━━━━━━━━━━━━━━─────────  64 %  2 min left
+⇄ n1 and n4 compare                   ━━━━━━━━━━━━━━━─────────   64%  2 min left
 
-  node      where         state            leads  requests/s     p99    memory
-✕ n2        dc1 b         down 14 min        0 %           –       –    512 MB
-◐ n3        dc1 c         catches up         0 %       1,961  1.9 ms    512 MB
-● n1        dc1 a         serves            33 %       1,961  1.9 ms    512 MB
-● n4        dc1 d         serves            33 %       1,961  1.9 ms    512 MB"""  # noqa: RUF001
+  node      where       state         primary for  requests/s     p99    memory
+✕ n2        dc1 b       down 14 min            0%           –       –   512 MiB
+◐ n3        dc1 c       syncing                0%       1,961  1.9 ms   512 MiB
+● n1        dc1 a       serving               33%       1,961  1.9 ms   512 MiB
+● n4        dc1 d       serving               33%       1,961  1.9 ms   512 MiB"""  # noqa: RUF001
     )
 
 
@@ -83,16 +83,16 @@ def test_one_datacenter_that_cannot_and_one_that_can() -> None:
     said = shown(document(*fra, *dub)).splitlines()
     assert said[:2] == [
         "shop: no key can be read or written in fra.",
-        "In dub every key can, and clients there notice nothing.",
+        "Clients in dub can read and write every key.",
     ]
 
 
 def test_of_many_nodes_only_those_in_trouble_are_listed() -> None:
     nodes = [node(f"n{at}", rack="abc"[at % 3]) for at in range(60)]
-    assert shown(document(*nodes)).endswith("\n\nAll 60 nodes serve: --all lists them.")
+    assert shown(document(*nodes)).endswith("\n\nAll 60 nodes are serving: --all lists them.")
     nodes[7] = down("n7", rack="b")
     few = shown(document(*nodes))
-    assert few.endswith("512 MB\nThe other 59 nodes serve: --all lists them.")
+    assert few.endswith("512 MiB\nThe other 59 nodes are serving: --all lists them.")
     assert "● n8 " not in few
     assert "● n8 " in shown(document(*nodes), has_all=True)
 
@@ -101,13 +101,13 @@ def test_of_many_nodes_only_those_in_trouble_are_listed() -> None:
 def test_long_names_and_narrow_terminals(width: int) -> None:
     nodes = [node(LONG, LONG, LONG), down(LONG + "2", LONG, "b"), node("n3", LONG, "c")]
     work = [documents.warm_up(LONG, LONG), documents.job("hints", "n3", LONG, remaining_seconds=None)]
-    assert "71 %" in shown(document(*nodes, work=work), width)
+    assert "71%" in shown(document(*nodes, work=work), width)
 
 
 def test_without_unicode_there_are_other_signs() -> None:
     lines = status.lines(document(node("n1"), down("n2", rack="b")), 80, PLAIN)
     assert all(line.isascii() for line in map(in_ascii, lines))
-    assert "x n2        dc1 b         down 14 min" in in_ascii("\n".join(lines))
+    assert "x n2        dc1 b       down 14 min" in in_ascii("\n".join(lines))
 
 
 def test_a_pipe_gets_fields_and_the_exit_code_is_that_of_a_check(typed: Typed) -> None:
@@ -176,12 +176,12 @@ def test_nobody_answers(typed: Typed, tmp_path: Path) -> None:
     code, output, errors = typed("status", str(file))
     assert (code, output) == (3, "")
     first, second = (f"n{at} (127.0.0.1:{port}, connection refused)" for at, port in enumerate(ports[:2]))
-    said = f"Nobody answers: {first}, {second} and 1 more. Is the cluster started? trio-dynomite {file}"
+    said = f"No node answers: {first}, {second} and 1 more. Is the cluster started? trio-dynomite {file}"
     assert " ".join(errors.split()) == said
 
 
 def test_a_mistake_is_no_alarm(typed: Typed, tmp_path: Path) -> None:
-    """2 would say that keys are out of reach."""
+    """2 would say that keys are unavailable."""
     assert typed("status", "--colour", "no")[0] == 3
     assert typed("status", "--at", "host:port")[0] == 3
     code, _, errors = typed("status", str(tmp_path / "none.toml"))

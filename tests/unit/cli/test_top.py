@@ -82,8 +82,8 @@ def test_a_node_alone_tells_what_is_known() -> None:
     gone = down("n2", rack="b", version=None, keys=None, clients=None)
     seen = "\n".join(screen(document(node("n1"), gone), View(marked="n2", is_open=True), 80, 24, PLAIN))
     assert "trio-dynomite cluster.toml --node n2" in seen
-    assert "memory         512 MB" in seen
-    assert not [word for word in ("None", "keys  ", "clients", "99 of 100") if word in seen]
+    assert "memory         512 MiB" in seen
+    assert not [word for word in ("None", "keys  ", "clients", "p50") if word in seen]
 
 
 def test_an_old_document_speaks_of_the_past() -> None:

@@ -19,11 +19,11 @@ def test_who_has_a_key() -> None:
     assert where.lines(told, where.part(told, "user:42", 15880), 80, PLAIN) == [
         "user:42 is in slot 15880.",
         "",
-        "dc1   ● d1       leads         10.1.1.1:6379",
-        "      ● a2       has a copy    10.1.1.1:6379",
+        "dc1   ● d1       primary       10.1.1.1:6379",
+        "      ● a2       replica       10.1.1.1:6379",
         "      ✕ b1       down 14 min   10.1.1.1:6379",
-        "      ◐ c1       catches up    10.1.1.1:6379",
-        "      2 of 4 serve, 3 needed: out of reach",
+        "      ◐ c1       syncing       10.1.1.1:6379",
+        "      2 of 4 serving, 3 needed: unavailable",
     ]
 
 
@@ -41,7 +41,7 @@ def test_where_for_programs(typed: Typed) -> None:
         code, output, _ = typed("where", "a ä/", "--at", admin.at)
         said = json.loads(typed("where", "a ä/", "--at", admin.at, "--json")[1])
         admin.answers["/api/cluster"] = document(node("n1"), down("n2", rack="b"))
-        assert typed("where", "a ä/", "--at", admin.at)[0] == 1, "it is out of reach"
+        assert typed("where", "a ä/", "--at", admin.at)[0] == 1, "it is unavailable"
     assert code == 0
     assert output.splitlines()[1] == "a ä/\t9000\tdc1\tnode2\tnode2\tup\tNORMAL\t10.1.1.1\t6379"
     assert said["position"] == 9000
@@ -55,11 +55,11 @@ def test_the_ring() -> None:
         "a  ███████████████████████████ ─────────────────────────────",
         "   b1 down",
         "b  ·························································",
-        "   c1 catches up",
+        "   c1 syncing",
         "c  ╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌╌",
         "   d1",
         "d  ────────────────────────────█████████████████████████████",
-        "   2 of 4 serve, out of reach",
+        "   2 of 4 serving, unavailable",
     ]
 
 

@@ -18,10 +18,10 @@ INFO, WARNING = "info", "warning"
 _NEWEST = 30
 _STATES = {
     "JOINING": "has started",
-    "WRITES_ONLY": "catches up",
-    "RESUMING": "has its data again, and catches up",
-    "NORMAL": "serves",
-    "STANDBY": "stops",
+    "WRITES_ONLY": "is syncing",
+    "RESUMING": "has loaded its data, and is syncing",
+    "NORMAL": "is serving",
+    "STANDBY": "is stopping",
 }
 
 Facts = Mapping[str, Any]
@@ -78,12 +78,12 @@ def _repaired(facts: Facts) -> str:
     slots, records = facts["slots"], facts["records"]
     return (
         f"{facts['own']} and {facts['peer']} differed in {slots} slot{'s' * (slots != 1)},"
-        f" and have joined {records} record{'s' * (records != 1)}"
+        f" and have merged {records} record{'s' * (records != 1)}"
     )
 
 
 _SENTENCES: Mapping[str, tuple[str, str | Callable[[Facts], str]]] = {
-    "peer.up": (INFO, "{peer} is reached"),
+    "peer.up": (INFO, "{peer} is connected"),
     "peer.limbo": (INFO, "the connection to {peer} broke"),
     "peer.down": (WARNING, _down),
     "peer.moved": (INFO, "{peer} has another address: {host}:{port}"),
@@ -93,19 +93,19 @@ _SENTENCES: Mapping[str, tuple[str, str | Callable[[Facts], str]]] = {
     "clock.right_again": (INFO, "the clock of {own} is right again"),
     "disk.full": (WARNING, "{own} cannot write to its storage: {reason}"),
     "disk.healed": (INFO, "{own} can write to its storage again"),
-    "memory.full": (WARNING, "{own} has no memory for more: {reason}"),
+    "memory.full": (WARNING, "{own} is out of memory: {reason}"),
     "memory.healed": (INFO, "{own} has memory again"),
-    "hints.expired": (WARNING, "{own} has given up what it kept for {peer}, which was away for too long"),
+    "hints.expired": (WARNING, "{own} has dropped its hints for {peer}, which was down for too long"),
     "repair.done": (INFO, _repaired),
-    "digest.drifted": (WARNING, "{own} has mended the digest of slot {slot}: its memory may fail"),
+    "digest.drifted": (WARNING, "{own} has corrected the digest of slot {slot}: its memory may be faulty"),
     "ring.adopted": (INFO, "{own} has a new ring, of {members} nodes"),
     "ring.shed": (INFO, "{own} has handed over {records} records that belong to others now"),
     "snapshot.made": (INFO, "{own} has made a snapshot"),
     "snapshot.failed": (WARNING, "{own} could not make a snapshot: {reason}"),
     "backup.made": (INFO, "{own} has made a backup"),
     "backup.failed": (WARNING, "{own} could not make a backup: {reason}"),
-    "storage server connected": (INFO, "{own} has its storage server"),
-    "storage server not connected": (WARNING, "{own} does not reach its storage server: {reason}"),
+    "storage server connected": (INFO, "{own} is connected to its storage server"),
+    "storage server not connected": (WARNING, "{own} cannot reach its storage server: {reason}"),
     "setting changed": (INFO, "{setting} was changed on {own}"),
 }
 """By event: its severity and its meaning. Names in braces are fields of the log's line."""
