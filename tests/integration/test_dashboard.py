@@ -128,7 +128,7 @@ def test_the_headline_says_whether_keys_can_be_read_and_written(dashboard: Dashb
     dashboard.answer = document(node("node1"), down("node2", rack="b"), down("node3", rack="c"))
     page.clock.run_for(2500)
     dashboard.sees("h1", "No key can be read or written.")
-    dashboard.sees(".matters", "node2 is down")
+    dashboard.sees(".problems", "node2 is down")
     assert page.locator("html").get_attribute("data-tone") == "critical"
     assert page.title() == "keys unavailable · shop"
     assert page.locator("#icon").get_attribute("href") == "page/critical.svg"
@@ -235,7 +235,7 @@ def test_all_of_it_works_from_the_keyboard(dashboard: Dashboard) -> None:
     page.locator("#nodes a", has_text="node3").focus()
     dashboard.answer = document(down("node1", rack="a"), node("node2", rack="b"), node("node3", rack="c"))
     page.clock.run_for(2500)
-    dashboard.sees(".matters", "node1 is down")
+    dashboard.sees(".problems", "node1 is down")
     page.keyboard.press("Enter")
     dashboard.sees("h1", "node3 is serving.")
     assert page.evaluate("document.activeElement.id") == "answer"
@@ -300,7 +300,7 @@ def test_a_real_node_serves_it(browser: Any, make_cluster: Callable[[], LocalClu
         page.locator("#replicas", has_text=f"slot {crc_hqx(b'user:42', 0) % 16384}").wait_for()
 
         cluster["node2"].kill()
-        page.locator(".matters", has_text="node2 is down").wait_for()
+        page.locator(".problems", has_text="node2 is down").wait_for()
         page.locator("#nodes tr", has_text="node2").locator(".state", has_text="down").wait_for()
 
         page.locator("#nodes a", has_text="node3").click()

@@ -1,1 +1,1 @@
-"""The admin port: what a node tells of itself and its cluster over HTTP, and what it lets be changed."""
+"""The admin port: the state of a node and its cluster over HTTP, and changes to them."""

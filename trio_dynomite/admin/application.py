@@ -1,4 +1,4 @@
-"""The application: all endpoints behind one gate, and every error as JSON."""
+"""The ASGI application: all endpoints, with request limits, and every error as JSON."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from starlette.routing import Route
 
 from trio_dynomite.admin import changes, cluster, dynomite, health, manager
 from trio_dynomite.admin.endpoint import Endpoint
-from trio_dynomite.admin.limits import Gate
+from trio_dynomite.admin.limits import RequestLimits
 from trio_dynomite.admin.openapi import openapi
 from trio_dynomite.admin.permission import check
 from trio_dynomite.admin.replies import RefusedError, error_reply, json_reply
@@ -45,7 +45,7 @@ ENDPOINTS: Mapping[str, tuple[Endpoint, ...]] = {
 """In the order of `docs/admin.md`."""
 
 
-def application(site: Site) -> Gate:
+def application(site: Site) -> RequestLimits:
     """The ASGI application of one node."""
     routes = [
         Route(one.path, _answer(site, one), methods=[one.method])
@@ -53,9 +53,9 @@ def application(site: Site) -> Gate:
         for one in part
     ]
     for route in routes:
-        if route.path.startswith(manager.BASE):  # whose names are known in any case
+        if route.path.startswith(manager.BASE):  # these paths ignore case
             route.path_regex = re.compile(route.path_regex.pattern, re.IGNORECASE)
-    return Gate(Starlette(routes=routes, exception_handlers={HTTPException: _unknown}))
+    return RequestLimits(Starlette(routes=routes, exception_handlers={HTTPException: _unknown}))
 
 
 def _answer(site: Site, endpoint: Endpoint) -> Callable[[Request], Awaitable[Response]]:

@@ -1,7 +1,7 @@
-"""Places: who has which part of the ring, and whether it can be read and written there.
+"""The replicas of each part of the ring, and whether it can be read and written.
 
-Of its own datacenter a node knows that from its routes. Of another it goes by what a node there has told;
-until one has, by which of its nodes live, as seen from here.
+For its own datacenter, a node uses its routes. For another one, it uses the report of a node there, or, until
+one arrives, its own view of which nodes are up.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ from attrs import field, frozen
 
 from trio_dynomite.coordinator.routing.levels import needed, shortfall
 from trio_dynomite.model import Level
-from trio_dynomite.server.report.report import NOBODY, Report, Standing, standing
+from trio_dynomite.server.report.report import NO_PRIMARY, Report, Standing, standing
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
@@ -30,7 +30,7 @@ class Levels:
 
 
 @frozen
-class Places:
+class Availability:
     """The ring of one datacenter at this moment."""
 
     engine: Engine
@@ -47,13 +47,13 @@ class Places:
         return needed(level, racks, self.datacenter).get(self.datacenter, 0)
 
     def state_of(self, part: Range, route: Route) -> dict[str, Any]:
-        """All that is told of a range but where it is."""
+        """The fields of a range, except its position."""
         replicas, now = part.placement.in_datacenter(self.datacenter), self.standings[route.number]
         state = self._states.get((replicas, now))
         if state is None:
             state = self._states[replicas, now] = {
                 "replicas": list(replicas),
-                "leader": None if now.primary == NOBODY else replicas[now.primary],
+                "leader": None if now.primary == NO_PRIMARY else replicas[now.primary],
                 "serving": now.serving,
                 "is_readable": bool(now.readable >> self.levels.read & 1),
                 "is_writable": bool(now.writable >> self.levels.write & 1),
@@ -73,19 +73,19 @@ class Places:
 
     def ranges(self) -> list[dict[str, Any]]:
         """All ranges; neighbours that have all in common are one, for other datacenters cut the ring, too."""
-        told: list[dict[str, Any]] = []
+        ranges: list[dict[str, Any]] = []
         before, of_position = None, self.engine.table.of_position
         for part in self.engine.table.view.ranges:
             state = self.state_of(part, of_position(part.first))
             if state is before:
-                told[-1]["last"] = part.last
+                ranges[-1]["last"] = part.last
             elif state["replicas"]:
-                told.append({"first": part.first, "last": part.last, **state})
+                ranges.append({"first": part.first, "last": part.last, **state})
                 before = state
-        return told
+        return ranges
 
     def all(self) -> dict[str, Any]:
-        """The datacenter, as it is told."""
+        """The datacenter's entry in the document."""
         view, routes = self.engine.table.view, self.engine.table.routes
         racks = [dict(each) for each in {tuple(route.racks.items()) for route in routes}]
         read_needed, write_needed = (
@@ -117,22 +117,24 @@ class Places:
         }
 
 
-def places_of(engine: Engine, datacenter: str, default: Levels, reports: Mapping[str, Report]) -> Places:
+def availability_of(
+    engine: Engine, datacenter: str, default: Levels, reports: Mapping[str, Report]
+) -> Availability:
     """The ring of a datacenter, by the newest `reports` of its nodes, this one's own among them."""
     table, own = engine.table, engine.node.datacenter
-    told = [report for name, report in reports.items() if _is_in(engine, name, datacenter)]
+    local = [report for name, report in reports.items() if _is_in(engine, name, datacenter)]
     levels = Levels(
-        Level(max([report.read_level for report in told], default=default.read)),
-        Level(max([report.write_level for report in told], default=default.write)),
+        Level(max([report.read_level for report in local], default=default.read)),
+        Level(max([report.write_level for report in local], default=default.write)),
     )
-    kin = [report for report in told if report.ring == table.view.ring]
+    kin = [report for report in local if report.ring == table.view.ring]
     others = next((report.standings for report in kin if len(report.standings) == len(table.routes)), None)
     if datacenter == own:
         found: Sequence[Standing] = [standing(route, own) for route in table.routes]
     else:
         found = others or list(_seen_from_here(engine, datacenter))
     unready = {number for report in kin for number in report.unready}
-    return Places(
+    return Availability(
         engine,
         datacenter,
         levels,
@@ -149,12 +151,12 @@ def _is_in(engine: Engine, name: str, datacenter: str) -> bool:
 
 
 def _stopped(now: Standing) -> Standing:
-    """Its leader has said that it may not write yet."""
+    """Mark a route as not writable, because its primary is not ready."""
     return Standing(now.primary, now.serving, now.readable, 0)
 
 
 def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:
-    """Of each route, who would lead there, and what could be reached, if they see each other as we do."""
+    """Estimate each route's primary and reachable levels there, from this node's connections."""
     known: dict[Any, int] = {}
 
     def reachable(route: Route, there: Mapping[str, int]) -> int:
@@ -166,9 +168,9 @@ def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:
 
     for route in engine.table.routes:
         peers, own = route.remote.get(datacenter, []), {engine.node.datacenter: len(route.order)}
-        leader = next((at for at, peer in enumerate(peers) if peer.may_be_primary), NOBODY)
+        primary = next((at for at, peer in enumerate(peers) if peer.may_be_primary), NO_PRIMARY)
         alive = own | {name: sum([peer.is_open for peer in others]) for name, others in route.remote.items()}
         serving = own | {name: sum(map(route.knows, others)) for name, others in route.remote.items()}
-        has_primary = leader != NOBODY and peers[leader].is_open
+        has_primary = primary != NO_PRIMARY and peers[primary].is_open
         writable = reachable(route, alive) if has_primary else 0
-        yield Standing(leader, serving.get(datacenter, 0), reachable(route, serving), writable)
+        yield Standing(primary, serving.get(datacenter, 0), reachable(route, serving), writable)

@@ -30,14 +30,14 @@ LOG_LEVELS = ("debug", "info", "warning", "error")
 
 
 async def drain(site: Site, request: Request) -> Response:
-    """Has others lead, and waits until nothing is under way."""
+    """Let other nodes become primary, and wait until running requests have finished."""
     await given(request, ())
     _refuse_if_stopping(site)
     with trio.move_on_after(DRAIN_S) as limit:
         await site.task.drain()
     engine = site.engine
-    told = {"state": engine.own.state.name, "drained": not limit.cancelled_caught}
-    return json_reply(told | {"requests_in_flight": engine.load.in_flight})
+    reply = {"state": engine.own.state.name, "drained": not limit.cancelled_caught}
+    return json_reply(reply | {"requests_in_flight": engine.load.in_flight})
 
 
 async def state(site: Site, request: Request) -> Response:
@@ -47,7 +47,7 @@ async def state(site: Site, request: Request) -> Response:
 
 
 def set_state(site: Site, wanted: NodeState) -> str:
-    """The state that the node is in now: it may be on its way to the one that is wanted."""
+    """Request a state. Returns the current one, which may be an intermediate state."""
     _refuse_if_stopping(site)
     site.observer.turn(lambda: enter(site.engine, wanted))
     return site.engine.own.state.name
@@ -87,7 +87,7 @@ def set_log_level(site: Site, level: str) -> None:
 
 
 def current_log_level() -> int:
-    """As `logging` numbers them."""
+    """The log level, as a number of `logging`."""
     return next(each for each in (10, 20, 30, 40, 50) if logs.get_logger().is_enabled_for(each))
 
 

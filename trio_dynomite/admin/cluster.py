@@ -78,7 +78,7 @@ async def shared(
     *,
     age_max_s: float | None = None,
 ) -> Response:
-    """An answer that all who ask within a moment get."""
+    """Return a cached reply, or make a new one if it is too old."""
     new = partial(Shared, make) if age_max_s is None else partial(Shared, make, age_max_s)
     path = request.scope["path"]  # not request.url, which older Starlettes let the Host header change
     answer = site.shared.get(path) or site.shared.setdefault(path, new())

@@ -20,15 +20,15 @@ CONFLICT = 409
 
 
 @define(eq=False)
-class _Ear:
-    """The pipe of a session whose client is here."""
+class _Collector:
+    """The pipe of an internal session; it collects the reply."""
 
-    heard: bytes = b""
+    received: bytes = b""
     unsent: int = 0
     is_over: trio.Event = field(factory=trio.Event)
 
     def write(self, data: bytes) -> None:
-        self.heard += data
+        self.received += data
         self.is_over.set()
 
     def close(self, reason: str = "") -> None:
@@ -43,10 +43,10 @@ class _Ear:
 
 async def ask(server: Server, turn: Callable[..., object], answer: Answer, *words: str | int) -> object:
     """The reply of a command, decoded. Raises RefusedError with what the node says against it."""
-    ear = _Ear()
+    collector = _Collector()
     refusals: list[CommandError] = []
     args = [str(word).encode() for word in words]
-    session = server.open_session(ear, "admin port", "")
+    session = server.open_session(collector, "admin port", "")
 
     def act() -> None:
         try:
@@ -55,18 +55,18 @@ async def ask(server: Server, turn: Callable[..., object], answer: Answer, *word
             refusals.append(refusal)
         else:
             if reply is not None:
-                ear.write(reply)
+                collector.write(reply)
 
     try:
         turn(act)
         if not refusals:
-            await ear.is_over.wait()
+            await collector.is_over.wait()
     finally:
         turn(lambda: session.closed("the console has its reply"))
     if refusals:
         raise RefusedError(CONFLICT, str(refusals[0]).removeprefix("ERR "))
     reader = hiredis.Reader(errors="replace", encoding="utf-8")
-    reader.feed(ear.heard)
+    reader.feed(collector.received)
     reply = reader.gets()
     if isinstance(reply, hiredis.ReplyError):
         raise RefusedError(CONFLICT, str(reply).removeprefix("ERR "))

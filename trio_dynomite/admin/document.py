@@ -1,6 +1,6 @@
-"""The document: all that is known of a cluster, for the web page, the command line and whoever likes JSON.
+"""The cluster document, for the dashboard, the command line and other programs.
 
-What a node tells of itself comes from its report; the rest is what the node that was asked sees.
+A node's own figures come from its report; the rest is the view of the node that answers.
 """
 
 from __future__ import annotations
@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from trio_dynomite import __version__
-from trio_dynomite.admin.reports import FRESH_S, Heard
+from trio_dynomite.admin.reports import FRESH_S, Received
 from trio_dynomite.model import NodeState
 from trio_dynomite.server.report.report import Report
 from trio_dynomite.server.statistics.history import POINTS, STEP_S
@@ -38,47 +38,47 @@ def cluster_of(server: Server) -> dict[str, Any]:
 
 def nodes_of(
     server: Server,
-    heard: Mapping[str, Heard],
+    heard: Mapping[str, Received],
     datacenters: list[dict[str, Any]],
     owned: Mapping[str, float],
 ) -> list[dict[str, Any]]:
     """Every member; this node's datacenter first. `owned`: the part of its keys that each has."""
     view, own = server.engine.table.view, server.engine.node.datacenter
-    led = led_ratios(datacenters, view.partitioner.ring_size)
+    shares = primary_ratios(datacenters, view.partitioner.ring_size)
     members = sorted(
         view.nodes.values(), key=lambda node: (node.datacenter != own, node.datacenter, node.rack, node.name)
     )
     return [
         {
             **_seen(server, node, heard.get(node.name)),
-            **_told(server, heard.get(node.name)),
+            **_reported(server, heard.get(node.name)),
             "owned_ratio": round(owned.get(node.name, 0.0), 6),
-            "led_ratio": round(led.get(node.name, 0.0), 6),
+            "led_ratio": round(shares.get(node.name, 0.0), 6),
         }
         for node in members
     ]
 
 
-def led_ratios(datacenters: list[dict[str, Any]], ring_size: int) -> dict[str, float]:
-    """The part of its datacenter's keys that each node leads."""
-    led: dict[str, float] = {}
+def primary_ratios(datacenters: list[dict[str, Any]], ring_size: int) -> dict[str, float]:
+    """The share of its datacenter's keys for which each node is primary."""
+    shares: dict[str, float] = {}
     for part in [part for datacenter in datacenters for part in datacenter["ranges"]]:
         if part["leader"] is not None:
             size = (part["last"] - part["first"] + 1) / ring_size
-            led[part["leader"]] = led.get(part["leader"], 0.0) + size
-    return led
+            shares[part["leader"]] = shares.get(part["leader"], 0.0) + size
+    return shares
 
 
-def _seen(server: Server, node: Node, heard: Heard | None) -> dict[str, Any]:
+def _seen(server: Server, node: Node, heard: Received | None) -> dict[str, Any]:
     """What is seen of a node from here."""
     engine = server.engine
     peer = engine.roster.peers.get(node.name)
     if peer is None:
-        life = ("up", engine.own.state, engine.own.state_ms, "")
+        status = ("up", engine.own.state, engine.own.state_ms, "")
     else:
         reason = "" if peer.is_open else peer.reason
-        life = (peer.liveness.value, peer.state, peer.changed_ms or server.started_ms, reason)
-    liveness, state, since_ms, reason = life
+        status = (peer.liveness.value, peer.state, peer.changed_ms or server.started_ms, reason)
+    liveness, state, since_ms, reason = status
     return {
         "name": node.name,
         "datacenter": node.datacenter,
@@ -95,27 +95,27 @@ def _seen(server: Server, node: Node, heard: Heard | None) -> dict[str, Any]:
     }
 
 
-def _told(server: Server, heard: Heard | None) -> dict[str, Any]:
-    """What a node has told of itself; nothing is known of one that has told nothing."""
+def _reported(server: Server, heard: Received | None) -> dict[str, Any]:
+    """The fields from a node's report; None for each if there is no report."""
     report = None if heard is None else heard.report
     if report is None:
         unknown = [None] * POINTS
         return {**dict.fromkeys(_FIGURES), "history": _history((unknown, unknown, unknown))}
     assert heard is not None
-    away_s = server.engine.turn.mono_s - heard.when_s
-    is_here = away_s < FRESH_S
+    age_s = server.engine.turn.mono_s - heard.when_s
+    is_fresh = age_s < FRESH_S
     figures = (
         report.version,
         report.engine,
-        report.uptime_s if is_here else None,
+        report.uptime_s if is_fresh else None,
         report.keys,
         report.memory_bytes,
         report.memory_limit_bytes,
         report.clients,
-        rounded(report.requests_per_s) if is_here else None,
-        rounded(report.failed_per_s) if is_here else None,
-        _seconds(report.p50_s) if is_here else None,
-        _seconds(report.p99_s) if is_here else None,
+        rounded(report.requests_per_s) if is_fresh else None,
+        rounded(report.failed_per_s) if is_fresh else None,
+        _seconds(report.p50_s) if is_fresh else None,
+        _seconds(report.p99_s) if is_fresh else None,
         _seconds(report.turn_max_s),
         report.clock_ahead_s,
         report.clock_is_off,
@@ -123,7 +123,7 @@ def _told(server: Server, heard: Heard | None) -> dict[str, Any]:
     )
     return {
         **dict(zip(_FIGURES, figures, strict=True)),
-        "history": _history(report.history, int(away_s // STEP_S)),
+        "history": _history(report.history, int(age_s // STEP_S)),
     }
 
 
@@ -144,12 +144,12 @@ _FIGURES = (
     "clock_is_off",
     "agreed_seconds",
 )
-"""Fields of a node that it tells itself."""
+"""The fields of a node that come from its report."""
 
 
-def _history(points: Sequence[list[Any]], away: int = 0) -> dict[str, Any]:
-    """`away`: so many steps ago it was told, and nothing is known since."""
-    requests, p50, p99 = [(each + [None] * away)[-POINTS:] for each in points]
+def _history(points: Sequence[list[Any]], age: int = 0) -> dict[str, Any]:
+    """The history of a report that is `age` steps old, padded with None."""
+    requests, p50, p99 = [(each + [None] * age)[-POINTS:] for each in points]
     return {
         "step_seconds": STEP_S,
         "requests_per_second": requests,
@@ -168,7 +168,7 @@ def rounded(rate: float) -> float:
 
 
 def work_of(reports: Mapping[str, Report]) -> list[dict[str, Any]]:
-    """What is under way; what began first comes first."""
+    """The running jobs, the oldest first."""
     jobs = [
         {
             "kind": job.kind,
@@ -188,23 +188,23 @@ def work_of(reports: Mapping[str, Report]) -> list[dict[str, Any]]:
 
 
 def hints_of(reports: Mapping[str, Report]) -> list[dict[str, Any]]:
-    """What is owed to whom, the most first."""
+    """The hints that each node keeps, sorted by peer and then by number."""
     hints = [
         {
             "node": name,
-            "peer": owed.peer,
-            "hints": owed.hints,
-            "hints_bytes": owed.bytes,
-            "hints_oldest_seconds": owed.oldest_s,
-            "hints_refused": owed.refused,
+            "peer": kept.peer,
+            "hints": kept.hints,
+            "hints_bytes": kept.bytes,
+            "hints_oldest_seconds": kept.oldest_s,
+            "hints_refused": kept.refused,
         }
         for name, report in reports.items()
-        for owed in report.peer_hints
+        for kept in report.peer_hints
     ]
     return sorted(hints, key=lambda one: (one["peer"], -one["hints"]))
 
 
-def slow_commands_of(heard: Mapping[str, Heard]) -> list[dict[str, Any]]:
+def slow_commands_of(heard: Mapping[str, Received]) -> list[dict[str, Any]]:
     """The newest slow commands."""
     commands: list[dict[str, Any]] = [
         {

@@ -1,4 +1,4 @@
-"""Draining: a node hands what it leads to others, and finishes what is under way."""
+"""Draining: other nodes become primary, and running requests finish."""
 
 from __future__ import annotations
 
@@ -18,8 +18,7 @@ _FAREWELL_S = 0.6
 
 
 async def drain(engine: Engine, turn: Callable[..., object]) -> None:
-    """Be in STANDBY: others lead, and clients that are still here are served by them. Returns when nothing is
-    under way any more."""
+    """Enter STANDBY, and wait for running requests. Requests of connected clients are then forwarded."""
     turn(lambda: engine.set_state(NodeState.STANDBY))
     start_s = engine.turn.mono_s
     with trio.move_on_after(_FAREWELL_S):

@@ -63,7 +63,7 @@ async def get_consistency(site: Site, request: Request) -> Response:
 
 
 async def set_consistency(site: Site, request: Request) -> Response:
-    """One level."""
+    """Set one consistency level."""
     kind, level = _word(request, "kind", ("read", "write")), _word(request, "level", _LEVELS)
     await set_levels(site, {kind: level.upper()})
     return text_reply(OK)
@@ -75,7 +75,7 @@ async def get_state(site: Site, request: Request) -> Response:
 
 
 async def state(site: Site, request: Request) -> Response:
-    """Another state."""
+    """Set the node's state."""
     set_state(site, NodeState[_word(request, "state", _STATES).upper()])
     return text_reply(OK)
 
@@ -101,13 +101,13 @@ async def log_level(site: Site, request: Request) -> Response:
 
 
 async def log_more(site: Site, request: Request) -> Response:
-    """One level more."""
+    """Log one level more."""
     set_log_level(site, _LOUDER[logging.getLevelName(current_log_level()).lower()])
     return text_reply(OK)
 
 
 async def log_less(site: Site, request: Request) -> Response:
-    """One level less."""
+    """Log one level less."""
     now = logging.getLevelName(current_log_level()).lower()
     set_log_level(site, next((less for less, more in _LOUDER.items() if more == now != less), now))
     return text_reply(OK)
@@ -138,7 +138,7 @@ async def reset_peer(site: Site, request: Request) -> Response:
 
 
 async def read_repairs(site: Site, request: Request) -> Response:
-    """They are always on: nothing is changed."""
+    """Accept only `enable`: read repairs are always on."""
     if _word(request, "what", ("enable", "disable")) == "disable":
         raise RefusedError(409, "reads at DC_QUORUM and above always repair; read at DC_ONE to do without")
     return text_reply("Read Repairs: ENABLED\r\n")

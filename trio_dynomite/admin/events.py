@@ -1,4 +1,4 @@
-"""Events: what has happened, by the logs of all nodes. What several saw at once is told once."""
+"""Merge the events of all nodes. An event that several nodes logged is listed once."""
 
 from __future__ import annotations
 
@@ -11,13 +11,13 @@ _NEWEST = 30
 _SAME_S = 5.0
 
 
-def merged(told: Mapping[str, Sequence[Event]]) -> list[dict[str, Any]]:
-    """The newest events of all nodes, by the name of who told them; the newest first."""
+def merged(reported: Mapping[str, Sequence[Event]]) -> list[dict[str, Any]]:
+    """Merge events, given by the name of the reporting node; the newest first."""
     found: list[dict[str, Any]] = []
     witnesses: list[set[str]] = []
     last: dict[tuple[str, str, str], int] = {}
     by_time = sorted(
-        [(event.time, name, event) for name, events in told.items() for event in events], key=_when
+        [(event.time, name, event) for name, events in reported.items() for event in events], key=_when
     )
     for time, name, event in by_time:
         same = (event.event, event.node, event.text)
@@ -32,8 +32,8 @@ def merged(told: Mapping[str, Sequence[Event]]) -> list[dict[str, Any]]:
     return found[-_NEWEST:][::-1]
 
 
-def _when(told: tuple[float, str, Event]) -> tuple[float, str]:
-    return told[0], told[1]
+def _when(reported: tuple[float, str, Event]) -> tuple[float, str]:
+    return reported[0], reported[1]
 
 
 def _facts(event: Event) -> dict[str, Any]:

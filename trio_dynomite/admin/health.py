@@ -1,4 +1,4 @@
-"""Health: is the node alive, and does it serve?"""
+"""Liveness and readiness checks."""
 
 from __future__ import annotations
 
@@ -42,9 +42,9 @@ async def livez(site: Site, request: Request) -> Response:
 async def readyz(site: Site, request: Request) -> Response:
     """200 while the node serves, else 503."""
     reason = why_not_ready(site.engine)
-    told = {"ready": not reason, "state": site.engine.own.state.name}
+    reply = {"ready": not reason, "state": site.engine.own.state.name}
     tells_why = reason and may_read(site, request)
-    return json_reply(told | ({"reason": reason} if tells_why else {}), 503 if reason else 200)
+    return json_reply(reply | ({"reason": reason} if tells_why else {}), 503 if reason else 200)
 
 
 ENDPOINTS = (

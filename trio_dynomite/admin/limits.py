@@ -1,4 +1,4 @@
-"""The gate before all endpoints: what belongs to a request is read first, and is limited in size and time."""
+"""Read a request's body before its endpoint runs, with limits on size and time."""
 
 from __future__ import annotations
 
@@ -15,11 +15,11 @@ if TYPE_CHECKING:
 
 BODY_MAX = 64 << 10
 BODY_S = 10.0
-"""How long a client may take to send what belongs to a request."""
+"""How long a client may take to send the body."""
 
 
 @define(eq=False)
-class Gate:
+class RequestLimits:
     """An ASGI application around another. Its connections have `end` in their state, which ends them."""
 
     app: ASGIApp
@@ -31,7 +31,7 @@ class Gate:
         try:
             _refuse_two_lengths(scope["headers"])
             body = await _body(receive)
-        except RefusedError as refusal:  # there is more to come, which nobody reads
+        except RefusedError as refusal:  # the rest of the body is unread, so the connection must end
             with trio.move_on_after(1):
                 is_last = {} if scope["http_version"] == "2" else {"Connection": "close"}
                 reply = error_reply(refusal.status, str(refusal), is_last)
@@ -51,7 +51,7 @@ def _refuse_two_lengths(headers: Iterable[tuple[bytes, bytes]]) -> None:
 
 
 async def _body(receive: Receive) -> bytes:
-    """What belongs to the request. Raises RefusedError when it is too long, or slow."""
+    """Read the body. Raises RefusedError if it is too long or too slow."""
     body, has_more = b"", True
     with trio.move_on_after(BODY_S):
         while has_more:

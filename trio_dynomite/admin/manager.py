@@ -28,7 +28,7 @@ _VERSION = ["1.0.0"]
 
 async def get_seeds(site: Site, request: Request) -> Response:
     """`host:peer_port:rack:datacenter:tokens`, between `|`. Dynomite's manager leaves out the node that it
-    belongs to; whoever asks here is another node, and may need this one."""
+    belongs to; the caller is another node, and may need this one."""
     seeds = [
         ":".join(
             [joined(node.host, node.peer_port), node.rack, node.datacenter, ",".join(map(str, node.tokens))]
@@ -41,7 +41,7 @@ async def get_seeds(site: Site, request: Request) -> Response:
 async def cluster_describe(site: Site, request: Request) -> Response:
     """The nodes, as Dyno's `HttpEndpointBasedTokenMapSupplier` reads them: all values are texts.
 
-    The hash tag is left out: where it is told of one, Dyno sends all keys without a tag to one node."""
+    The hash tag is left out: if it gets one, Dyno sends all keys without a tag to one node."""
     return json_reply(
         [
             {
@@ -62,11 +62,11 @@ async def cluster_describe(site: Site, request: Request) -> Response:
 
 
 async def status(site: Site, request: Request) -> Response:
-    """Of this node."""
+    """The status of this node."""
     server, engine = site.observer.server, site.engine
     warms = engine.own.state.is_warming or engine.own.state is NodeState.INIT
     is_stored = not (engine.store.failure or engine.store.shortage)
-    told = {
+    reply = {
         "warmup": {"status": "pending" if warms else "completed"},
         "backup": _backup(site),
         "restore": {"status": "not started"},
@@ -80,7 +80,7 @@ async def status(site: Site, request: Request) -> Response:
         "storage engine": server.settings.storage.engine,
     }
     tag = server.settings.cluster.hash_tag
-    return json_reply(told | ({"hashtag": tag} if tag else {}))
+    return json_reply(reply | ({"hashtag": tag} if tag else {}))
 
 
 def _backup(site: Site) -> dict[str, object]:
@@ -105,7 +105,7 @@ async def hash_tag(site: Site, request: Request) -> Response:
 
 
 async def version(site: Site, request: Request) -> Response:
-    """Of these paths."""
+    """The version of the manager's API."""
     return json_reply(_VERSION)
 
 

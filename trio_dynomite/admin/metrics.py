@@ -69,7 +69,7 @@ class NodeCollector(Collector):
         self.own = next(node for node in document["nodes"] if node["name"] == server.engine.node.name)
 
     def collect(self) -> Iterator[Metric]:
-        """All of them."""
+        """Yield all metrics."""
         yield from self._cluster()
         yield from self._node()
         yield from self._requests()
@@ -90,8 +90,8 @@ class NodeCollector(Collector):
         is_agreed = document["cluster"]["is_agreed"]
         yield _gauge("ring_is_agreed", "Whether all live nodes have the same ring", [({}, is_agreed)])
         for name, help_text in _DATACENTER.items():
-            told = [({"datacenter": each["name"]}, each[name]) for each in document["datacenters"]]
-            yield _gauge(name, help_text, told)
+            samples = [({"datacenter": each["name"]}, each[name]) for each in document["datacenters"]]
+            yield _gauge(name, help_text, samples)
 
     def _node(self) -> Iterator[Metric]:
         own = self.own
@@ -134,16 +134,16 @@ class NodeCollector(Collector):
         worst: dict[str, Mapping[str, Any]] = {}
         for problem in self.document["problems"]:  # the worst first
             worst.setdefault(problem["kind"], problem)
-        told = [({"kind": kind, "severity": each["severity"]}, 1) for kind, each in worst.items()]
-        yield _gauge("problem", "1 for each kind of problem that there is now", told)
+        samples = [({"kind": kind, "severity": each["severity"]}, 1) for kind, each in worst.items()]
+        yield _gauge("problem", "1 for each kind of problem that there is now", samples)
         since = [({"kind": kind}, each["since"]) for kind, each in worst.items()]
         yield _gauge("problem_since_timestamp_seconds", "When each kind of problem began", since)
 
     def _work(self) -> Iterator[Metric]:
         jobs = self.document["work"]
         for name, help_text in _WORK.items():
-            told = [({"kind": job["kind"], "peers": ",".join(job["peers"])}, job[name]) for job in jobs]
-            yield _gauge(f"work_{name}", help_text, told)
+            samples = [({"kind": job["kind"], "peers": ",".join(job["peers"])}, job[name]) for job in jobs]
+            yield _gauge(f"work_{name}", help_text, samples)
 
 
 def text_of(server: Server, document: Mapping[str, Any]) -> bytes:
@@ -172,5 +172,5 @@ def _filled(metric: Metric, name: str, samples: Samples) -> Metric:
 
 
 def _buckets(counts: list[int]) -> list[tuple[str, float]]:
-    told = [(str(lower_s(bound)), float(sum(counts[:bound]))) for bound in _BOUNDS]
-    return [*told, ("+Inf", float(sum(counts)))]
+    samples = [(str(lower_s(bound)), float(sum(counts[:bound]))) for bound in _BOUNDS]
+    return [*samples, ("+Inf", float(sum(counts)))]

@@ -1,4 +1,4 @@
-"""The observer: what a node knows of itself and of its cluster, for whoever looks."""
+"""Build the cluster document and the metrics from a node's view of its cluster."""
 
 from __future__ import annotations
 
@@ -9,10 +9,10 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.admin import document
-from trio_dynomite.admin.availability import Levels, Places, places_of
+from trio_dynomite.admin.availability import Availability, Levels, availability_of
 from trio_dynomite.admin.events import merged
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
-from trio_dynomite.admin.reports import Others
+from trio_dynomite.admin.reports import Reports
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.topology.view import owned_share
 
@@ -24,35 +24,35 @@ if TYPE_CHECKING:
 
 @define(eq=False)
 class Observer:
-    """Of one node. It is asked between turns."""
+    """One node's view of its cluster. Call it between turns."""
 
     server: Server
     turn: Callable[..., object]
     """Runs something as a turn of the node (`Hub.turn`): whatever sends or changes anything."""
-    others: Others = field(init=False)
+    reports: Reports = field(init=False)
     _owned: tuple[View, dict[str, float]] | None = field(default=None, init=False)
     """The part of its datacenter's keys that each node has, in the ring that was there last."""
 
     def __attrs_post_init__(self) -> None:
-        self.others = Others(self.server, self.turn)
+        self.reports = Reports(self.server, self.turn)
 
     async def document(self) -> dict[str, Any]:
         """The cluster as this node sees it (`docs/admin.md`)."""
-        await self.others.ask()
+        await self.reports.ask()
         datacenters = []
         for name in self._datacenters:
-            datacenters.append(self._places(name).all())
+            datacenters.append(self._availability(name).all())
             await trio.lowlevel.checkpoint()  # with many tokens it takes time: clients come first
-        told = self._seen(self.others.fresh, datacenters)
-        heard = self.others.heard
-        told["slow_commands"] = document.slow_commands_of(heard)
-        told["events"] = merged({name: one.report.events for name, one in heard.items()})
-        return told
+        result = self._seen(self.reports.fresh, datacenters)
+        heard = self.reports.heard
+        result["slow_commands"] = document.slow_commands_of(heard)
+        result["events"] = merged({name: one.report.events for name, one in heard.items()})
+        return result
 
     def _seen(self, reports: Mapping[str, Report], datacenters: list[dict[str, Any]]) -> dict[str, Any]:
-        """What these nodes have told together."""
+        """Build the document from these reports."""
         server, engine = self.server, self.server.engine
-        told: dict[str, Any] = {
+        result: dict[str, Any] = {
             "format": document.FORMAT,
             "time": round(engine.turn.now_ms / 1000, 1),
             "answered_by": engine.node.name,
@@ -62,34 +62,34 @@ class Observer:
             "problems": [],
             "work": document.work_of(reports),
             "hints": document.hints_of(reports),
-            "nodes": document.nodes_of(server, self.others.heard, datacenters, self._owned_ratios()),
+            "nodes": document.nodes_of(server, self.reports.heard, datacenters, self._owned_ratios()),
         }
         troubles = {name: report.troubles for name, report in reports.items()}
-        told["problems"] = find_problems(told, troubles, Settings(server.settings.hints.max_window))
-        told["status"] = status_of(told["problems"])
-        return told
+        result["problems"] = find_problems(result, troubles, Settings(server.settings.hints.max_window))
+        result["status"] = status_of(result["problems"])
+        return result
 
     def where(self, key: bytes) -> dict[str, Any]:
         """Where a key is: its position and its ranges."""
-        self.turn(self.others.look)
+        self.turn(self.reports.look)
         engine = self.server.engine
         position = engine.table.view.partitioner.position(name_of(0, key))
         return {
             "time": round(engine.turn.now_ms / 1000, 1),
             "key": key.decode("utf-8", "replace"),
             "position": position,
-            "datacenters": [self._places(name).at(position) for name in self._datacenters],
+            "datacenters": [self._availability(name).at(position) for name in self._datacenters],
         }
 
     def metrics(self) -> bytes:
         """This node's numbers, in Prometheus's text format."""
         from trio_dynomite.admin.metrics import text_of  # few nodes are asked, and it takes time to load
 
-        self.turn(self.others.look)
+        self.turn(self.reports.look)
         node = self.server.engine.node
         # Each node tells of its own datacenter: whether clients of another are served is not seen from here.
-        own = [self._places(node.datacenter).all()]
-        return text_of(self.server, self._seen({node.name: self.others.heard[node.name].report}, own))
+        own = [self._availability(node.datacenter).all()]
+        return text_of(self.server, self._seen({node.name: self.reports.heard[node.name].report}, own))
 
     def _owned_ratios(self) -> dict[str, float]:
         view = self.server.engine.table.view
@@ -105,8 +105,8 @@ class Observer:
         names = {name for part in view.ranges[:1] for name, _ in part.placement.replicas}
         return sorted(names, key=lambda name: (name != own, name))
 
-    def _places(self, datacenter: str) -> Places:
+    def _availability(self, datacenter: str) -> Availability:
         server = self.server
-        return places_of(
-            server.engine, datacenter, Levels(server.read_level, server.write_level), self.others.fresh
+        return availability_of(
+            server.engine, datacenter, Levels(server.read_level, server.write_level), self.reports.fresh
         )

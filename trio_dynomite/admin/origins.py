@@ -1,4 +1,4 @@
-"""Who asks: a person, a program, or a page of another site that has somebody's browser ask.
+"""Detect requests that a page of another site sends through a user's browser.
 
 A browser sends requests of any page to any address that it can reach, under a name that the page's owner
 gives to that address (DNS rebinding). What tells them apart is Host, Origin, and what a page cannot change.
@@ -14,9 +14,9 @@ _JSON = "application/json"
 
 
 def is_known_host(host: str, names: Collection[str]) -> bool:
-    """Is Host an address, `localhost`, or one of `names`, so that nobody else can have made the name up?
+    """Whether Host is an address, `localhost` or one of `names`, which another site cannot control.
 
-    Some health checks send none; browsers always do."""
+    Some health checks send no Host; browsers always do."""
     name = _without_port(host).lower()
     if not name:
         return True
@@ -48,5 +48,5 @@ def why_foreign(method: str, headers: Mapping[str, str]) -> str:
 
 
 def is_json(headers: Mapping[str, str]) -> bool:
-    """Is the body JSON by its own word? A page of another site may not say so."""
+    """Whether Content-Type is JSON, which a page of another site cannot set."""
     return headers.get("content-type", "").partition(";")[0].strip().lower() == _JSON

@@ -1,4 +1,4 @@
-"""Permission: who may read and change what, and nobody's browser is made to do it for others."""
+"""Check tokens and roles, and refuse requests that another site sends through a browser."""
 
 from __future__ import annotations
 
@@ -55,7 +55,7 @@ def check(site: Site, request: Request, endpoint: Endpoint) -> str:
 
 
 def may_read(site: Site, request: Request) -> bool:
-    """Whether the visitor may know more than anybody."""
+    """Whether the request may read more than the open paths."""
     return not site.guards_reading or _known(site, request) is not None
 
 
@@ -64,7 +64,7 @@ def _check_changes(site: Site, request: Request, token: AdminToken | None) -> No
     known = site.settings.known
     scheme = _scheme(request)
     if token is not None and scheme != "bearer":
-        # A browser sends what it was once told to every page that asks, for whoever made that page.
+        # Browsers resend basic credentials automatically, also for pages of other sites.
         raise RefusedError(401, "to change something, send the token as 'Authorization: Bearer TOKEN'")
     if token is not None:
         if token.role != OPERATOR:
@@ -86,7 +86,7 @@ def _scheme(request: Request) -> str:
 
 
 def _known(site: Site, request: Request) -> AdminToken | None:
-    """The token that was sent, if it is one. How long this takes tells nothing about any of them."""
+    """Find the token that was sent, comparing in constant time; None if it is unknown."""
     sent = _sent(request)
     if sent is None:
         return None

@@ -1,7 +1,6 @@
-"""Problems: what is wrong with a cluster, in words, and what to do about it.
+"""Describe a cluster's problems, and what to do about them. No I/O.
 
-Pure: from a document without problems, and what nodes have told of their troubles, to the list of them. The
-texts are made here alone, for the web page, the command line and alerts.
+They are found in the document and the nodes' reports. Dashboard, command line and alerts share these texts.
 """
 
 from __future__ import annotations
@@ -20,12 +19,12 @@ CRITICAL, WARNING, NOTICE = "critical", "warning", "notice"
 STATUS = {CRITICAL: "critical", WARNING: "warning"}
 """By the worst severity; notices go away by themselves, and all is ok."""
 _ORDER = (CRITICAL, WARNING, NOTICE)
-_WARMING = frozenset({"JOINING", "WRITES_ONLY", "RESUMING"})
-_PATIENCE_S = {"rings_differ": 30.0, "tombstones_held": 86_400.0}
-"""So long these are nothing unusual."""
+_SYNCING = frozenset({"JOINING", "WRITES_ONLY", "RESUMING"})
+_GRACE_S = {"rings_differ": 30.0, "tombstones_held": 86_400.0}
+"""These problems are reported only after this many seconds."""
 
 _DAYS_TO_ACT = 3
-"""A certificate that expires as soon cannot wait for Monday."""
+"""A certificate that expires within this many days is critical."""
 
 _UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
 _TAKEOVER = "Another node is becoming primary for these keys. That takes about two seconds; reads continue."
@@ -39,7 +38,7 @@ class Settings:
     """What the texts need to know of the configuration."""
 
     hint_window_s: float = 0.0
-    """For so long writes are kept for a node that is away; 0: for ever."""
+    """How long hints are kept for a node that is down; 0 keeps them forever."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -54,8 +53,8 @@ def find_problems(
     """All that is wrong, the worst first; of the same severity what began last."""
     found = [
         *_unavailable(document),
-        *_away(document, settings),
-        *_warming(document),
+        *_unreachable(document, settings),
+        *_syncing(document),
         *_troubles(document, troubles),
     ]
     return sorted(found, key=lambda problem: (_ORDER.index(problem["severity"]), -problem["since"]))
@@ -83,7 +82,7 @@ def _problem(
     }
 
 
-# Keys out of reach
+# Unavailable keys
 
 
 def _unavailable(document: Document) -> Iterator[Problem]:
@@ -99,13 +98,13 @@ def _unavailable(document: Document) -> Iterator[Problem]:
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
         if where and not any([node["liveness"] == "up" for node in here]):
-            text, told = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
+            text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
         elif all([part["is_readable"] and part["serving"] >= needed for part in lost]):
-            text, told = f"Some writes wait{where}", (_TAKEOVER, "", "")
+            text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
-            told = _needs(datacenter, lost, nodes.values()), *_way_out(datacenter, missing, lost)
-        yield _problem("keys_unavailable", CRITICAL, missing, since, text, *told)
+            details = _needs(datacenter, lost, nodes.values()), *_way_out(datacenter, missing, lost)
+        yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
 
 
 def _serves(node: Mapping[str, Any]) -> bool:
@@ -146,10 +145,10 @@ def _way_out(
     )
 
 
-# Nodes that are away, or come back
+# Nodes that are down or syncing
 
 
-def _away(document: Document, settings: Settings) -> Iterator[Problem]:
+def _unreachable(document: Document, settings: Settings) -> Iterator[Problem]:
     racks: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
     for node in document["nodes"]:
         racks.setdefault((node["datacenter"], node["rack"]), []).append(node)
@@ -193,9 +192,9 @@ def _silent(node: Mapping[str, Any]) -> Problem:
     )
 
 
-def _warming(document: Document) -> Iterator[Problem]:
+def _syncing(document: Document) -> Iterator[Problem]:
     for node in document["nodes"]:
-        if node["liveness"] == "up" and node["state"] in _WARMING and not node["clock_is_off"]:
+        if node["liveness"] == "up" and node["state"] in _SYNCING and not node["clock_is_off"]:
             is_alone = node["state"] == "JOINING"
             yield _problem(
                 "node_warming",
@@ -209,22 +208,22 @@ def _warming(document: Document) -> Iterator[Problem]:
             )
 
 
-# What nodes tell of themselves
+# Problems that nodes report
 
 
 def _troubles(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
     can_all = all([each["readable_ratio"] == each["writable_ratio"] == 1 for each in document["datacenters"]])
-    has_told_rings = False
-    for name, told in troubles.items():
-        for trouble in told:
-            if document["time"] - trouble.since < _PATIENCE_S.get(trouble.kind, 0.0):
+    has_rings = False
+    for name, reported in troubles.items():
+        for trouble in reported:
+            if document["time"] - trouble.since < _GRACE_S.get(trouble.kind, 0.0):
                 continue
             if trouble.kind == "requests_fail" and not can_all:
-                continue  # that is told already, with its cause
+                continue  # keys_unavailable reports it, with its cause
             if trouble.kind == "rings_differ":
-                if has_told_rings:
+                if has_rings:
                     continue  # each side says so of the other
-                has_told_rings = True
+                has_rings = True
             if (make := _TEXTS.get(trouble.kind)) is not None:
                 yield make(name, trouble)
 

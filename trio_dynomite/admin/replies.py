@@ -18,9 +18,9 @@ class RefusedError(Exception):
         self.status = status
 
 
-def json_reply(told: object, status: int = 200, headers: Mapping[str, str] | None = None) -> Response:
+def json_reply(value: object, status: int = 200, headers: Mapping[str, str] | None = None) -> Response:
     """An object as JSON."""
-    return Response(msgspec.json.encode(told) + b"\n", status, headers, JSON)
+    return Response(msgspec.json.encode(value) + b"\n", status, headers, JSON)
 
 
 def text_reply(text: str) -> Response:

@@ -1,8 +1,7 @@
-"""The others: what the other nodes have told of themselves.
+"""Collect the reports of other nodes.
 
-They are asked over the links between nodes while somebody looks, and no more often than every two seconds,
-however many look. A node that does not answer delays nobody for long, and from the second time on not at all;
-what it told last is kept.
+They are requested over the peer links, on demand, and at most every two seconds. A node that does not answer
+delays only the first request, and its last report is kept.
 """
 
 from __future__ import annotations
@@ -23,15 +22,15 @@ if TYPE_CHECKING:
 
 EVERY_S = 2.0
 WAIT_S = 0.4
-"""For so long a document waits for answers."""
+"""How long a document waits for reports."""
 FRESH_S = 10.0
-"""What was told longer ago is what a node did, and not what it does."""
+"""An older report does not count as current."""
 _SLACK_S = 0.1
 """A page that asks every two seconds does not do so to the millisecond."""
 
 
 @frozen
-class Heard:
+class Received:
     """The last report of a node."""
 
     report: Report
@@ -40,24 +39,24 @@ class Heard:
 
 
 @define(eq=False)
-class Others:
-    """What one node has heard."""
+class Reports:
+    """The reports that one node has received."""
 
     server: Server
     turn: Callable[..., object]
-    """As an observer's."""
-    heard: dict[str, Heard] = field(factory=dict)
+    """See `Observer.turn`."""
+    heard: dict[str, Received] = field(factory=dict)
     """By name, this node's own report, too."""
     _asked_s: float | None = None
     _waiting: set[str] = field(factory=set)
-    """Who has yet to answer."""
+    """Peers that have not answered yet."""
     _awaited: set[str] = field(factory=set)
-    """For whom of them it is worth waiting."""
+    """Those of them that answered last time; only they are waited for."""
     _have: trio.Event = field(factory=trio.Event)
     """All of those have answered."""
 
     async def ask(self) -> None:
-        """Ask all for news, if it is time, and wait for the answers, though not for long."""
+        """Request new reports if they are due, and wait up to WAIT_S for them."""
         self.turn(self._send)
         if self._awaited:
             with trio.move_on_after(WAIT_S):
@@ -66,9 +65,9 @@ class Others:
             self.turn(self.look)
 
     def look(self) -> None:
-        """See how this node itself is."""
+        """Update this node's own report."""
         engine = self.server.engine
-        self.heard[engine.node.name] = Heard(report_of(self.server), engine.turn.mono_s)
+        self.heard[engine.node.name] = Received(report_of(self.server), engine.turn.mono_s)
 
     @property
     def fresh(self) -> Mapping[str, Report]:
@@ -77,7 +76,7 @@ class Others:
         return {name: heard.report for name, heard in self.heard.items() if heard.when_s >= since_s}
 
     def _send(self) -> None:
-        """In a turn."""
+        """Send the requests that are due. Runs in a turn."""
         self.look()
         engine = self.server.engine
         if self._asked_s is not None and engine.turn.mono_s - self._asked_s < EVERY_S - _SLACK_S:
@@ -93,7 +92,7 @@ class Others:
             engine.broadcasts.send(peer, REPORT, [peer in speakers], partial(self._answered, peer.name))
 
     def _speakers(self, peers: list[Peer], silent: set[str]) -> list[Peer]:
-        """One node of every other datacenter tells how the copies there stand: the same one, if it can."""
+        """Choose a node in each other datacenter to report on its replicas; the same one if possible."""
 
         def rank(peer: Peer) -> tuple[bool, bool, str]:
             before = self.heard.get(peer.name)
@@ -109,7 +108,7 @@ class Others:
         """Older nodes do not know the question, and answer with nothing."""
         report = None if answer is LOST or answer is None else read_report(answer)
         if report is not None:
-            self.heard[name] = Heard(report, self.server.engine.turn.mono_s)
+            self.heard[name] = Received(report, self.server.engine.turn.mono_s)
         self._waiting.discard(name)
         if name in self._awaited:
             self._awaited.remove(name)

@@ -56,7 +56,9 @@ async def serve(sock: socket.socket, task: AdminTask, certificates: Certificates
         try:
             with stream.scope as scope:
                 state = ConnectionState({"end": scope.cancel})
-                secure = None if certificates is None else await listener.shake(stream, certificates, scope)
+                secure = (
+                    None if certificates is None else await listener.handshake(stream, certificates, scope)
+                )
                 await TCPServer(app, config, context, state, secure or stream)  # type: ignore[arg-type]
         except Exception as error:  # Hypercorn lets some malformed requests end in one; other clients go on
             log.debug("a connection to the admin port ended in an error", exc_info=error)
@@ -86,7 +88,7 @@ class Stream(trio.abc.Stream):
 
     inner: trio.SocketStream
     scope: trio.CancelScope = field(factory=trio.CancelScope)
-    """In which everything with this client lives."""
+    """Cancels all work for this connection."""
 
     @property
     def socket(self) -> trio.socket.SocketType:
@@ -106,7 +108,7 @@ class Stream(trio.abc.Stream):
         await self.inner.wait_send_all_might_not_block()
 
     async def receive_some(self, max_bytes: int | None = None) -> bytes | bytearray:
-        """As the stream below; the end of it is the beginning of the end."""
+        """Receive. After the client's end of the stream, the connection has LINGER_S left."""
         data: bytes | bytearray = b""
         try:
             data = await self.inner.receive_some(max_bytes)
@@ -131,7 +133,7 @@ class Limited(trio.abc.Listener[Stream]):
     inner: trio.SocketListener
     streams: set[Stream] = field(factory=set)
     _unfinished: dict[Stream, trio.CancelScope] = field(factory=dict)
-    """Those who have not agreed on TLS yet, the oldest first."""
+    """Connections in their TLS handshake, the oldest first."""
     _room: trio.Semaphore = field(factory=partial(trio.Semaphore, CONNECTIONS_MAX))
 
     async def accept(self) -> Stream:
@@ -148,10 +150,10 @@ class Limited(trio.abc.Listener[Stream]):
         self.streams.add(stream)
         return stream
 
-    async def shake(
+    async def handshake(
         self, stream: Stream, certificates: Certificates, scope: trio.CancelScope
     ) -> trio.SSLStream[Stream]:
-        """Agree on TLS, with the newest certificate. Raises BrokenResourceError and TooSlowError."""
+        """Do the handshake, with the newest certificate. Raises BrokenResourceError and TooSlowError."""
         secure = trio.SSLStream(stream, certificates.now.clients, server_side=True, https_compatible=True)
         self._unfinished[stream] = scope
         try:
@@ -171,10 +173,10 @@ class Limited(trio.abc.Listener[Stream]):
         self._room.release()
 
     def end_all(self) -> None:
-        """Close all connections. Whoever sends on one is woken, which no cancelling does."""
+        """Close all connections. Unlike cancelling, this also wakes tasks that are sending."""
         for stream in self.streams:
             stream.socket.close()
 
     async def aclose(self) -> None:
-        """Listen no more."""
+        """Stop listening."""
         await self.inner.aclose()

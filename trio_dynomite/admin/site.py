@@ -28,7 +28,7 @@ log = get_logger()
 
 @define(eq=False)
 class Shared:
-    """An answer that takes work. Whoever asks within a moment gets the same, so that many cost no more."""
+    """A cached reply, so that many requests cost no more than one."""
 
     make: Callable[[], Awaitable[bytes]]
     age_max_s: float = SHARED_S
@@ -54,22 +54,22 @@ class Shared:
 
 @define(eq=False)
 class Site:
-    """One node's."""
+    """The state that the endpoints of one port share."""
 
     task: AdminTask
     shared: dict[str, Shared] = field(factory=dict)
     """By path."""
     _refused_s: float = float("-inf")
-    """When the log was last told of a wrong token."""
+    """When a wrong token was last logged."""
 
     @property
     def observer(self) -> Observer:
-        """What knows the node."""
+        """The node's view of its cluster."""
         return self.task.observer
 
     @property
     def engine(self) -> Engine:
-        """The node's."""
+        """The node's engine."""
         return self.observer.server.engine
 
     @property
@@ -78,13 +78,13 @@ class Site:
         return self.observer.server.settings.admin
 
     def note_wrong_token(self, address: str) -> None:
-        """Log that somebody sent one, at most once a minute."""
+        """Log a wrong token, at most once a minute."""
         if trio.current_time() >= self._refused_s + _QUIET_S:
             self._refused_s = trio.current_time()
             log.warning("admin.wrong_token", address=address)
 
     @property
     def guards_reading(self) -> bool:
-        """Does reading need a token?"""
+        """Whether reading needs a token."""
         has_secret = self.observer.server.settings.peers.secret is not None
         return self.settings.guards_reading(has_secret=has_secret)

@@ -13,10 +13,10 @@ STATES = (NodeState.NORMAL, NodeState.STANDBY, NodeState.WRITES_ONLY, NodeState.
 
 
 def enter(engine: Engine, wanted: NodeState) -> None:
-    """Put the node in `wanted`, in a turn.
+    """Request the state `wanted`, in a turn.
 
-    None is NORMAL by anybody's word: a node that does not serve is once it knows that it has what the others
-    have. WRITES_ONLY and RESUMING have it compare everything with them before."""
+    NORMAL cannot be forced: the node enters it when it is synced. WRITES_ONLY and RESUMING first compare all
+    data with the peers."""
     if wanted is NodeState.STANDBY:
         engine.set_state(wanted)
     elif wanted is not NodeState.NORMAL:

@@ -1,4 +1,4 @@
-"""The task of the admin ports: it listens, and serves HTTP once somebody asks, with TLS where that is set.
+"""The task that listens on the admin ports, and serves HTTP or HTTPS from the first request on.
 
 What serves HTTP takes half as long to import as a whole node, and some megabytes. So it is imported when the
 first visitor connects, in a thread.
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from trio_dynomite.network.certificates import Certificates
 
 _AGAIN_FIRST_S, _AGAIN_MOST_S = 1.0, 30.0
-"""Between two tries to have the port."""
+"""The delays between attempts to bind the port."""
 _BACKLOG = 128
 _MAKE_WAY_S = 0.0002
 
@@ -45,7 +45,7 @@ class AdminTask:
 
     observer: Observer
     drain: Callable[[], Awaitable[None]]
-    """Has other nodes lead what this one leads; returns when nothing is under way any more."""
+    """Lets other nodes become primary; returns when running requests have finished."""
     certificates: Certificates | None = None
     """Needed for ports with TLS."""
     is_stopping: bool = False
@@ -78,15 +78,14 @@ class AdminTask:
             await serving.serve(sock, self, self.certificates if port.has_tls else None)
 
     async def _listen(self, port: Port) -> socket.socket:
-        """A socket that listens. Another program may have the port: configurations from before it was used
-        have one that nobody was meant to need."""
-        pause_s, synced_view = _AGAIN_FIRST_S, False
+        """Listen, and retry while that fails. Older configurations may name a port that is in use."""
+        pause_s, has_warned = _AGAIN_FIRST_S, False
         address = port.address
         while True:
             try:
                 sock = await _listening(*address)
             except OSError as why:
-                if not synced_view:
+                if not has_warned:
                     taken = why.errno == errno.EADDRINUSE
                     log.warning(
                         "no admin port yet: it is tried again from time to time",
@@ -95,11 +94,11 @@ class AdminTask:
                         if taken
                         else why.strerror or why,
                     )
-                synced_view = True
+                has_warned = True
                 await trio.sleep(pause_s)
                 pause_s = min(2 * pause_s, _AGAIN_MOST_S)
                 continue
-            if synced_view:
+            if has_warned:
                 log.info("the admin port is served now", address=endpoint(address))
             return sock
 

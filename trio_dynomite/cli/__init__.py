@@ -12,19 +12,19 @@ from typing import Protocol
 
 
 class Command(Protocol):
-    """What a module of a command has."""
+    """The interface of a command's module."""
 
     SUMMARY: str
 
     def add_arguments(self, parser: ArgumentParser) -> None:
-        """Say what can be typed after the command."""
+        """Add the command's arguments."""
 
     def run(self, options: Namespace) -> int:
-        """Do it; returns the exit code."""
+        """Run the command, and return the exit code."""
 
 
 def names() -> list[str]:
-    """The commands that there are."""
+    """The names of all commands."""
     return sorted(module.name for module in iter_modules(__path__) if not module.name.startswith("_"))
 
 

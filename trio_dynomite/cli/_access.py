@@ -1,4 +1,4 @@
-"""What admin ports want from those who ask: TLS, and a token where even reading needs one."""
+"""Connections to admin ports, with TLS and a token where they are needed."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ from typing import TYPE_CHECKING
 if TYPE_CHECKING:
     import ssl
 
-    from trio_dynomite.cli._nodes import Place
+    from trio_dynomite.cli._nodes import AdminPort
     from trio_dynomite.cli._tls import Trust
 
 
-class Door:
-    """Of the ports of one cluster."""
+class Access:
+    """The credentials for the admin ports of one cluster, loaded on first use."""
 
     def __init__(self, find_token: Callable[[], str | None], trust: Trust | None) -> None:
         """`trust` is None where ports speak plain text."""
@@ -23,21 +23,21 @@ class Door:
 
     @cached_property
     def token(self) -> str | None:
-        """The one to read with. Raises RefusedError."""
+        """The token for reading. Raises RefusedError."""
         return self._find_token()
 
     @cached_property
     def trusted(self) -> ssl.SSLContext | None:
-        """What OpenSSL needs; None: there is no TLS. Raises RefusedError."""
+        """The TLS context; None for plain text. Raises RefusedError."""
         from trio_dynomite.cli import _tls
 
         return None if self._trust is None else _tls.context(self._trust)
 
 
-def connect(place: Place, timeout_s: float) -> HTTPConnection:
+def connect(place: AdminPort, timeout_s: float) -> HTTPConnection:
     """A connection to a node. Raises OSError and RefusedError."""
     wire = HTTPConnection(place.host, place.port, timeout=timeout_s)
-    if place.door is not None and (trusted := place.door.trusted) is not None:
+    if place.access is not None and (trusted := place.access.trusted) is not None:
         from trio_dynomite.cli import _tls
 
         wire.sock = _tls.connect((place.host, place.port), timeout_s, trusted, place.name)

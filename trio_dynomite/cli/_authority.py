@@ -134,10 +134,10 @@ def read_authority(path: Path, key_path: Path) -> Pair:
     try:
         key = serialization.load_pem_private_key(key_path.read_bytes(), None)
     except OSError as error:
-        told = (
+        message = (
             f"{key_path} cannot be read: {error.strerror}. Certificates are signed where `certs init` was run"
         )
-        raise RefusedError(told, FAILED) from None
+        raise RefusedError(message, FAILED) from None
     except (ValueError, TypeError):  # TypeError: it has a password
         raise RefusedError(f"{key_path} holds no key in PEM form without a password", FAILED) from None
     for certificate in known:

@@ -1,4 +1,4 @@
-"""What there is of certificates, and when they expire."""
+"""The list of certificates, with their expiry dates."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _authority as authority
 from trio_dynomite.cli._lines import Cell, Column, table
-from trio_dynomite.cli._style import BUSY, DOWN, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._style import BUSY, DOWN, SERVES, SIGN_COLOURS, Style
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 
 FIELDS = ("file", "kind", "name", "hosts", "expires", "days_left")
@@ -52,7 +52,7 @@ def _row(path: Path, certificate: x509.Certificate) -> dict[str, Any]:
     }
 
 
-def lines(found: Sequence[dict[str, Any]], width: int, ink: Ink) -> list[str]:
+def lines(found: Sequence[dict[str, Any]], width: int, style: Style) -> list[str]:
     """A table; what expires soon stands out."""
     columns = [
         Column("", 1),
@@ -67,4 +67,4 @@ def lines(found: Sequence[dict[str, Any]], width: int, ink: Ink) -> list[str]:
         mark = SERVES if each["days_left"] > CERTIFICATE_DAYS else BUSY if each["days_left"] > 0 else DOWN
         texts = [each["file"], each["name"], each["kind"], each["expires"], str(each["days_left"])]
         cells.append([Cell(mark, SIGN_COLOURS[mark]), *(Cell(words.clean(text)) for text in texts)])
-    return table(columns, cells, width, ink)
+    return table(columns, cells, width, style)

@@ -10,7 +10,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli._style import BUSY, DOWN, SERVES
 
 Document = Mapping[str, Any]
-"""Any part of it, too."""
+"""The document, or a part of it."""
 
 _STATES = {
     "WRITES_ONLY": "syncing",
@@ -36,12 +36,12 @@ def state(node: Document) -> str:
 
 
 def state_phrase(node: Document) -> str:
-    """The same as the rest of a sentence: "is down"."""
+    """The state as the rest of a sentence: "is down"."""
     return "has a wrong clock" if state(node) == "clock is off" else f"is {state(node)}"
 
 
 def state_since(node: Document, now: float) -> str:
-    """The same; of one that cannot be reached also for how long."""
+    """The state, with its duration if the node is unreachable."""
     if node["liveness"] == "up" or node["since"] is None:
         return state(node)
     return f"{state(node)} {words.span(now - node['since'])}"
@@ -57,7 +57,7 @@ def address(host: str, port: int) -> str:
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
-def reach(datacenter: Document) -> float:
+def available_ratio(datacenter: Document) -> float:
     """The part of the keys that can be both read and written there."""
     return float(min(datacenter["readable_ratio"], datacenter["writable_ratio"]))
 
@@ -65,8 +65,8 @@ def reach(datacenter: Document) -> float:
 def sentence(document: Document, age: float | None = None) -> str:
     """Whether every key can be read and written; given the age of an old document, whether it could."""
     can, cannot = ("can", "cannot") if age is None else ("could", "could not")
-    worst = min(document["datacenters"], key=reach)
-    if (part := reach(worst)) == 1:
+    worst = min(document["datacenters"], key=available_ratio)
+    if (part := available_ratio(worst)) == 1:
         said = f"every key {can} be read and written."
     else:
         how = "read or written"
@@ -81,11 +81,11 @@ def sentence(document: Document, age: float | None = None) -> str:
 
 
 def reserve(document: Document) -> str:
-    """How firm that is: what happens if one more node fails."""
+    """Describe what happens if one more node fails."""
     datacenters = document["datacenters"]
-    whole = [each["name"] for each in datacenters if reach(each) == 1]
+    whole = [each["name"] for each in datacenters if available_ratio(each) == 1]
     if not whole:
-        return "The other keys are available." if any(map(reach, datacenters)) else ""
+        return "The other keys are available." if any(map(available_ratio, datacenters)) else ""
     if len(whole) < len(datacenters):
         return f"Clients in {words.names(whole)} can read and write every key."
     if len(document["nodes"]) == 1:

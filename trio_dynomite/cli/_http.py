@@ -1,7 +1,4 @@
-"""Asking admin ports: over HTTP, and in threads, which are there at once.
-
-Importing more would take longer than the answer.
-"""
+"""HTTP requests to admin ports. They use threads, because importing Trio takes longer than a request."""
 
 import json
 import os
@@ -14,58 +11,58 @@ from typing import Any
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli._document import Document, address
-from trio_dynomite.cli._nodes import Place, Whom, whom
-from trio_dynomite.cli._running import FAILED, MISUSE, NOBODY, RefusedError
+from trio_dynomite.cli._nodes import AdminPort, Targets, targets
+from trio_dynomite.cli._running import FAILED, MISUSE, NO_ANSWER, RefusedError
 
 _NEXT_S = 0.5
-"""After so long without an answer the next node is asked, too; the first answer counts."""
-_PATIENCE_S = 3.0
-"""From the last question on."""
+"""The delay before the next node is asked, too; the first answer counts."""
+_TIMEOUT_S = 3.0
+"""The timeout after the last node was asked."""
 _ANSWER_S = 60.0
-"""For a node that was chosen, and may have to finish something first."""
+"""The timeout of a request to one specific node, which may have to finish work first."""
 
 _WANTS_TOKEN = 401
 _NEEDS_TOKEN = "reading needs a token: --token-file, or TRIO_DYNOMITE_ADMIN_TOKEN in the environment"
 _UNTRUSTED = "not trusted"
 
 
-class SilentError(RefusedError):
+class NoAnswerError(RefusedError):
     """No node answered."""
 
-    def __init__(self, asked: Whom, failures: Sequence[tuple[Place, str]]) -> None:
+    def __init__(self, asked: Targets, failures: Sequence[tuple[AdminPort, str]]) -> None:
         shown = [_failure(place, why) for place, why in failures[:2]]
         more = [f"{len(failures) - 2} more"] if len(failures) > 2 else []
         text = f"No node answers: {words.names([*shown, *more])}. {asked.advice}"
-        super().__init__(f"{text}\n    {asked.command}" if asked.command else text, NOBODY)
+        super().__init__(f"{text}\n    {asked.command}" if asked.command else text, NO_ANSWER)
 
 
-def _failure(place: Place, why: str) -> str:
+def _failure(place: AdminPort, why: str) -> str:
     at = address(place.host, place.port)
     return f"{place.name} ({at}, {why})" if place.name else f"{at} ({why})"
 
 
-def cluster(options: Namespace) -> tuple[Place, Document]:
-    """The document of the first node that answers, and which one it is. Raises SilentError."""
-    return ask(whom(options), "/api/cluster")
+def cluster(options: Namespace) -> tuple[AdminPort, Document]:
+    """The document of the first node that answers, and which one it is. Raises NoAnswerError."""
+    return ask(targets(options), "/api/cluster")
 
 
-def ask(asked: Whom, path: str) -> tuple[Place, Any]:
-    """What the first node that answers says at `path`, and which one it is. Raises SilentError."""
-    answers: SimpleQueue[tuple[Place, Any, str]] = SimpleQueue()
+def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
+    """GET `path` from the first node that answers. Returns node and reply; raises NoAnswerError."""
+    answers: SimpleQueue[tuple[AdminPort, Any, str]] = SimpleQueue()
 
-    def one(place: Place) -> None:
+    def one(place: AdminPort) -> None:
         try:
             answers.put((place, _fetch(place, path), ""))
         except RefusedError as refusal:
             answers.put((place, refusal, str(refusal)))
 
-    failures: dict[Place, str] = {}
+    failures: dict[AdminPort, str] = {}
     waiting = list(asked.places)
     while len(failures) < len(asked.places):
         is_last = len(waiting) <= 1
         if waiting:
             threading.Thread(target=one, args=(waiting.pop(0),), daemon=True).start()
-            until = time.monotonic() + (_PATIENCE_S if is_last else _NEXT_S)
+            until = time.monotonic() + (_TIMEOUT_S if is_last else _NEXT_S)
         try:
             place, answer, why = answers.get(timeout=max(0.0, until - time.monotonic()))
         except Empty:
@@ -79,29 +76,33 @@ def ask(asked: Whom, path: str) -> tuple[Place, Any]:
         failures[place] = why
     if any(_UNTRUSTED in why for why in failures.values()):
         asked = asked._replace(advice="Give the file of their authority with --ca or tls.ca.", command="")
-    silent = f"no answer in {_PATIENCE_S:g} s"
-    raise SilentError(asked, [(place, failures.get(place, silent)) for place in asked.places])
+    silent = f"no answer in {_TIMEOUT_S:g} s"
+    raise NoAnswerError(asked, [(place, failures.get(place, silent)) for place in asked.places])
 
 
-def fetch(place: Place, path: str, body: Mapping[str, Any] | None = None, token: str | None = None) -> Any:
-    """What one node answers to a GET, or to a POST of `body`. Raises RefusedError."""
+def fetch(
+    place: AdminPort, path: str, body: Mapping[str, Any] | None = None, token: str | None = None
+) -> Any:
+    """Send a GET, or a POST of `body`, to one node, and return the reply. Raises RefusedError."""
     try:
         return _fetch(place, path, body, token)
     except RefusedError as refusal:
         raise RefusedError(f"{place}: {refusal}", refusal.code) from None
 
 
-def _fetch(place: Place, path: str, body: Mapping[str, Any] | None = None, token: str | None = None) -> Any:
-    status, said = _exchange(place, path, body, token)
-    if status == _WANTS_TOKEN and token is None and place.door is not None and place.door.token:
-        status, said = _exchange(place, path, body, place.door.token)
+def _fetch(
+    place: AdminPort, path: str, body: Mapping[str, Any] | None = None, token: str | None = None
+) -> Any:
+    status, data = _exchange(place, path, body, token)
+    if status == _WANTS_TOKEN and token is None and place.access is not None and place.access.token:
+        status, data = _exchange(place, path, body, place.access.token)
     elif status == _WANTS_TOKEN and token is None and body is None:
         raise RefusedError(_NEEDS_TOKEN)
-    return _read(status, said)
+    return _read(status, data)
 
 
 def _exchange(
-    place: Place, path: str, body: Mapping[str, Any] | None, token: str | None
+    place: AdminPort, path: str, body: Mapping[str, Any] | None, token: str | None
 ) -> tuple[int, bytes]:
     """Status and body of the answer. Raises RefusedError."""
     from http.client import HTTPException
@@ -124,24 +125,24 @@ def _exchange(
         reply = wire.getresponse()
         return reply.status, reply.read()
     except TimeoutError:
-        raise RefusedError("no answer in time", NOBODY) from None
+        raise RefusedError("no answer in time", NO_ANSWER) from None
     except OSError as error:
-        has_tls = place.door is not None and place.door.trusted is not None
+        has_tls = place.access is not None and place.access.trusted is not None
         is_refusal = has_tls and isinstance(error, ConnectionResetError)
-        told = (
+        reason = (
             "closed the connection; it may require a client certificate: --cert" if is_refusal else why(error)
         )
-        raise RefusedError(told[:1].lower() + told[1:], NOBODY) from None
+        raise RefusedError(reason[:1].lower() + reason[1:], NO_ANSWER) from None
     except HTTPException:
-        raise RefusedError("does not speak HTTP", NOBODY) from None
+        raise RefusedError("does not speak HTTP", NO_ANSWER) from None
     finally:
         if wire is not None:
             wire.close()
 
 
-def _read(status: int, said: bytes) -> Any:
+def _read(status: int, data: bytes) -> Any:
     try:
-        answer = json.loads(said) if said else None
+        answer = json.loads(data) if data else None
     except ValueError:
         answer = None
     if status < 300 and answer is not None:

@@ -16,7 +16,7 @@ from trio_dynomite.cli._document import address
 from trio_dynomite.cli._running import MISUSE, RefusedError
 
 if TYPE_CHECKING:
-    from trio_dynomite.cli._access import Door
+    from trio_dynomite.cli._access import Access
     from trio_dynomite.cli._tls import Trust
     from trio_dynomite.config import Settings
 
@@ -30,14 +30,14 @@ _Nodes = tuple[list[tuple[str, str, int]], str]
 _EVERY = ("0.0.0.0", "::", "*")
 
 
-class Place(NamedTuple):
+class AdminPort(NamedTuple):
     """An admin port."""
 
     host: str
     port: int
     name: str = ""
     """Of the node, where that is known."""
-    door: "Door | None" = None
+    access: "Access | None" = None
     """TLS and a token, where they may be needed."""
 
     def __str__(self) -> str:
@@ -45,23 +45,25 @@ class Place(NamedTuple):
         return f"{self.name} ({at})" if self.name else at
 
 
-class Whom(NamedTuple):
-    """Whom to ask, and what to say when none of them answers."""
+class Targets(NamedTuple):
+    """The admin ports to ask, and the advice if none answers."""
 
-    places: Sequence[Place]
+    places: Sequence[AdminPort]
     advice: str
     command: str = ""
 
 
-def whom(options: Namespace) -> Whom:
+def targets(options: Namespace) -> Targets:
     """The admin ports to ask, in this order. Raises RefusedError."""
-    from trio_dynomite.cli._access import Door
+    from trio_dynomite.cli._access import Access
 
     if options.at is not None:
         typed = options.at.removeprefix("https://")
         has_tls = typed != options.at or options.ca is not None
-        door = Door(partial(token, options), _trust(options) if has_tls else None)
-        return Whom([parse(typed)._replace(door=door)], "Is the node started, and is that its admin_port?")
+        access = Access(partial(token, options), _trust(options) if has_tls else None)
+        return Targets(
+            [parse(typed)._replace(access=access)], "Is the node started, and is that its admin_port?"
+        )
     trust = None
     plain = None if options.port is not None or options.ca else _plainly(options.file, os.environ)
     if plain is None:
@@ -78,13 +80,13 @@ def whom(options: Namespace) -> Whom:
         advice = (
             f"Admin ports listen on {listens_on} only (admin.host): ask on a node's machine. Is it started?"
         )
-    door = Door(partial(token, options), trust)
-    places = [place._replace(door=door) for place in reachable(nodes, listens_on)]
-    return Whom(places, advice, f"trio-dynomite {shlex.quote(options.file)}")
+    access = Access(partial(token, options), trust)
+    places = [place._replace(access=access) for place in reachable(nodes, listens_on)]
+    return Targets(places, advice, f"trio-dynomite {shlex.quote(options.file)}")
 
 
 def _trust(options: Namespace, found: "Settings | None" = None) -> "Trust":
-    """What was typed about certificates, and what the configuration has; with --at there need be none."""
+    """The certificates from the options, or else from the configuration if there is one."""
     from trio_dynomite.cli._tls import Trust, can_read
     from trio_dynomite.config.reaching import shown_certificate
 
@@ -99,7 +101,7 @@ def _trust(options: Namespace, found: "Settings | None" = None) -> "Trust":
 
 
 def settings(path: str, overrides: Sequence[str] = (), base_port: int | None = None) -> "Settings":
-    """Those of the file, as the environment changes them. Raises RefusedError with every mistake."""
+    """Load the configuration. Raises RefusedError with all its mistakes."""
     from trio_dynomite.config import load
     from trio_dynomite.errors import ConfigError
 
@@ -119,7 +121,7 @@ def token(options: Namespace) -> str | None:
 
 
 def read_secret(option: str, path: str) -> str:
-    """What a file has that was named with `option`. Raises RefusedError."""
+    """Read the secret from the file given with `option`. Raises RefusedError."""
     from trio_dynomite.config.text import read_text
 
     try:
@@ -129,7 +131,7 @@ def read_secret(option: str, path: str) -> str:
         raise RefusedError(f"{option} {path}: {why}", MISUSE) from None
 
 
-def parse(text: str) -> Place:
+def parse(text: str) -> AdminPort:
     """HOST:PORT, HOST, or :PORT."""
     host, colon, port = text.rpartition(":")
     if not colon or text.endswith("]") or (":" in host and not host.endswith("]")):
@@ -138,19 +140,19 @@ def parse(text: str) -> Place:
         raise RefusedError(
             f"--at {text}: must be HOST:ADMIN_PORT, {_HERE}:{_DEFAULT_PORT} for instance", MISUSE
         )
-    return Place(host.strip("[]") or _HERE, int(port))
+    return AdminPort(host.strip("[]") or _HERE, int(port))
 
 
-def reachable(nodes: list[tuple[str, str, int]], listens_on: str) -> list[Place]:
+def reachable(nodes: list[tuple[str, str, int]], listens_on: str) -> list[AdminPort]:
     """Where the admin ports of `nodes` (name, host, port) can be reached.
 
     By default they are open to their own machine only: then there is none but this one to ask."""
     if listens_on in _EVERY:
-        return [Place(host, port, name) for name, host, port in nodes]
+        return [AdminPort(host, port, name) for name, host, port in nodes]
     ports: dict[int, list[str]] = {}
     for name, _, port in nodes:
         ports.setdefault(port, []).append(name)
-    return [Place(listens_on, port, names[0] if len(names) == 1 else "") for port, names in ports.items()]
+    return [AdminPort(listens_on, port, names[0] if len(names) == 1 else "") for port, names in ports.items()]
 
 
 def _plainly(path: str, environment: Mapping[str, str]) -> _Nodes | None:

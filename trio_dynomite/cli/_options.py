@@ -1,4 +1,4 @@
-"""What can be typed after every command of an operator, and what it means for the output."""
+"""The options that commands share, and output in the form that they select."""
 
 import json
 import os
@@ -9,7 +9,7 @@ from typing import Any, NoReturn
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli._running import CODES, WIDTH
-from trio_dynomite.cli._style import Ink, in_ascii
+from trio_dynomite.cli._style import Style, in_ascii
 
 FILE = "cluster.toml"
 _BARE_TERMINALS = ("linux", "dumb")
@@ -19,7 +19,7 @@ _BARE_TERMINALS = ("linux", "dumb")
 def add(
     parser: ArgumentParser, example: str, codes: str = CODES, *, has_file: bool = True, has_at: bool = True
 ) -> None:
-    """The options that all have. `example` ends the help, with the exit codes."""
+    """Add the shared options. `example` and the exit codes end the help."""
     # `where KEY --json FILE`: options may stand between the words
     parser.parse_args = parser.parse_intermixed_args  # type: ignore[method-assign]
     parser.formatter_class = RawDescriptionHelpFormatter
@@ -47,7 +47,7 @@ def add(
 
 
 def misuse_is(parser: ArgumentParser, code: int) -> None:
-    """Have the parser end with `code` when it does not understand what was typed, not with 2."""
+    """Exit with `code` instead of 2 after wrong usage or a wrong configuration."""
 
     def fail(message: str) -> NoReturn:
         parser.print_usage(sys.stderr)
@@ -62,13 +62,13 @@ def is_for_people(options: Namespace) -> bool:
     return not options.json and not options.plain and (sys.stdout.isatty() or options.color == "always")
 
 
-def ink(options: Namespace) -> Ink:
+def style(options: Namespace) -> Style:
     """The colours to use."""
     if options.color == "auto":
-        return Ink(
+        return Style(
             sys.stdout.isatty() and not os.environ.get("NO_COLOR") and os.environ.get("TERM") != "dumb"
         )
-    return Ink(options.color == "always")
+    return Style(options.color == "always")
 
 
 def width() -> int:
@@ -80,7 +80,7 @@ def width() -> int:
 
 
 def write(lines: Iterable[str]) -> None:
-    """Put out lines for people."""
+    """Print lines for people."""
     text = "".join([line + "\n" for line in lines])
     sys.stdout.write(text if has_unicode() else in_ascii(text).encode("ascii", "replace").decode())
 
@@ -93,7 +93,7 @@ def has_unicode() -> bool:
 
 
 def write_table(fields: Sequence[str], rows: Iterable[Mapping[str, Any]], *, has_head: bool = True) -> None:
-    """Put out a line for the names of `fields` and one a row, for programs."""
+    """Print a line for the names of `fields` and one a row, for programs."""
     if has_head:
         sys.stdout.write("\t".join(fields) + "\n")
     for row in rows:
@@ -114,7 +114,7 @@ def plain(name: str, value: Any) -> str:
 
 
 def write_json(value: Any) -> None:
-    """Put out JSON that a person can read, too: what holds no other objects is on one line."""
+    """Print JSON that a person can read, too: what holds no other objects is on one line."""
     sys.stdout.write(_json(value, "") + "\n")
 
 

@@ -14,8 +14,8 @@ from trio_dynomite.cli._document import (
     state_since,
 )
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
-from trio_dynomite.cli._problems import matters, remaining
-from trio_dynomite.cli._style import BLOCKS, BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._problems import problems_and_jobs, remaining
+from trio_dynomite.cli._style import BLOCKS, BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Style
 
 HELP = "q quit   ↑↓ enter one node   r p m sort   / find a key   space pause"
 BACK = "q quit   esc all nodes   / find a key   space pause"
@@ -32,20 +32,20 @@ SORTS: dict[str, tuple[str, str]] = {
 
 
 class View(NamedTuple):
-    """What was chosen."""
+    """The state of the screen that the user controls."""
 
     sort: str = "r"
     marked: str = ""
     """The node that the cursor is on."""
     is_open: bool = False
-    """Is that node shown alone?"""
+    """Whether only that node is shown."""
     typed: str | None = None
-    """Of a key, while it is being typed."""
+    """The search text, while it is being typed."""
     found: Sequence[str] = ()
     """Where the last key is."""
     is_paused: bool = False
     age: float | None = None
-    """Of the document, when no node answers any more."""
+    """The age of the document, if no node answers any more."""
 
 
 def order(document: Document, view: View) -> list[Document]:
@@ -54,43 +54,43 @@ def order(document: Document, view: View) -> list[Document]:
     return sorted(document["nodes"], key=lambda node: (sign(node) == DOWN, -(node[field] or 0)))
 
 
-def screen(document: Document, view: View, width: int, height: int, ink: Ink) -> list[str]:
+def screen(document: Document, view: View, width: int, height: int, style: Style) -> list[str]:
     """`height` lines at most."""
     if view.age is not None:
-        ink = Ink()  # a grey photograph
-    top = [*_head(document, view, width, ink), _brief(document, width, ink), ""]
-    foot = [words.cut(f"key: {view.typed}", width) if view.typed is not None else _foot(view, width, ink)]
+        style = Style()  # old data has no colours
+    top = [*_head(document, view, width, style), _brief(document, width, style), ""]
+    foot = [words.cut(f"key: {view.typed}", width) if view.typed is not None else _foot(view, width, style)]
     room = height - len(top) - len(foot) - 1
     if view.found:
         body = list(view.found)
     elif view.is_open and view.marked in nodes_by_name(document):
-        body = _one(document, view.marked, width, ink)
+        body = _one(document, view.marked, width, style)
     else:
-        body = _all(document, view, width, room, ink)
+        body = _all(document, view, width, room, style)
     lines = [*top, *body[: max(0, room)]]
     lines = [*lines, *[""] * (height - len(lines) - len(foot)), *foot][:height]
     return [f"\x1b[2m{line}\x1b[0m" for line in lines] if view.age is not None else lines
 
 
-def _foot(view: View, width: int, ink: Ink) -> str:
+def _foot(view: View, width: int, style: Style) -> str:
     text = BACK if view.found or view.is_open else HELP
-    return ink(
+    return style(
         "dim", words.cut(text.replace("space pause", "space continue") if view.is_paused else text, width)
     )
 
 
-def _head(document: Document, view: View, width: int, ink: Ink) -> list[str]:
+def _head(document: Document, view: View, width: int, style: Style) -> list[str]:
     """The answer, the time, and who gave it."""
     said = f"{document['cluster']['name']}: {sentence(document, view.age)}"
     who = f"{words.clock(document['time'], document['time'])}  {SERVES} {document['answered_by']}"
     if view.is_paused:
         who = f"paused  {who}"
     if (gap := width - words.columns(said) - words.columns(who)) < 2:
-        return paragraph(said, width, colour=document["status"], ink=ink)
-    return [ink(document["status"], said) + " " * gap + who]
+        return paragraph(said, width, colour=document["status"], style=style)
+    return [style(document["status"], said) + " " * gap + who]
 
 
-def _brief(document: Document, width: int, ink: Ink) -> str:
+def _brief(document: Document, width: int, style: Style) -> str:
     """What is wrong and what is under way, on one line."""
     now, nodes = document["time"], nodes_by_name(document)
     said: list[tuple[str, str]] = []
@@ -112,28 +112,28 @@ def _brief(document: Document, width: int, ink: Ink) -> str:
         if words.columns(text) + 2 + (0 if is_last else len(more) + 3) > room:
             parts.append(words.cut(more, room))
             break
-        parts.append(f"{ink.sign(mark)} {ink(SIGN_COLOURS[mark], text)}")
+        parts.append(f"{style.sign(mark)} {style(SIGN_COLOURS[mark], text)}")
         room -= words.columns(text) + 5
     return "   ".join(parts) or words.cut("No problems, and no repair is running.", width)
 
 
-def _all(document: Document, view: View, width: int, room: int, ink: Ink) -> list[str]:
+def _all(document: Document, view: View, width: int, room: int, style: Style) -> list[str]:
     """Load over time, the nodes, and slow commands where there is room."""
-    charts = [*_charts(document["nodes"], width, ink), ""]
+    charts = [*_charts(document["nodes"], width, style), ""]
     nodes = order(document, view)
     slow = [_slow(each, document["time"]) for each in document["slow_commands"][:_SLOW_MAX]]
     left = room - len(charts) - 1
     slow = slow[: max(0, left - min(len(nodes), max(_LEAST_NODES, left - _SLOW_MAX - 1)) - 1)]
     shown = _window(nodes, view.marked, left - (len(slow) + 1 if slow else 0))
-    lines = table(_columns(view.sort), [_cells(node, document, view) for node in shown], width, ink)
+    lines = table(_columns(view.sort), [_cells(node, document, view) for node in shown], width, style)
     for at, node in enumerate(shown, 1):
         if node["name"] == view.marked:
-            lines[at] = ink("lost", lines[at])
-    return [*charts, *lines, *(["", *_slow_lines(slow, width, ink)] if slow else [])]
+            lines[at] = style("lost", lines[at])
+    return [*charts, *lines, *(["", *_slow_lines(slow, width, style)] if slow else [])]
 
 
 def _window(nodes: list[Document], marked: str, room: int) -> list[Document]:
-    """Those that fit: around the marked one; those that are down stay."""
+    """The nodes that fit around the marked one. Nodes that are down stay visible."""
     if len(nodes) <= room:
         return nodes
     down = [node for node in nodes if sign(node) == DOWN][: max(0, room // 2)]
@@ -193,7 +193,7 @@ def blocks(values: Sequence[float | None], width: int, most: float) -> str:
     return "".join(letters)
 
 
-def _charts(nodes: Sequence[Document], width: int, ink: Ink) -> list[str]:
+def _charts(nodes: Sequence[Document], width: int, style: Style) -> list[str]:
     """The last 15 minutes: requests of all nodes, and the 99th percentile of the slowest."""
     rate = [
         sum(known) if (known := _known(each)) else None for each in _columns_of(nodes, "requests_per_second")
@@ -204,13 +204,13 @@ def _charts(nodes: Sequence[Document], width: int, ink: Ink) -> list[str]:
     heads = f"{words.count(now_rate)} requests/s", f"{words.short_time(now_slow)} p99"
     room = max(0, min(width - _CHART_EDGE, max(len(rate), 1)))
     return [
-        f" {head}".ljust(_CHART_EDGE) + ink("load", blocks(each, room, max(_known(each), default=0)))
+        f" {head}".ljust(_CHART_EDGE) + style("load", blocks(each, room, max(_known(each), default=0)))
         for head, each in zip(heads, (rate, slow), strict=True)
     ]
 
 
 def _columns_of(nodes: Sequence[Document], field: str) -> list[tuple[float | None, ...]]:
-    """Of each moment what all nodes had."""
+    """The values of all nodes for each point in time."""
     return list(zip(*(node["history"][field] for node in nodes), strict=False))
 
 
@@ -225,7 +225,7 @@ def _slow(command: Document, now: float) -> list[Cell]:
     ]
 
 
-def _slow_lines(slow: list[list[Cell]], width: int, ink: Ink) -> list[str]:
+def _slow_lines(slow: list[list[Cell]], width: int, style: Style) -> list[str]:
     columns = [
         Column("", 8, is_right=True),
         Column("", 32),
@@ -236,22 +236,22 @@ def _slow_lines(slow: list[list[Cell]], width: int, ink: Ink) -> list[str]:
     for row in slow:
         row[1] = Cell(words.cut(row[1].text, columns[1].least))
         row[3] = Cell(words.cut(row[3].text, columns[3].least))
-    return table(columns, slow, width, ink)
+    return table(columns, slow, width, style)
 
 
-def _one(document: Document, name: str, width: int, ink: Ink) -> list[str]:
+def _one(document: Document, name: str, width: int, style: Style) -> list[str]:
     """Everything that is known of one node."""
     node, now = nodes_by_name(document)[name], document["time"]
     mark = sign(node)
     since = "" if node["since"] is None else f", since {words.clock(node['since'], now)}"
-    lines = item(mark, f"{name} {state_phrase(node)}{since}", width, ink)
+    lines = item(mark, f"{name} {state_phrase(node)}{since}", width, style)
     about = [each for each in document["problems"] if name in each["nodes"]]
-    found = matters({**document, "problems": about, "work": []}, width, ink)
+    found = problems_and_jobs({**document, "problems": about, "work": []}, width, style)
     concerned = [line for each in found for line in each]
     rows = [words.cut(f"  {head:<15}{fact}", width) for head, fact in _facts(document, node)]
     if mark == DOWN:
         return [*(concerned or lines), "", *rows]
-    return [*lines, "", *_charts([node], width, ink), "", *rows, "", *concerned]
+    return [*lines, "", *_charts([node], width, style), "", *rows, "", *concerned]
 
 
 def _facts(document: Document, node: Document) -> list[tuple[str, str]]:
@@ -259,7 +259,7 @@ def _facts(document: Document, node: Document) -> list[tuple[str, str]]:
     hints = sum(hint["hints"] for hint in document["hints"] if hint["peer"] == node["name"])
     facts = [("where", f"{node['datacenter']}, rack {node['rack']}")]
     facts += [("address", address(node["host"], node["client_port"]))]
-    tell: tuple[tuple[str, str, Callable[[Any], str]], ...] = (
+    formats: tuple[tuple[str, str, Callable[[Any], str]], ...] = (
         ("replica of", "owned_ratio", lambda ratio: f"{words.percent(ratio)} of the keys"),
         ("primary for", "led_ratio", words.percent),
         ("keys", "keys", words.count),
@@ -272,7 +272,7 @@ def _facts(document: Document, node: Document) -> list[tuple[str, str]]:
         ("version", "version", str),
         ("engine", "engine", str),
     )
-    facts += [(head, say(node[field])) for head, field, say in tell if node[field] is not None]
+    facts += [(head, say(node[field])) for head, field, say in formats if node[field] is not None]
     return [*facts, ("hints for it", words.count(hints))]
 
 

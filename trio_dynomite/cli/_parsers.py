@@ -1,4 +1,4 @@
-"""What can be typed: the parser of the program itself and of each command."""
+"""The argument parsers of the program and of each command."""
 
 import argparse
 import os
@@ -8,7 +8,7 @@ from trio_dynomite import __version__, cli
 
 PROGRAM = "trio-dynomite"
 LEVELS = ("debug", "info", "warning", "error")
-"""Of the log."""
+"""The log levels."""
 CHECK, RESTORE, RUN = "check", "restore", "run"
 _OWN = {
     RUN: "start the nodes of this machine, as without a command",
@@ -20,7 +20,7 @@ _OWN = {
 
 def summaries() -> dict[str, str]:
     """Every command, with a line about it."""
-    own = {name: told for name, told in _OWN.items() if name not in cli.names()}
+    own = {name: text for name, text in _OWN.items() if name not in cli.names()}
     return dict(sorted({**own, **{name: cli.command(name).SUMMARY for name in cli.names()}}.items()))
 
 
@@ -39,7 +39,7 @@ def parser_of(name: str) -> argparse.ArgumentParser:
 
 
 def parse(argv: Sequence[str]) -> argparse.Namespace:
-    """What was typed. Raises SystemExit after `--help` and `--version`, and when it cannot be."""
+    """Parse the arguments. Raises SystemExit after `--help`, `--version` and wrong usage."""
     command = argv[0] if argv and argv[0] in _OWN else ""
     parser = parser_of(command)
     options = parser.parse_args(argv[1:] if command else argv)
@@ -53,13 +53,13 @@ def parse(argv: Sequence[str]) -> argparse.Namespace:
 
 
 class _Parser(argparse.ArgumentParser):
-    """Of the program itself. Only its help reads all commands: every node begins with this parser."""
+    """The main parser. It imports the commands only for its help, so that nodes start quickly."""
 
     def format_help(self) -> str:
-        """The usual, and what else can be typed."""
-        told = "\n".join([f"  {command:<12} {about}" for command, about in summaries().items()])
+        """Add the list of commands to the help."""
+        text = "\n".join([f"  {command:<12} {about}" for command, about in summaries().items()])
         self.epilog = (
-            f"commands:\n{told}\n\n{PROGRAM} COMMAND --help describes each command.\n"
+            f"commands:\n{text}\n\n{PROGRAM} COMMAND --help describes each command.\n"
             "Exit codes: 0 clean stop, 1 a node failed, 2 wrong configuration or usage, 3 a full disk."
         )
         return super().format_help()

@@ -1,4 +1,4 @@
-"""How this program was started, in words that somebody can type again."""
+"""The command that started this program, for use in advice."""
 
 import os
 import shlex

@@ -1,4 +1,4 @@
-"""Progress of work that takes a while: a line of a terminal that is written anew, and nothing elsewhere."""
+"""A progress line, shown only on a terminal."""
 
 import sys
 from types import TracebackType
@@ -8,9 +8,7 @@ from trio_dynomite.cli import _options
 
 
 class Progress:
-    """On stderr, so that the output stays what was asked for.
-
-    Whoever interrupts it is told what becomes of the work."""
+    """Writes to stderr. After Ctrl-C, it prints what becomes of the work."""
 
     def __init__(self, when_interrupted: str) -> None:
         self._when_interrupted = when_interrupted
@@ -27,7 +25,7 @@ class Progress:
             sys.stderr.write(self._when_interrupted + "\n")
 
     def say(self, text: str) -> None:
-        """Put `text` in the place of what is there."""
+        """Replace the line with `text`."""
         if self._is_shown:
             sys.stderr.write("\r\x1b[K" + words.cut(text, _options.width() - 1))
             sys.stderr.flush()

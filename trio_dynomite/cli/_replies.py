@@ -30,13 +30,13 @@ class Reply:
     mark: bytes
     """The byte of RESP that tells its type."""
     text: bytes | None = None
-    """Of what is no aggregate; None: nil."""
+    """The value of a simple reply; None for nil."""
     parts: tuple[Reply, ...] | None = None
-    """Of an aggregate; keys and values in turn where it is a map."""
+    """The elements of an aggregate; in a map, keys and values alternate."""
 
     @property
     def is_error(self) -> bool:
-        """Was the command refused?"""
+        """Whether the reply is an error."""
         return self.mark in _ERRORS
 
 
@@ -48,7 +48,7 @@ def parse(data: bytes) -> Reply:
 def _read(data: bytes, start: int) -> tuple[Reply, int]:
     end = data.index(b"\r\n", start)
     mark, text, at = data[start : start + 1], data[start + 1 : end], end + 2
-    if mark == b"|":  # attributes say nothing to whoever typed the command
+    if mark == b"|":  # attributes are not shown
         for _ in range(2 * int(text)):
             at = _read(data, at)[1]
         return _read(data, at)

@@ -15,7 +15,7 @@ FAILED = 1
 """It ran, and something is wrong."""
 MISUSE = 2
 """The command line or the configuration is wrong."""
-NOBODY = 3
+NO_ANSWER = 3
 """No node answered."""
 INTERRUPTED = 130
 
@@ -31,7 +31,7 @@ class RefusedError(Exception):
 
 
 def carry_out(work: Callable[[Namespace], int], options: Namespace) -> int:
-    """Do `work`, with every foreseeable end in words; returns the exit code."""
+    """Run a command, print its expected errors, and return the exit code."""
     if signal.getsignal(signal.SIGINT) is not signal.SIG_IGN:
         signal.signal(signal.SIGINT, signal.default_int_handler)
     try:
@@ -39,7 +39,7 @@ def carry_out(work: Callable[[Namespace], int], options: Namespace) -> int:
         sys.stdout.flush()
     except KeyboardInterrupt:
         return INTERRUPTED
-    except BrokenPipeError:  # whoever read has seen enough; the interpreter must not flush again
+    except BrokenPipeError:  # the reader closed the pipe; the interpreter must not flush again
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())
         return DONE
     except RefusedError as refusal:

@@ -10,11 +10,11 @@ if TYPE_CHECKING:
 
 _POLL_S = 0.2
 _START_S = 3.0
-"""After which a failure is not that of an earlier backup any more."""
+"""After this time, a failed status is attributed to the new backup."""
 
 
 class Login(NamedTuple):
-    """Who asks."""
+    """The credentials for a client port."""
 
     user: str | None
     password: str | None
@@ -23,11 +23,11 @@ class Login(NamedTuple):
 
 
 class Saved(NamedTuple):
-    """What came of it."""
+    """The result of one node's backup."""
 
     node: str
     failure: str = ""
-    """Why there is none; empty: there is one."""
+    """Why the backup failed; empty if it succeeded."""
     seconds: float = 0.0
 
 
@@ -43,7 +43,7 @@ def save(node: Document, login: Login) -> Saved:
     began_s = time.monotonic()
     try:
         with Dynomite(*address, decode_responses=True, **settings) as db:
-            while (before := _facts(db))["rdb_bgsave_in_progress"] != "0":  # one that somebody else wanted
+            while (before := _facts(db))["rdb_bgsave_in_progress"] != "0":  # an earlier backup
                 time.sleep(_POLL_S)
             db.execute_command("BGSAVE")
             accepted_s = time.monotonic()
@@ -62,7 +62,7 @@ def _facts(db: "Dynomite[str]") -> dict[str, str]:
 
 
 def is_over(facts: dict[str, str], before: dict[str, str], waited_s: float) -> bool:
-    """Whether the backup is that was accepted `waited_s` ago, when a node told `before`."""
+    """Whether a backup has ended. It was accepted `waited_s` ago, when INFO returned `before`."""
     if facts["rdb_bgsave_in_progress"] != "0":
         return False
     if facts["rdb_saves"] != before["rdb_saves"]:

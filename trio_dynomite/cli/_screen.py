@@ -20,7 +20,7 @@ KEYS = {"\x1b[A": "up", "\x1b[B": "down", "\x1bOA": "up", "\x1bOB": "down", "\x1
 
 
 class Screen:
-    """Use it inside `opened`."""
+    """The terminal in full-screen mode; `opened` creates it."""
 
     def __init__(self) -> None:
         self._input = sys.stdin.fileno()
@@ -37,7 +37,7 @@ class Screen:
             pass
 
     def wait(self, seconds: float) -> list[str]:
-        """What was typed, as soon as there is something, or somebody wakes; after `seconds` nothing."""
+        """Wait for keys, and return them; none after `wake` or `seconds`."""
         ready, _, _ = select.select([self._input, self._waker], [], [], seconds)
         if self._waker in ready:
             os.read(self._waker, 1 << 10)
@@ -65,7 +65,7 @@ class Screen:
         sys.stdout.flush()
 
     def leave(self) -> None:
-        """Give it back."""
+        """Restore the terminal."""
         termios.tcsetattr(self._input, termios.TCSADRAIN, self._before)
         sys.stdout.write(_LEAVE)
         sys.stdout.flush()
@@ -78,7 +78,7 @@ class Screen:
         self.wake()
 
     def close(self) -> None:
-        """Nobody waits any more."""
+        """Close the wake-up pipe."""
         os.close(self._wake)
         os.close(self._waker)
 

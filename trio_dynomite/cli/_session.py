@@ -1,4 +1,4 @@
-"""A connection for somebody who types. When it ends, another node has the next command."""
+"""The connection of an interactive client. If it is lost, the next command goes to another node."""
 
 import select
 import socket
@@ -10,7 +10,7 @@ from attrs import define, field
 
 from trio_dynomite.cli._document import address
 from trio_dynomite.cli._replies import Reply, parse
-from trio_dynomite.cli._running import NOBODY, RefusedError
+from trio_dynomite.cli._running import NO_ANSWER, RefusedError
 from trio_dynomite.cli._tls import connect, why
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.protocol.resp_replies import ReplyScanner
@@ -32,19 +32,19 @@ class Session:
     places: Sequence[tuple[str, int]]
     """Hosts and client ports of the nodes, the first to try first."""
     credentials: tuple[bytes, ...] = ()
-    """After AUTH."""
+    """The arguments of AUTH."""
     database: int = 0
     trusted: ssl.SSLContext | None = None
-    """Where ports speak TLS."""
+    """The TLS context; None for plain text."""
     has_maps: bool = False
-    """Are maps wanted as maps (RESP3), not as arrays?"""
+    """Whether to use RESP3, which returns maps instead of arrays."""
     _at: int = 0
     _socket: socket.socket | None = None
     _scanner: ReplyScanner = field(factory=ReplyScanner)
 
     @property
     def place(self) -> str:
-        """The node that has the next command, if it lives."""
+        """The address that the next command is sent to."""
         return address(*self.places[self._at])
 
     def ask(self, words: Sequence[bytes]) -> Iterator[Reply]:
@@ -62,7 +62,7 @@ class Session:
                 return
 
     def connect(self) -> None:
-        """Have a connection, to the next node that lives if this one does not."""
+        """Connect if necessary, skipping nodes that are down."""
         if self._socket is not None and not select.select([self._socket], [], [], 0)[0]:
             return  # something to read, while nothing was asked, is the end
         self.close()
@@ -81,10 +81,10 @@ class Session:
             self._socket.settimeout(None)
             self._greet()
             return
-        raise RefusedError(f"No node answers: {', '.join(failures)}. Is the cluster started?", NOBODY)
+        raise RefusedError(f"No node answers: {', '.join(failures)}. Is the cluster started?", NO_ANSWER)
 
     def close(self) -> None:
-        """Hang up."""
+        """Close the connection."""
         if self._socket is not None:
             self._socket.close()
         self._socket, self._scanner = None, ReplyScanner()
@@ -96,7 +96,7 @@ class Session:
             return sorted([(part.text or b"").decode() for part in reply.parts or ()])
 
     def _greet(self) -> None:
-        """Be whom, and where, this session was before."""
+        """Restore the login, the protocol and the database."""
         if self.credentials:
             reply = next(self._replies([b"AUTH", *self.credentials]))
             if reply.is_error:

@@ -1,4 +1,4 @@
-"""Lines that somebody types, with history, and Tab for the names of commands."""
+"""The interactive shell, with history and completion of command names."""
 
 import os
 import sys
@@ -16,7 +16,7 @@ _SECRET = ("auth", "hello", "acl setuser", "migrate", "config set requirepass")
 """Commands with passwords, which no file keeps."""
 
 
-def type_commands(session: Session, have_run: Callable[[Sequence[bytes]], int]) -> int:
+def type_commands(session: Session, execute: Callable[[Sequence[bytes]], int]) -> int:
     """Read commands and have them run, until Ctrl-D or `quit`; returns the exit code."""
     session.connect()
     history = _History(session)
@@ -30,7 +30,7 @@ def type_commands(session: Session, have_run: Callable[[Sequence[bytes]], int]) 
             if words[0].lower() in (b"quit", b"exit"):
                 return DONE
             history.keep(line)
-            have_run(words)
+            execute(words)
         except EOFError:
             sys.stdout.write("\n")
             return DONE

@@ -27,7 +27,7 @@ BLOCKS = "▁▂▃▄▅▆▇█"
 _IN_ASCII = str.maketrans("●◐✕⇄█─·╌━…↓\N{EN DASH}▁▂▃▄▅▆▇", "*~x=#-.~#~v-_.-:=+*")
 
 
-class Ink(NamedTuple):
+class Style(NamedTuple):
     """Colours, or none."""
 
     is_coloured: bool = False
@@ -43,7 +43,7 @@ class Ink(NamedTuple):
         return self(SIGN_COLOURS[sign], sign)
 
 
-PLAIN = Ink()
+PLAIN = Style()
 
 
 def in_ascii(text: str) -> str:

@@ -15,7 +15,7 @@ _PLAIN = ("WRONG_VERSION_NUMBER", "RECORD_LAYER_FAILURE")
 
 
 class Trust(NamedTuple):
-    """What is needed to speak TLS."""
+    """The certificate files of a client."""
 
     ca: str = ""
     """A file with authorities; empty: those that the machine trusts."""
@@ -26,7 +26,7 @@ class Trust(NamedTuple):
 
 
 def context(trust: Trust) -> ssl.SSLContext:
-    """What OpenSSL needs. Raises RefusedError."""
+    """Make a client's TLS context. Raises RefusedError."""
     key = trust.key or trust.cert.removesuffix(".pem") + ".key"
     for option, path in (("--ca or tls.ca", trust.ca), ("--cert", trust.cert)):
         try:
@@ -40,9 +40,9 @@ def context(trust: Trust) -> ssl.SSLContext:
         if trust.cert:
             made.load_cert_chain(trust.cert, key if trust.key or can_read(key) else None)
     except (OSError, ValueError) as error:
-        told = getattr(error, "reason", None) or getattr(error, "strerror", None) or error
+        reason = getattr(error, "reason", None) or getattr(error, "strerror", None) or error
         files = " and ".join(filter(None, [trust.ca, trust.cert]))
-        raise RefusedError(f"{files}: no certificates that can be used: {told}", MISUSE) from None
+        raise RefusedError(f"{files}: no certificates that can be used: {reason}", MISUSE) from None
     return made
 
 

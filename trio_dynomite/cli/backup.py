@@ -18,7 +18,7 @@ from trio_dynomite.cli._nodes import read_secret, settings
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._saving import Login, Saved, save
-from trio_dynomite.cli._style import DOWN, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._style import DOWN, SERVES, SIGN_COLOURS, Style
 
 SUMMARY = "back up the nodes, and print the paths of the backups"
 
@@ -29,7 +29,7 @@ _POLL_S = 0.2
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     codes = (
         "Exit codes: 0 all backups succeeded, 1 some failed, 2 wrong usage or configuration,\n"
         "3 no node answered."
@@ -45,7 +45,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     _, document = cluster(options)
     nodes = nodes_by_name(document)
     if unknown := [name for name in options.node or () if name not in nodes]:
@@ -62,14 +62,14 @@ def run(options: Namespace) -> int:
     if options.json:
         _options.write_json({"time": document["time"], "backups": rows(saved, paths)})
     elif _options.is_for_people(options):
-        _options.write(lines(saved, paths, _options.width(), _options.ink(options)))
+        _options.write(lines(saved, paths, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, rows(saved, paths))
     return FAILED if any(each.failure for each in saved) else DONE
 
 
 def password(options: Namespace) -> str | None:
-    """Of the user: of `--password-file`, the environment, or the file."""
+    """The password from `--password-file`, the environment, or the configuration."""
     from trio_dynomite.migration.credentials import secret_in
 
     if options.password_file is not None:
@@ -95,7 +95,7 @@ def _tls(options: Namespace) -> tuple[Mapping[str, Any], Mapping[str, int]]:
 
 
 def save_all(nodes: Sequence[Document], login: Login) -> list[Saved]:
-    """Have all of them make one at the same time."""
+    """Back up the nodes concurrently."""
     done: dict[str, Saved] = {}
 
     def one(node: Document) -> None:
@@ -111,8 +111,8 @@ def save_all(nodes: Sequence[Document], login: Login) -> list[Saved]:
     began_s = time.monotonic()
     with Progress("Interrupted: the backups continue; each node logs when it is done.") as progress:
         while any(thread.is_alive() for thread in waiting):
-            told = f"{len(done)} of {len(nodes)} nodes are done, {words.span(time.monotonic() - began_s)}"
-            progress.say(told)
+            text = f"{len(done)} of {len(nodes)} nodes are done, {words.span(time.monotonic() - began_s)}"
+            progress.say(text)
             time.sleep(_POLL_S)
     return [done[node["name"]] for node in nodes]
 
@@ -132,7 +132,7 @@ def folders(path: str, document: Document) -> dict[str, str]:
 
 
 def rows(saved: Sequence[Saved], paths: Mapping[str, str]) -> list[Document]:
-    """For programs."""
+    """The results as rows for programs."""
     return [
         {
             "node": each.node,
@@ -145,13 +145,13 @@ def rows(saved: Sequence[Saved], paths: Mapping[str, str]) -> list[Document]:
     ]
 
 
-def lines(saved: Sequence[Saved], paths: Mapping[str, str], width: int, ink: Ink) -> list[str]:
+def lines(saved: Sequence[Saved], paths: Mapping[str, str], width: int, style: Style) -> list[str]:
     """Each node with its backup, or why it has none."""
     cells, failures = [], []
     for each in saved:
         mark = DOWN if each.failure else SERVES
         if each.failure:
-            failures += item(mark, f"{each.node} was not backed up: {each.failure}", width, ink)
+            failures += item(mark, f"{each.node} was not backed up: {each.failure}", width, style)
         else:
             took = words.span(each.seconds)
             cells.append(
@@ -161,10 +161,10 @@ def lines(saved: Sequence[Saved], paths: Mapping[str, str], width: int, ink: Ink
     answer = [
         *failures,
         *([""] if failures and cells else []),
-        *(table(columns, cells, width, ink) if cells else []),
+        *(table(columns, cells, width, style) if cells else []),
     ]
     if cells and any(paths.values()):
         is_absolute = all(os.path.isabs(path) for path in paths.values())
         below = "" if is_absolute else ", relative to the node's working directory"
-        answer += ["", *paragraph(f"Each backup is on the machine of its node{below}.", width, ink=ink)]
+        answer += ["", *paragraph(f"Each backup is on the machine of its node{below}.", width, style=style)]
     return answer

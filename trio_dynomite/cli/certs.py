@@ -31,7 +31,7 @@ _HERE = ("localhost", "127.0.0.1", "::1")
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.usage = "%(prog)s [init] [node [NAME ...]] [client NAME] [options]"
     codes = "Exit codes: 0 done, 1 it failed or a certificate has expired, 2 wrong usage or configuration."
     _options.add(
@@ -71,11 +71,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     if options.names and options.what in (SHOW, INIT):
         raise RefusedError(f"certs {options.what} {options.names[0]}: takes no names", MISUSE)
     found = _configured(options)
-    places = Places.of(options, found)
+    places = Paths.of(options, found)
     if options.what == SHOW:
         return _show(options, places)
     work = {INIT: _init, NODE: _nodes, CLIENT: _clients}[options.what]
@@ -83,7 +83,7 @@ def run(options: Namespace) -> int:
     if options.json:
         _options.write_json({"made": [str(path) for path in made.files], "kept": made.kept})
     else:
-        _tell(made.told)
+        _print(made.messages)
     return DONE
 
 
@@ -102,17 +102,17 @@ def _configured(options: Namespace) -> Settings | None:
     return settings(options.file, base_port=options.port)
 
 
-class Places(NamedTuple):
+class Paths(NamedTuple):
     """Where certificates are."""
 
     ca: Path
     cert: str
-    """Of a node, with {node} for its name; so is `key`."""
+    """The path of a node's certificate, with {node} for its name, as in `key`."""
     key: str
 
     @classmethod
-    def of(cls, options: Namespace, found: Settings | None) -> Places:
-        """Those that were typed, or of the configuration, or the usual ones."""
+    def of(cls, options: Namespace, found: Settings | None) -> Paths:
+        """The paths from the options, the configuration, or the defaults."""
         from trio_dynomite.config.security import Tls
 
         usual = Tls()
@@ -160,10 +160,10 @@ class Made(NamedTuple):
     files: Sequence[Path]
     kept: Sequence[str]
     """Names of nodes whose certificates stay as they are."""
-    told: Sequence[str]
+    messages: Sequence[str]
 
 
-def _init(options: Namespace, places: Places, found: Settings | None) -> Made:
+def _init(options: Namespace, places: Paths, found: Settings | None) -> Made:
     """Make an authority. The old one stays trusted, so that nodes can change one after the other."""
     from trio_dynomite.cli import _authority as authority
 
@@ -173,17 +173,17 @@ def _init(options: Namespace, places: Places, found: Settings | None) -> Made:
     pair = authority.new_authority(name, options.days or AUTHORITY_DAYS)
     valid = [each for each in old if each.not_valid_after_utc.timestamp() > time.time()]
     authority.write(pair, places.ca, places.ca_key, valid)
-    told = [f"Made an authority: {places.ca}. Keep {places.ca_key} secret: it signs certificates."]
+    messages = [f"Made an authority: {places.ca}. Keep {places.ca_key} secret: it signs certificates."]
     if valid:
-        told.append(
+        messages.append(
             f"{places.ca} still has the old authority. Copy the file to all nodes and clients first. Then"
             " renew their certificates. Then remove the old authority from the end of the file."
         )
     renew = " --renew" if valid else ""
-    return Made([places.ca, places.ca_key], [], [*told, "Next:", f"  {_again(options, NODE)}{renew}"])
+    return Made([places.ca, places.ca_key], [], [*messages, "Next:", f"  {_again(options, NODE)}{renew}"])
 
 
-def _nodes(options: Namespace, places: Places, found: Settings | None) -> Made:
+def _nodes(options: Namespace, places: Paths, found: Settings | None) -> Made:
     from trio_dynomite.cli import _authority as authority
 
     known = {} if found is None else {node.name: node for node in found.nodes}
@@ -209,16 +209,16 @@ def _nodes(options: Namespace, places: Places, found: Settings | None) -> Made:
         authority.write(made, *pair)
         files += pair
     new = [name for name in wanted if name not in kept]
-    told = [f"Made certificates for {words.names(new)}."] if new else []
+    messages = [f"Made certificates for {words.names(new)}."] if new else []
     if kept:
-        told.append(f"{words.names(kept)}: existing certificates were kept. --renew replaces them.")
+        messages.append(f"{words.names(kept)}: existing certificates were kept. --renew replaces them.")
     is_spread = found is not None and len({node.announced for node in found.nodes}) > 1
     if is_spread and new:
-        told.append(f"Every node needs its own two files on its machine, and {places.ca}.")
-    return Made(files, kept, [*told, *_next(options, found)])
+        messages.append(f"Every node needs its own two files on its machine, and {places.ca}.")
+    return Made(files, kept, [*messages, *_next(options, found)])
 
 
-def _clients(options: Namespace, places: Places, found: Settings | None) -> Made:
+def _clients(options: Namespace, places: Paths, found: Settings | None) -> Made:
     from trio_dynomite.cli import _authority as authority
 
     if not options.names:
@@ -228,7 +228,7 @@ def _clients(options: Namespace, places: Places, found: Settings | None) -> Made
     nodes = [] if found is None else found.nodes
     taken = {name: node.name for node in nodes for name in (node.name, node.host, node.announced)}
     if name := next((name for name in options.names if name in taken), None):
-        # Whoever has such a certificate could say that it is that node.
+        # Its owner could claim to be that node.
         raise RefusedError(f"{name} is a node: `certs node {taken[name]}`", MISUSE)
     wanted = {name: places.of_client(_name(name)) for name in options.names}
     files = [path for pair in wanted.values() for path in pair]
@@ -238,11 +238,11 @@ def _clients(options: Namespace, places: Places, found: Settings | None) -> Made
         made = authority.signed(signer, name, [], authority.CLIENT, options.days or DAYS)
         authority.write(made, *pair)
     cert, key = next(iter(wanted.values()))
-    told = [
+    messages = [
         f"Made certificates for {words.names(list(wanted))}. Each needs its two files and {places.ca}:",
         f"  redis-cli --tls --cacert {places.ca} --cert {cert} --key {key}",
     ]
-    return Made(files, [], told)
+    return Made(files, [], messages)
 
 
 def hosts_of(node: NodeSettings, admin_host: str) -> Iterator[str]:
@@ -258,7 +258,7 @@ def hosts_of(node: NodeSettings, admin_host: str) -> Iterator[str]:
 
 
 def _name(name: str) -> str:
-    """One that can be the name of a file. Raises RefusedError."""
+    """Check that `name` can be a file name. Raises RefusedError."""
     from trio_dynomite.config import kinds
 
     try:
@@ -289,7 +289,7 @@ def _again(options: Namespace, what: str) -> str:
 
 
 def _next(options: Namespace, found: Settings | None) -> list[str]:
-    """What to type or to set."""
+    """The user's next steps."""
     from trio_dynomite.config.security import MAKE_SECRET
 
     if found is None:
@@ -312,7 +312,7 @@ def _next(options: Namespace, found: Settings | None) -> list[str]:
     return [*steps, f"To use the certificates, set in {options.file}:", *[f"  {line}" for line in lines]]
 
 
-def _show(options: Namespace, places: Places) -> int:
+def _show(options: Namespace, places: Paths) -> int:
     from trio_dynomite.cli import _certificates as certificates
 
     found = list(certificates.rows(places.existing()))
@@ -321,14 +321,14 @@ def _show(options: Namespace, places: Places) -> int:
     elif not _options.is_for_people(options):
         _options.write_table(certificates.FIELDS, found)
     elif found:
-        _options.write(certificates.lines(found, _options.width(), _options.ink(options)))
+        _options.write(certificates.lines(found, _options.width(), _options.style(options)))
     else:
         empty = f"There are no certificates in {places.ca.parent}. To make some:"
-        _tell([empty, f"  {_again(options, INIT)}"])
+        _print([empty, f"  {_again(options, INIT)}"])
     return FAILED if any(each["days_left"] <= 0 for each in found) else DONE
 
 
-def _tell(texts: Iterable[str]) -> None:
-    """Put out paragraphs; what is indented is to be copied, and stays as it is."""
+def _print(texts: Iterable[str]) -> None:
+    """Print paragraphs; what is indented is to be copied, and stays as it is."""
     for text in texts:
-        _options.write([text] if text.startswith(" ") else paragraph(text, _options.width(), ink=PLAIN))
+        _options.write([text] if text.startswith(" ") else paragraph(text, _options.width(), style=PLAIN))

@@ -22,7 +22,7 @@ _AS_TEXT = (
     *((b"info",), (b"cluster", b"info"), (b"cluster", b"nodes"), (b"client", b"list"), (b"client", b"info")),
     *((b"memory", b"doctor"), (b"memory", b"malloc-stats"), (b"latency", b"doctor"), (b"latency", b"graph")),
 )
-"""What these answer is written for people already."""
+"""Commands whose replies are printed as they are."""
 _EXAMPLE = """examples:
   trio-dynomite cli                                  type commands; Tab completes them
   trio-dynomite cli set greeting hello               run one command
@@ -31,7 +31,7 @@ _EXAMPLE = """examples:
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.epilog = f"{_EXAMPLE}\n\n{CODES}\nA command that is answered with an error has failed."
     parser.add_argument("--file", metavar="FILE", default="cluster.toml", help="default: cluster.toml")
     parser.add_argument("--user", metavar="NAME", help="log in as NAME; the password is asked for")
@@ -48,7 +48,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     words: list[str] = options.words
     if words and _ADDRESS.fullmatch(words[0]):
         typed, words = _place(words[0]), words[1:]
@@ -58,12 +58,12 @@ def run(options: Namespace) -> int:
     trusted = None if trust is None else context(trust)
     session = Session(places, _credentials(options), trusted=trusted, has_maps=options.json)
     if words:
-        return _have_run(session, [os.fsencode(word) for word in words], as_json=options.json)
+        return _execute(session, [os.fsencode(word) for word in words], as_json=options.json)
     if sys.stdin.isatty():
         from trio_dynomite.cli._shell import type_commands
 
-        return type_commands(session, lambda command: _have_run(session, command, as_json=options.json))
-    codes = [_have_run(session, command, as_json=options.json) for command in _lines()]
+        return type_commands(session, lambda command: _execute(session, command, as_json=options.json))
+    codes = [_execute(session, command, as_json=options.json) for command in _lines()]
     return max(codes, default=DONE)
 
 
@@ -77,7 +77,7 @@ def _place(text: str) -> tuple[str, int]:
 
 
 def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tuple[str, int]], Trust | None]:
-    """Whom to ask, and what is needed for TLS: from what was typed, then from the configuration."""
+    """The nodes' addresses and the TLS files, from the options or else the configuration."""
     path, trust = options.file, Trust(options.ca or "", options.cert or "")
     if not os.path.exists(path) or (typed and options.ca):
         if typed is None:
@@ -118,8 +118,8 @@ def _lines() -> Iterator[list[bytes]]:
             yield words
 
 
-def _have_run(session: Session, words: Sequence[bytes], *, as_json: bool) -> int:
-    """Print what is answered; returns the exit code."""
+def _execute(session: Session, words: Sequence[bytes], *, as_json: bool) -> int:
+    """Send a command, print its replies, and return the exit code."""
     code = DONE
     is_text = tuple([word.lower() for word in words[:2]]) in _AS_TEXT or words[0].lower() == b"info"
     try:
@@ -127,7 +127,7 @@ def _have_run(session: Session, words: Sequence[bytes], *, as_json: bool) -> int
             if _wants_password(reply) and sys.stdin.isatty():
                 session.credentials = (os.fsencode(getpass("The cluster wants a password: ")),)
                 session.close()
-                return _have_run(session, words, as_json=as_json)
+                return _execute(session, words, as_json=as_json)
             code = FAILED if reply.is_error else code
             _print(reply, as_json=as_json, is_text=is_text and not reply.is_error)
     except LostError as error:

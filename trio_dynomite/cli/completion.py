@@ -24,10 +24,10 @@ _EPILOG = """to have it in every new shell, add this line to its configuration:
 
 @frozen
 class Option:
-    """Something that can be typed after a command."""
+    """An option or argument of a command."""
 
     names: tuple[str, ...]
-    """Empty: an argument without one."""
+    """Empty for a positional argument."""
     about: str
     value: str
     """What follows it, in a word; empty: nothing does."""
@@ -35,12 +35,12 @@ class Option:
 
     @property
     def takes_files(self) -> bool:
-        """Is its value a file?"""
+        """Whether its value is a path."""
         return self.value in _FILES
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.epilog = f"{_EPILOG}\n\n{CODES}"
     form = parser.add_mutually_exclusive_group(required=True)
     form.add_argument("shell", choices=[*_WRITERS], nargs="?")
@@ -48,11 +48,11 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     commands = {name: _options(_parsers.parser_of(name)) for name in ("", *_parsers.summaries())}
     if options.json:
-        told = {name or "run": [attrs.asdict(option) for option in each] for name, each in commands.items()}
-        sys.stdout.write(json.dumps(told, indent=1) + "\n")
+        result = {name or "run": [attrs.asdict(option) for option in each] for name, each in commands.items()}
+        sys.stdout.write(json.dumps(result, indent=1) + "\n")
         return DONE
     sys.stdout.write("\n".join(_WRITERS[options.shell](commands)) + "\n")
     return DONE

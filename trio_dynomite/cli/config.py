@@ -11,7 +11,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
 from trio_dynomite.cli._lines import Cell, Column, table
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
-from trio_dynomite.cli._style import Ink
+from trio_dynomite.cli._style import Style
 
 SUMMARY = "show the effective settings, and where each came from"
 
@@ -38,11 +38,11 @@ class Setting(NamedTuple):
     """As the file would have it."""
     origin: str
     is_changed: bool
-    """Is it another one than the default?"""
+    """Whether it differs from the default."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.usage = "%(prog)s [KEY] [FILE] [options]"
     parser.add_argument(
         "words",
@@ -61,14 +61,14 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     key, path = parse(options.words)
     found = chosen(list(in_force(path, options.set, options.port)), key)
     facts = [{"setting": each.name, "value": each.value, "from": each.origin} for each in found]
     if options.json:
         _options.write_json({"file": path, "settings": facts})
     elif _options.is_for_people(options):
-        _options.write(lines(found, _options.width(), _options.ink(options)))
+        _options.write(lines(found, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, facts)
     return DONE
@@ -189,11 +189,11 @@ def _in_units(number: float, units: dict[str, float]) -> str:
     return str(number) if number else "0"
 
 
-def lines(found: Sequence[Setting], width: int, ink: Ink) -> list[str]:
+def lines(found: Sequence[Setting], width: int, style: Style) -> list[str]:
     """A table; what is not the default stands out."""
     columns = [Column("", 1), Column("setting"), Column("value"), Column("from", rank=1)]
     cells = []
     for each in found:
         value = Cell(words.clean(each.shown) or words.UNKNOWN, "bold" if each.is_changed else "")
         cells.append([Cell(""), Cell(each.name), value, Cell(each.origin, "dim")])
-    return table(columns, cells, width, ink)
+    return table(columns, cells, width, style)

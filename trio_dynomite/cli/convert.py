@@ -16,7 +16,7 @@ Exit codes: 0 done, 2 the file cannot be read or converted.
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """What can be typed after `convert`."""
+    """Add the command's arguments."""
     parser.formatter_class = RawDescriptionHelpFormatter
     parser.epilog = _EXAMPLE
     parser.add_argument("file", metavar="FILE", help="a dynomite.yml or a redis.conf")

@@ -1,4 +1,4 @@
-"""`trio-dynomite drain NODE`: have a node hand over to others, so that nobody notices when it is stopped."""
+"""`trio-dynomite drain NODE`: let other nodes take over, so that clients do not notice a stop."""
 
 import threading
 import time
@@ -7,13 +7,13 @@ from collections.abc import Iterable, Sequence
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli._document import Document, nodes_by_name, reach, sentence, sign
+from trio_dynomite.cli._document import Document, available_ratio, nodes_by_name, sentence, sign
 from trio_dynomite.cli._http import ask, fetch
 from trio_dynomite.cli._lines import command, item
-from trio_dynomite.cli._nodes import Place, token, whom
+from trio_dynomite.cli._nodes import AdminPort, targets, token
 from trio_dynomite.cli._progress import Progress
-from trio_dynomite.cli._running import DONE, FAILED, MISUSE, NOBODY, RefusedError
-from trio_dynomite.cli._style import BUSY, DOWN, SERVES, Ink
+from trio_dynomite.cli._running import DONE, FAILED, MISUSE, NO_ANSWER, RefusedError
+from trio_dynomite.cli._style import BUSY, DOWN, SERVES, Style
 
 SUMMARY = "let other nodes take over, so that a node can be stopped safely"
 
@@ -23,7 +23,7 @@ _POLL_S = 0.3
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.add_argument("node", metavar="NODE", help="its name")
     codes = (
         "Exit codes: 0 the node can be stopped (with --undo: it serves), 1 it cannot,\n"
@@ -35,8 +35,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
-    asked = whom(options)
+    """Run the command, and return the exit code."""
+    asked = targets(options)
     answered, document = ask(asked, "/api/cluster")
     node = nodes_by_name(document).get(options.node)
     if node is None:
@@ -51,12 +51,12 @@ def run(options: Namespace) -> int:
         )
     place = admin_port(node, [answered, *asked.places])
     path, body = ("/api/state", {"state": _SERVING}) if options.undo else ("/api/drain", {})
-    errand = Errand(place, path, body, token(options))
+    request = BackgroundRequest(place, path, body, token(options))
     wanted = _SERVING if options.undo else _DRAINED
     goes_on = f"Interrupted: {options.node} continues. `trio-dynomite status` shows its state."
     with Progress(goes_on) as progress:
         while True:
-            is_over = errand.is_over()
+            is_over = request.is_over()
             document = fetch(place, "/api/cluster")
             node = nodes_by_name(document)[options.node]
             if is_over and node["state"] == wanted and (options.undo or not node["led_ratio"]):
@@ -66,10 +66,10 @@ def run(options: Namespace) -> int:
     return _show(options, document)
 
 
-class Errand:
+class BackgroundRequest:
     """A request whose answer comes when the work is done, in a thread."""
 
-    def __init__(self, place: Place, path: str, body: dict[str, str], secret: str | None) -> None:
+    def __init__(self, place: AdminPort, path: str, body: dict[str, str], secret: str | None) -> None:
         self._failure: RefusedError | None = None
 
         def go() -> None:
@@ -90,13 +90,13 @@ class Errand:
         return is_over
 
 
-def admin_port(node: Document, places: Iterable[Place]) -> Place:
+def admin_port(node: Document, places: Iterable[AdminPort]) -> AdminPort:
     """Where this very node can be asked. Raises RefusedError."""
     places = list(places)
-    door = next((place.door for place in places), None)
+    access = next((place.access for place in places), None)
     named = [place._replace(name=node["name"]) for place in places if place.name in (node["name"], "")]
-    own = [Place(node["host"], node["admin_port"], node["name"], door)]
-    near = [Place(place.host, node["admin_port"], node["name"], door) for place in places]
+    own = [AdminPort(node["host"], node["admin_port"], node["name"], access)]
+    near = [AdminPort(place.host, node["admin_port"], node["name"], access) for place in places]
     for place in dict.fromkeys([*named, *near, *own]):
         try:
             if fetch(place, "/api/cluster")["answered_by"] == node["name"]:
@@ -106,12 +106,12 @@ def admin_port(node: Document, places: Iterable[Place]) -> Place:
     raise RefusedError(
         f"the admin port of {node['name']} cannot be reached from here: run this on its machine, "
         f"or have admin ports listen elsewhere (admin.host)",
-        NOBODY,
+        NO_ANSWER,
     )
 
 
 def needed_for(document: Document, node: Document) -> float:
-    """The part of its datacenter's keys that nobody can read or write without this node."""
+    """The share of its datacenter's keys that is unavailable without this node."""
     if sign(node) != SERVES:
         return 0.0
     places = 0
@@ -126,7 +126,7 @@ def needed_for(document: Document, node: Document) -> float:
 def is_safe(document: Document, name: str) -> bool:
     """Whether all keys are within reach without a node that was drained."""
     others = [node for node in document["nodes"] if node["name"] != name]
-    return bool(others) and all(reach(datacenter) == 1 for datacenter in document["datacenters"])
+    return bool(others) and all(available_ratio(datacenter) == 1 for datacenter in document["datacenters"])
 
 
 def _show(options: Namespace, document: Document) -> int:
@@ -136,19 +136,19 @@ def _show(options: Namespace, document: Document) -> int:
         _options.write_json({"time": document["time"], **facts})
     elif _options.is_for_people(options):
         said = served(options.node) if options.undo else drained(document, options.node)
-        _options.write(lines(said, _options.width(), _options.ink(options)))
+        _options.write(lines(said, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, [facts])
     return DONE if can_stop or options.undo else FAILED
 
 
 def served(name: str) -> Sequence[str]:
-    """Sign, text, and what to type."""
+    """The sign, message and next command after `--undo`."""
     return SERVES, f"{name} is serving again.", ""
 
 
 def drained(document: Document, name: str) -> Sequence[str]:
-    """The same of a node that leads nothing any more."""
+    """The sign, message and next command after a drain."""
     undo = f"trio-dynomite drain {name} --undo"
     if is_safe(document, name):
         text = f"{name} is drained. It is safe to stop it now."
@@ -159,7 +159,7 @@ def drained(document: Document, name: str) -> Sequence[str]:
     return BUSY, f"{text} Start other nodes before you stop it, or return it to service:", undo
 
 
-def lines(said: Sequence[str], width: int, ink: Ink) -> list[str]:
+def lines(said: Sequence[str], width: int, style: Style) -> list[str]:
     """A paragraph with its sign."""
     sign, text, typed = said
-    return [*item(sign, text, width, ink), *(command(typed, width, ink) if typed else [])]
+    return [*item(sign, text, width, style), *(command(typed, width, style) if typed else [])]

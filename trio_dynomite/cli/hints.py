@@ -1,4 +1,4 @@
-"""`trio-dynomite hints`: what is owed to nodes that are away."""
+"""`trio-dynomite hints`: the hints that wait for nodes that were down."""
 
 from argparse import ArgumentParser, Namespace
 
@@ -8,7 +8,7 @@ from trio_dynomite.cli._document import Document, nodes_by_name, sign, state_phr
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._running import DONE
-from trio_dynomite.cli._style import SERVES, Ink
+from trio_dynomite.cli._style import SERVES, Style
 
 SUMMARY = "show the hints that wait for nodes that were down"
 
@@ -24,24 +24,24 @@ _COLUMNS = (
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     _options.add(parser, "trio-dynomite hints")
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     _, document = cluster(options)
     if options.json:
         _options.write_json({"time": document["time"], "hints": document["hints"]})
     elif _options.is_for_people(options):
-        _options.write(lines(document, _options.width(), _options.ink(options)))
+        _options.write(lines(document, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, document["hints"])
     return DONE
 
 
-def lines(document: Document, width: int, ink: Ink) -> list[str]:
-    """A paragraph and a table for each node that has something coming."""
+def lines(document: Document, width: int, style: Style) -> list[str]:
+    """A paragraph and a table for each node that hints are kept for."""
     hints: dict[str, list[Document]] = {}
     for hint in document["hints"]:
         if hint["hints"] or hint["hints_refused"]:
@@ -50,19 +50,19 @@ def lines(document: Document, width: int, ink: Ink) -> list[str]:
         return ["No hints are waiting."]
     answer: list[str] = []
     for peer, kept in hints.items():
-        answer += [*([""] if answer else []), *_summary(document, peer, kept, width, ink), ""]
-        answer += table(_COLUMNS, [_cells(hint) for hint in kept], width, ink)
+        answer += [*([""] if answer else []), *_summary(document, peer, kept, width, style), ""]
+        answer += table(_COLUMNS, [_cells(hint) for hint in kept], width, style)
     return answer
 
 
-def _summary(document: Document, peer: str, kept: list[Document], width: int, ink: Ink) -> list[str]:
-    """Why a node is owed something, in the words of the problem where there is one."""
+def _summary(document: Document, peer: str, kept: list[Document], width: int, style: Style) -> list[str]:
+    """Explain why hints are kept for a node, with the text of its problem if it has one."""
     node, now = nodes_by_name(document).get(peer), document["time"]
     problem = next((each for each in document["problems"] if list(each["nodes"]) == [peer]), None)
     total = sum(hint["hints"] for hint in kept)
     waiting = f"{words.many(total, 'hint')} {'is' if total == 1 else 'are'} kept for it."
     if node is None:
-        return paragraph(f"{peer} is no longer a member. {waiting}", width, ink=ink)
+        return paragraph(f"{peer} is no longer a member. {waiting}", width, style=style)
     mark = sign(node)
     if mark == SERVES:
         said = f"{peer} is serving again, and receives its hints. {waiting}"
@@ -71,7 +71,7 @@ def _summary(document: Document, peer: str, kept: list[Document], width: int, in
         if problem and problem["kind"] in ("node_down", "node_silent"):
             waiting = problem["detail"].removeprefix(f"{node['reason']}. ")
         said = f"{peer} {state_phrase(node)}{since}. {waiting}"
-    return item(mark, said, width, ink)
+    return item(mark, said, width, style)
 
 
 def _cells(hint: Document) -> list[Cell]:

@@ -21,7 +21,7 @@ source or the cluster cannot be used, 130 interrupted.
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """What can be typed after `import`."""
+    """Add the command's arguments."""
     parser.formatter_class = RawDescriptionHelpFormatter
     parser.epilog = _EXAMPLES
     parser.add_argument(

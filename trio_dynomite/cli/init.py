@@ -63,7 +63,7 @@ ports = ["client_port", "admin_port"]
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.epilog = f"example:\n  trio-dynomite init --port 7100 --nodes 3\n\n{CODES}"
     parser.add_argument("file", metavar="FILE", nargs="?", default=_FILE, help=f"default: {_FILE}")
     parser.add_argument(
@@ -85,7 +85,7 @@ def _count(text: str) -> int:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     path = Path(options.file)
     last = options.nodes * 10
     port = options.port or next(_free_ports(last), _FIRST_PORT)
@@ -105,8 +105,8 @@ def run(options: Namespace) -> int:
     except OSError as error:
         raise RefusedError(f"{error.filename or path} cannot be written: {error.strerror}", FAILED) from None
     if options.json:
-        told = {"file": str(path), "nodes": options.nodes, "port": port, "start": start}
-        sys.stdout.write(json.dumps(told | {"secret": str(secret), "is_new_secret": is_new}) + "\n")
+        result = {"file": str(path), "nodes": options.nodes, "port": port, "start": start}
+        sys.stdout.write(json.dumps(result | {"secret": str(secret), "is_new_secret": is_new}) + "\n")
         return DONE
     first = [f"  {_program.typed()} certs {what}{_file(options.file)}\n" for what in ("init", "node")]
     kept = "" if is_new else "was there before, and stays. It "
@@ -164,7 +164,7 @@ def _all_settings(port: int) -> str:
 
 
 def _free_ports(count: int) -> Iterator[int]:
-    """First ports of as many that nobody on this machine has, nor the `shard_port`s that go with them."""
+    """Yield base ports from which `count` ports, and their shard ports, are free."""
     from trio_dynomite.config.nodes import ABOVE
 
     for first in range(_FIRST_PORT, _FIRST_PORT + 50 * _NEXT, _NEXT):

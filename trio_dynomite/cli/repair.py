@@ -12,7 +12,7 @@ from trio_dynomite.cli._nodes import token
 from trio_dynomite.cli._problems import job_lines
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
-from trio_dynomite.cli._style import Ink
+from trio_dynomite.cli._style import Style
 
 SUMMARY = "show running syncs and comparisons, or compare all replicas now"
 
@@ -20,11 +20,11 @@ FIELDS = ("kind", "node", "peers", "began", "slots", "slots_left", "records", "b
 _NOW = "now"
 _POLL_S = 1.0
 _SILENT_S = 10.0
-"""How long to wait for nodes that tell nothing of themselves: older ones never do."""
+"""How long to wait for nodes without a report; older versions never send one."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.usage = "%(prog)s [now [FIRST LAST]] [FILE] [options]"
     parser.add_argument(
         "words",
@@ -36,7 +36,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     is_now, slots, options.file = parse(options.words)
     if is_now:
         return _compare(options, slots)
@@ -50,7 +50,7 @@ def _show(options: Namespace, document: Document) -> None:
         nodes = [{name: node[name] for name in ("name", "agreed_seconds")} for node in document["nodes"]]
         _options.write_json({"time": document["time"], "work": document["work"], "nodes": nodes})
     elif _options.is_for_people(options):
-        _options.write(lines(document, _options.width(), _options.ink(options)))
+        _options.write(lines(document, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, document["work"])
 
@@ -82,7 +82,7 @@ def _compare(options: Namespace, slots: tuple[int, int] | None) -> int:
 
 
 def _wait(options: Namespace, began: float) -> Document:
-    """Until all replicas were found equal after `began`."""
+    """Wait until all replicas were found equal after `began`."""
     asked_s = time.monotonic()
     with Progress("Interrupted: the nodes continue comparing.") as progress:
         while True:
@@ -115,7 +115,7 @@ def unequal(document: Document, began: float, *, has_silent: bool = True) -> lis
     return late
 
 
-def lines(document: Document, width: int, ink: Ink) -> list[str]:
+def lines(document: Document, width: int, style: Style) -> list[str]:
     """The jobs, and since when all others are known to be equal."""
     answer, now = [], document["time"]
     for job in document["work"]:
@@ -127,12 +127,12 @@ def lines(document: Document, width: int, ink: Ink) -> list[str]:
             f"since {words.clock(job['began'], now)}",
         ]
         source = f"From {words.names(job['peers'])}. " if job["kind"] == "warm_up" and job["peers"] else ""
-        answer += job_lines(job, now, width, ink)
-        answer += paragraph(f"{source}{', '.join(said)}.", width, 2, ink=ink)
-    return [*answer, *([""] if answer else []), *_equal(document, width, ink)]
+        answer += job_lines(job, now, width, style)
+        answer += paragraph(f"{source}{', '.join(said)}.", width, 2, style=style)
+    return [*answer, *([""] if answer else []), *_equal(document, width, style)]
 
 
-def _equal(document: Document, width: int, ink: Ink) -> list[str]:
+def _equal(document: Document, width: int, style: Style) -> list[str]:
     """Who was found equal, and when."""
     now = document["time"]
     if len(document["nodes"]) == 1:
@@ -147,20 +147,20 @@ def _equal(document: Document, width: int, ink: Ink) -> list[str]:
         if len(known) < len(up) or len(known) == 1:
             who = words.names([node["name"] for node in up if node["agreed_seconds"] is not None])
         answer += paragraph(
-            f"{who} {verb} found equal within the last {words.span(max(known))}.", width, ink=ink
+            f"{who} {verb} found equal within the last {words.span(max(known))}.", width, style=style
         )
     if silent := [node["name"] for node in up if node["heard_seconds"] is None]:
         verb = "has" if len(silent) == 1 else "have"
-        answer += paragraph(f"{words.names(silent)} {verb} not reported yet.", width, ink=ink)
+        answer += paragraph(f"{words.names(silent)} {verb} not reported yet.", width, style=style)
     if never := [
         node["name"] for node in up if node["agreed_seconds"] is None and node["name"] not in silent
     ]:
         verb = "was" if len(never) == 1 else "were"
-        answer += paragraph(f"{words.names(never)} {verb} not found equal yet.", width, ink=ink)
+        answer += paragraph(f"{words.names(never)} {verb} not found equal yet.", width, style=style)
     for node in others:
         if node["liveness"] != "up":
             agreed = node["agreed_seconds"]
             moment = now - (node["heard_seconds"] or 0) - (agreed or 0)
             last = "" if agreed is None else f", and was found equal last at {words.clock(moment, now)}"
-            answer += paragraph(f"{node['name']} {state_phrase(node)}{last}.", width, ink=ink)
+            answer += paragraph(f"{node['name']} {state_phrase(node)}{last}.", width, style=style)
     return answer

@@ -1,4 +1,4 @@
-"""`trio-dynomite ring`: who has which part of the keys."""
+"""`trio-dynomite ring`: the replicas and the primary of each part of the ring."""
 
 from argparse import ArgumentParser, Namespace
 from collections.abc import Callable, Iterator, Sequence
@@ -10,14 +10,14 @@ from trio_dynomite.cli._document import Document, copies, nodes_by_name, sign, s
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import paragraph
 from trio_dynomite.cli._running import DONE
-from trio_dynomite.cli._style import BUSY, DOWN, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._style import BUSY, DOWN, SERVES, SIGN_COLOURS, Style
 
 SUMMARY = "show the replicas and the primary of each part of the ring"
 
 FIELDS = ("datacenter", "first", "last", "leader", "replicas", "serving", "is_readable", "is_writable")
 _RACK_MAX = 12
-_LEADS = "█"
-_HAS = {SERVES: ("─", "dim"), BUSY: ("╌", "careful"), DOWN: ("·", "bad")}
+_PRIMARY = "█"
+_REPLICA = {SERVES: ("─", "dim"), BUSY: ("╌", "careful"), DOWN: ("·", "bad")}
 
 
 class Run(NamedTuple):
@@ -29,17 +29,17 @@ class Run(NamedTuple):
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     _options.add(parser, "trio-dynomite ring")
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     _, document = cluster(options)
     if options.json:
         _options.write_json({name: document[name] for name in ("time", "cluster", "datacenters")})
     elif _options.is_for_people(options):
-        _options.write(lines(document, _options.width(), _options.ink(options)))
+        _options.write(lines(document, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, rows(document))
     return DONE
@@ -52,35 +52,38 @@ def rows(document: Document) -> Iterator[Document]:
             yield {**part, "datacenter": datacenter["name"]}
 
 
-def lines(document: Document, width: int, ink: Ink) -> list[str]:
-    """A row is a rack, a column is a part of the keys: thick leads it, thin has a copy, dots are down."""
+def lines(document: Document, width: int, style: Style) -> list[str]:
+    """Draw a row for each rack: thick for a primary, thin for a replica, dotted for a node that is down."""
     nodes = nodes_by_name(document)
     answer: list[str] = []
     racks = [len(rack) for datacenter in document["datacenters"] for rack in datacenter["racks"]]
     edge = min(_RACK_MAX, max(racks)) + 2
     for datacenter in document["datacenters"]:
         columns = spread(datacenter, nodes, document["cluster"]["ring_size"], width - edge)
-        answer += [*([""] if answer else []), *paragraph(datacenter["name"], width, colour="bold", ink=ink)]
+        answer += [
+            *([""] if answer else []),
+            *paragraph(datacenter["name"], width, colour="bold", style=style),
+        ]
         unsaid: list[Document] = []
         for rack in datacenter["racks"]:
             of_rack = runs(columns, lambda part, rack=rack: _in_rack(part, nodes, rack))  # type: ignore[misc]
             labels = [_label(each, nodes, unsaid, last=each is of_rack[-1]) for each in of_rack]
-            answer.append(" " * edge + _placed(of_rack, labels, ink))
-            drawn = "".join([_drawn(each, columns, nodes, each is of_rack[-1], ink) for each in of_rack])
+            answer.append(" " * edge + _placed(of_rack, labels, style))
+            drawn = "".join([_drawn(each, columns, nodes, each is of_rack[-1], style) for each in of_rack])
             answer.append(words.pad(words.cut(rack, edge - 2), edge) + drawn)
         reach = runs(columns, lambda part, datacenter=datacenter: copies(datacenter, part))  # type: ignore[misc]
         texts = [(_fitting(each.about[0], each.end - each.start), each.about[1]) for each in reach]
-        answer.append(" " * edge + _placed(reach, texts, ink))
+        answer.append(" " * edge + _placed(reach, texts, style))
         for node in unsaid:
             said = f"{node['name']}: {state_since(node, document['time'])}"
-            answer.append(ink.sign(sign(node)) + " " + words.cut(said, width - 2))
+            answer.append(style.sign(sign(node)) + " " + words.cut(said, width - 2))
     return [line.rstrip() for line in answer]
 
 
 def spread(datacenter: Document, nodes: dict[str, Document], size: int, width: int) -> list[Document]:
     """The range that each of `width` columns is about: as the ring goes.
 
-    Where nodes have so many tokens that this is dust, ranges with the same replicas are side by side."""
+    If there are too many ranges to draw, those with the same replicas are grouped."""
     ranges = list(datacenter["ranges"])
     if len(ranges) * 2 > width:
 
@@ -133,26 +136,28 @@ def _tail(name: str, room: int) -> str:
 
 
 def _fitting(said: str, room: int) -> str:
-    """As much of "2 of 3 serve, none to spare" as says something."""
+    """Shorten "2 of 3 serving, none to spare" until it fits."""
     shorter = (said, said.partition(",")[0], said.partition(" serving")[0])
     return next((text for text in shorter if len(text) < room), "")
 
 
-def _placed(found: Sequence[Run], texts: Sequence[tuple[str, str]], ink: Ink) -> str:
+def _placed(found: Sequence[Run], texts: Sequence[tuple[str, str]], style: Style) -> str:
     """Each text at the beginning of its run."""
     parts = []
     for run, (text, colour) in zip(found, texts, strict=True):
-        parts.append(ink(colour, text) + " " * (run.end - run.start - words.columns(text)))
+        parts.append(style(colour, text) + " " * (run.end - run.start - words.columns(text)))
     return "".join(parts)
 
 
-def _drawn(run: Run, columns: Sequence[Document], nodes: dict[str, Document], is_last: bool, ink: Ink) -> str:
+def _drawn(
+    run: Run, columns: Sequence[Document], nodes: dict[str, Document], is_last: bool, style: Style
+) -> str:
     """The thread of a node, with a gap before the next one."""
     end = run.end if is_last or run.end - run.start == 1 else run.end - 1
     if run.about is None:
         return " " * (run.end - run.start)
     parts = []
     for piece in runs(columns[run.start : end], lambda part: part["leader"] == run.about):
-        letter, colour = (_LEADS, "load") if piece.about else _HAS[sign(nodes[run.about])]
-        parts.append(ink(colour, letter * (piece.end - piece.start)))
+        letter, colour = (_PRIMARY, "load") if piece.about else _REPLICA[sign(nodes[run.about])]
+        parts.append(style(colour, letter * (piece.end - piece.start)))
     return "".join(parts) + " " * (run.end - end)

@@ -9,16 +9,16 @@ from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document, reserve, sentence, sign, state_since
 from trio_dynomite.cli._http import cluster
 from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
-from trio_dynomite.cli._problems import matters
-from trio_dynomite.cli._running import NOBODY
-from trio_dynomite.cli._style import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._problems import problems_and_jobs
+from trio_dynomite.cli._running import NO_ANSWER
+from trio_dynomite.cli._style import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Style
 
 SUMMARY = "show whether every key can be read and written, and any problems"
 
 CODES = {"ok": 0, "warning": 1, "critical": 2}
 _LEFT_OUT = ("ranges", "history", "slow_commands", "events")
 _MANY_NODES = 20
-_MANY_MATTERS = 5
+_MANY_PROBLEMS = 5
 FIELDS = (
     *("node", "datacenter", "rack", "liveness", "state", "since", "led_ratio"),
     *("requests_per_second", "latency_p99_seconds", "memory_bytes"),
@@ -37,23 +37,23 @@ _COLUMNS = (
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     codes = (
         "Exit codes, which are those of a check for Nagios or Icinga: 0 all is well, 1 every key can be\n"
         "read and written but something is wrong, 2 keys are unavailable, 3 no node answered."
     )
     _options.add(parser, "trio-dynomite status --at 10.1.1.1:22222", codes)
     parser.add_argument("--all", action="store_true", help="all nodes and problems, however many there are")
-    _options.misuse_is(parser, NOBODY)
+    _options.misuse_is(parser, NO_ANSWER)
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     _, document = cluster(options)
     if options.json:
         _options.write_json(without(document, _LEFT_OUT))
     elif _options.is_for_people(options):
-        _options.write(lines(document, _options.width(), _options.ink(options), has_all=options.all))
+        _options.write(lines(document, _options.width(), _options.style(options), has_all=options.all))
     else:
         _options.write_table(FIELDS, rows(document))
     return CODES[document["status"]]
@@ -71,21 +71,21 @@ def rows(document: Document) -> Iterator[Document]:
     return ({**node, "node": node["name"]} for node in document["nodes"])
 
 
-def lines(document: Document, width: int, ink: Ink, *, has_all: bool = False) -> list[str]:
+def lines(document: Document, width: int, style: Style, *, has_all: bool = False) -> list[str]:
     """The answer, what is wrong, what is under way, and the nodes."""
     said = f"{document['cluster']['name']}: {sentence(document)}"
-    answer = paragraph(said, width, colour=document["status"], ink=ink)
-    found = matters(document, width, ink)
-    shown = found if has_all else found[:_MANY_MATTERS]
+    answer = paragraph(said, width, colour=document["status"], style=style)
+    found = problems_and_jobs(document, width, style)
+    shown = found if has_all else found[:_MANY_PROBLEMS]
     if len(found) > len(shown):
         shown = [*shown, [f"… and {len(found) - len(shown)} more: --all shows them"]]
-    answer += [*paragraph(reserve(document), width, ink=ink), ""]
-    for each in shown or calm(document, width, ink):
+    answer += [*paragraph(reserve(document), width, style=style), ""]
+    for each in shown or calm(document, width, style):
         answer += each
-    return [*answer, "", *node_lines(document, width, ink, has_all=has_all)]
+    return [*answer, "", *node_lines(document, width, style, has_all=has_all)]
 
 
-def calm(document: Document, width: int, ink: Ink) -> list[list[str]]:
+def calm(document: Document, width: int, style: Style) -> list[list[str]]:
     """What to say where nothing is wrong and nothing under way."""
     nodes = document["nodes"]
     serve = f"All {len(nodes)} nodes are serving." if len(nodes) > 1 else f"{nodes[0]['name']} is serving."
@@ -99,17 +99,17 @@ def calm(document: Document, width: int, ink: Ink) -> list[list[str]]:
         fail = f"{words.count(failing)} fail" if failing else "None fails"
         took = words.short_time(slowest)
         said.append((PAIR, f"{words.count(rate)} requests a second. {fail}. 99% take less than {took}."))
-    return [item(mark, text, width, ink) for mark, text in said]
+    return [item(mark, text, width, style) for mark, text in said]
 
 
-def node_lines(document: Document, width: int, ink: Ink, *, has_all: bool) -> list[str]:
+def node_lines(document: Document, width: int, style: Style, *, has_all: bool) -> list[str]:
     """A table of the nodes, those in trouble first; of many nodes only those."""
     order = {DOWN: 0, BUSY: 1, SERVES: 2}
     nodes = sorted(document["nodes"], key=lambda node: order[sign(node)])
     shown = nodes
     if len(nodes) > _MANY_NODES and not has_all:
         shown = [node for node in nodes if sign(node) != SERVES]
-    table_lines = table(_COLUMNS, [_cells(node, document["time"]) for node in shown], width, ink)
+    table_lines = table(_COLUMNS, [_cells(node, document["time"]) for node in shown], width, style)
     if len(shown) == len(nodes):
         return table_lines
     others = f"The other {len(nodes) - len(shown)}" if shown else f"All {len(nodes)}"

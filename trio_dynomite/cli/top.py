@@ -13,7 +13,7 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document
 from trio_dynomite.cli._http import ask, fetch
-from trio_dynomite.cli._nodes import Place, Whom, whom
+from trio_dynomite.cli._nodes import AdminPort, Targets, targets
 from trio_dynomite.cli._overview import SORTS, View, order, screen
 from trio_dynomite.cli._running import DONE, RefusedError
 from trio_dynomite.cli._screen import opened
@@ -24,17 +24,17 @@ SUMMARY = "show status and load, live"
 
 _MANY_NODES = 20
 _OLD = 3
-"""After so many periods without an answer a document is old."""
+"""A document is old after this number of periods without an answer."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     _options.add(parser, "trio-dynomite top")
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
-    asked = whom(options)
+    """Run the command, and return the exit code."""
+    asked = targets(options)
     if _options.is_for_people(options) and sys.stdin.isatty() and sys.stdout.isatty():
         return Live(options, asked).run()
     if not options.json:
@@ -57,22 +57,22 @@ def period(document: Document) -> float:
 class Live:
     """The screen, and a thread that asks while it is looked at."""
 
-    def __init__(self, options: Namespace, asked: Whom) -> None:
+    def __init__(self, options: Namespace, asked: Targets) -> None:
         self._options = options
         self._asked = asked
         self._place, self._document = ask(asked, "/api/cluster")
         self._heard_s = time.monotonic()
-        self._news: SimpleQueue[tuple[Place, Document]] = SimpleQueue()
+        self._news: SimpleQueue[tuple[AdminPort, Document]] = SimpleQueue()
         self._view = View()
 
     def run(self) -> int:
-        """Show it until somebody has seen enough."""
+        """Show the screen until the user quits."""
         with opened() as terminal:
             threading.Thread(target=self._listen, args=(terminal.wake,), daemon=True).start()
             while True:
                 width, height = terminal.size()
                 lines = screen(
-                    self._document, self._aged(), min(width, 80), height, _options.ink(self._options)
+                    self._document, self._aged(), min(width, 80), height, _options.style(self._options)
                 )
                 terminal.show(lines if _options.has_unicode() else [in_ascii(line) for line in lines])
                 for key in terminal.wait(1.0):
@@ -131,7 +131,7 @@ class Live:
         except RefusedError as refusal:
             return words.wrap(str(refusal), 80)
         found = part(self._document, key, answer["position"])
-        return lines(self._document, found, 80, _options.ink(self._options))
+        return lines(self._document, found, 80, _options.style(self._options))
 
 
 def press(document: Document, view: View, key: str) -> View:

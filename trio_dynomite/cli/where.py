@@ -1,4 +1,4 @@
-"""`trio-dynomite where KEY`: who has a key, and who leads it."""
+"""`trio-dynomite where KEY`: the replicas and the primary of a key."""
 
 import os
 from argparse import ArgumentParser, Namespace
@@ -11,7 +11,7 @@ from trio_dynomite.cli._document import Document, address, copies, nodes_by_name
 from trio_dynomite.cli._http import cluster, fetch
 from trio_dynomite.cli._lines import Cell, Column, paragraph, table
 from trio_dynomite.cli._running import DONE, FAILED
-from trio_dynomite.cli._style import SERVES, SIGN_COLOURS, Ink
+from trio_dynomite.cli._style import SERVES, SIGN_COLOURS, Style
 
 SUMMARY = "show the replicas and the primary of a key"
 
@@ -21,7 +21,7 @@ _GAP = 3
 
 
 def add_arguments(parser: ArgumentParser) -> None:
-    """Say what can be typed after the command."""
+    """Add the command's arguments."""
     parser.add_argument("key", metavar="KEY", help="as applications write it")
     codes = (
         "Exit codes: 0 the key can be read and written, 1 not in every datacenter,\n"
@@ -31,7 +31,7 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 
 def run(options: Namespace) -> int:
-    """Do it; returns the exit code."""
+    """Run the command, and return the exit code."""
     from urllib.parse import quote
 
     place, document = cluster(options)
@@ -40,7 +40,7 @@ def run(options: Namespace) -> int:
     if options.json:
         _options.write_json(found)
     elif _options.is_for_people(options):
-        _options.write(lines(document, found, _options.width(), _options.ink(options)))
+        _options.write(lines(document, found, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, rows(document, found))
     ranges = [datacenter["ranges"][0] for datacenter in found["datacenters"]]
@@ -48,7 +48,7 @@ def run(options: Namespace) -> int:
 
 
 def part(document: Document, key: str, position: int) -> dict[str, Any]:
-    """Of a document what concerns the key at `position`."""
+    """The part of a document that concerns the key at `position`."""
     datacenters = [
         {
             "name": datacenter["name"],
@@ -74,11 +74,11 @@ def rows(document: Document, found: Document) -> Iterator[Document]:
             yield {**nodes[name], **place, "key": found["key"], "position": found["position"]}
 
 
-def lines(document: Document, found: Document, width: int, ink: Ink) -> list[str]:
-    """The replicas of each datacenter, the one that leads first, and whether they are enough."""
+def lines(document: Document, found: Document, width: int, style: Style) -> list[str]:
+    """The replicas in each datacenter, the primary first, and whether they are enough."""
     is_slot = document["cluster"]["partitioner"] == "slots"
     at = f"in slot {found['position']}" if is_slot else f"at {found['position']} of the ring"
-    answer = paragraph(f"{words.clean(found['key'])} is {at}.", width, ink=ink)
+    answer = paragraph(f"{words.clean(found['key'])} is {at}.", width, style=style)
 
     nodes, datacenters = nodes_by_name(document), found["datacenters"]
     edge = max(len(datacenter["name"]) for datacenter in datacenters) + _GAP
@@ -88,26 +88,26 @@ def lines(document: Document, found: Document, width: int, ink: Ink) -> list[str
     for datacenter in datacenters:
         leader, replicas = datacenter["ranges"][0]["leader"], datacenter["ranges"][0]["replicas"]
         for name in sorted(replicas, key=lambda name: name != leader):
-            cells.append(_cells(nodes[name], document["time"], is_leader=name == leader))
-    replica_lines = iter(table(_COLUMNS, cells, width - indent, ink))
+            cells.append(_cells(nodes[name], document["time"], is_primary=name == leader))
+    replica_lines = iter(table(_COLUMNS, cells, width - indent, style))
     for datacenter in datacenters:
         own = [next(replica_lines) for _ in datacenter["ranges"][0]["replicas"]]
         said, colour = copies(datacenter, datacenter["ranges"][0], has_needed=True)
-        own += paragraph(said, width - indent, colour=colour, ink=ink)
+        own += paragraph(said, width - indent, colour=colour, style=style)
         answer.append("")
         if has_room:
             answer.append(datacenter["name"].ljust(indent) + own.pop(0))
         else:
-            answer += paragraph(datacenter["name"], width, ink=ink)
+            answer += paragraph(datacenter["name"], width, style=style)
         answer += [" " * indent + line for line in own]
     return answer
 
 
-def _cells(node: Document, now: float, *, is_leader: bool) -> list[Cell]:
+def _cells(node: Document, now: float, *, is_primary: bool) -> list[Cell]:
     mark = sign(node)
     said = state_since(node, now)
     if mark == SERVES and state(node) == "serving":
-        said = "primary" if is_leader else "replica"
+        said = "primary" if is_primary else "replica"
     at = address(node["host"], node["client_port"])
     return [
         Cell(mark, SIGN_COLOURS[mark]),

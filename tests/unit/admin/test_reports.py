@@ -34,7 +34,7 @@ def answer(subject: Subject, name: str, value: Any) -> None:
 def look(subject: Subject, *acts: Callable[[], None]) -> list[dict[str, Any]]:
     """Documents that are asked for one after the other; while each is made, one of `acts` happens."""
     observer = observer_of(subject)
-    observer.turn = observer.others.turn = lambda act: (act(), subject.engine.end())[1]
+    observer.turn = observer.reports.turn = lambda act: (act(), subject.engine.end())[1]
     documents = []
 
     async def ask() -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from trio_dynomite.cli._running import NOBODY, RefusedError
+from trio_dynomite.cli._running import NO_ANSWER, RefusedError
 from trio_dynomite.cli._session import LostError, Session
 
 
@@ -77,7 +77,7 @@ def test_a_node_that_is_down_is_passed_over(nodes: list[Node]) -> None:
 
     with pytest.raises(RefusedError, match=r"No node answers: .*refused") as refused:
         ask(Session([down]), b"PING")
-    assert refused.value.code == NOBODY
+    assert refused.value.code == NO_ANSWER
 
 
 def test_a_subscription_goes_on(nodes: list[Node]) -> None:

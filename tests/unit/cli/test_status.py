@@ -14,7 +14,7 @@ from tests.unit.cli.documents import document, down, node, serving
 from tests.unit.cli.running import Typed, toml
 from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import status
-from trio_dynomite.cli._style import PLAIN, Ink, in_ascii
+from trio_dynomite.cli._style import PLAIN, Style, in_ascii
 
 LONG = "a-node-whose-name-says-all-that-is-known-of-the-machine-on-which-it-runs"
 COLOURS = re.compile("\x1b\\[[0-9;]*m")
@@ -23,7 +23,7 @@ COLOURS = re.compile("\x1b\\[[0-9;]*m")
 def shown(told: documents.Any, width: int = 80, *, has_all: bool = False) -> str:
     lines = status.lines(told, width, PLAIN, has_all=has_all)
     assert max(map(columns, lines)) <= width
-    coloured = status.lines(told, width, Ink(is_coloured=True), has_all=has_all)
+    coloured = status.lines(told, width, Style(is_coloured=True), has_all=has_all)
     assert [COLOURS.sub("", line).rstrip() for line in coloured] == [line.rstrip() for line in lines]
     return "\n".join(lines)
 

@@ -58,8 +58,8 @@ function ofCluster() {
     more >= 2 &&
     h`<li><span></span><button id="more" type="button"
     aria-expanded="${String(showsAll)}">${showsAll ? "Fewer" : `${more} more`}</button></li>`;
-  return h`<div><h1 id="answer" tabindex="-1">${answer()}</h1><p>${past() ? excuse() : reserve()}</p></div>
-    <ul class="matters" role="list">${items.length ? shown : calm()}${button}</ul>`;
+  return h`<div><h1 id="answer" tabindex="-1">${answer()}</h1><p>${past() ? staleNote() : reserve()}</p></div>
+    <ul class="problems" role="list">${items.length ? shown : calm()}${button}</ul>`;
 }
 
 export function toggleProblems() {
@@ -125,7 +125,7 @@ function reserve() {
 }
 
 /** Instead of that, when the page is old. */
-function excuse() {
+function staleNote() {
   const { doc } = page;
   const when = clock(doc.time);
   if (past() === "saved") return `This document was saved from ${doc.answered_by}.`;
@@ -142,7 +142,7 @@ function excuse() {
 
 // ---- what is wrong, and what is under way -----------------------------------------------------------------------
 
-const matter = (kind, what, when, more) =>
+const listItem = (kind, what, when, more) =>
   h`<li>${glyph(kind)}<b>${what}</b><span class="when">${when}</span><div class="more">${more}</div></li>`;
 const advice = problem =>
   h`${problem.detail} ${problem.advice} ${problem.command && h`<code>${problem.command}</code>`}`;
@@ -158,10 +158,10 @@ const syncInProblem = problem => problem.kind === "node_warming" && syncOf(probl
 function problems() {
   return page.doc.problems.map(problem => {
     const job = syncInProblem(problem);
-    if (job) return matter("busy", linked(problem.text), left(job), h`${progress(job)}${advice(problem)}`);
+    if (job) return listItem("busy", linked(problem.text), left(job), h`${progress(job)}${advice(problem)}`);
     const since = problem.since != null && `Since ${clock(problem.since)}. `;
     const kind = problem.severity === "notice" ? "busy" : "down";
-    return matter(
+    return listItem(
       kind,
       linked(problem.text),
       problem.since != null && ago(problem.since),
@@ -182,7 +182,7 @@ function work() {
           hints: h`${node} sends hints to ${peers}`,
           comparison: h`${node} and ${peers} compare their keys`,
         }[job.kind] ?? h`${node} syncs with ${peers}`;
-      return matter("pair", what, left(job), h`${progress(job)}${many(job.records, "record")} moved so far.`);
+      return listItem("pair", what, left(job), h`${progress(job)}${many(job.records, "record")} moved so far.`);
     });
 }
 
@@ -196,7 +196,7 @@ function calm() {
   const isAll = nodes.every(node => kindOf(node) === "up");
   return [
     isAll &&
-      matter(
+      listItem(
         "up",
         nodes.length > 1 ? `All ${nodes.length} nodes are serving` : `${nodes[0].name} is serving`,
         "",
@@ -205,7 +205,7 @@ function calm() {
           : "No repair is running, and no hints are waiting.",
       ),
     rate > 0 &&
-      matter(
+      listItem(
         "pair",
         `${count(rate)} requests a second`,
         "",
@@ -234,7 +234,7 @@ function ofNode(node) {
   return h`<div><p class="back"><a href="#">All nodes</a>: ${answer()}</p>
       <h1 id="answer" tabindex="-1">${node.name} ${state}</h1>
       <p>${since} ${job && `${capital(left(job))}.`} ${problem && advice(problem)}</p>
-      ${past() === "lost" && h`<p>${excuse()}</p>`}
+      ${past() === "lost" && h`<p>${staleNote()}</p>`}
       ${isElsewhere && h`<p><a href="${home}">The cluster as ${node.name} sees it</a></p>`}</div>
     <div class="end">${kind === "down" && h`<p>As it was when it last answered:</p>`}
       <dl class="facts">${facts(node).map(([name, value]) => h`<div><dt>${name}</dt><dd>${value}</dd></div>`)}</dl></div>`;

@@ -29,7 +29,7 @@ if TYPE_CHECKING:
     from trio_dynomite.server.statistics.slowlog import SlowEntry
 
 REPORT = b"report"
-NOBODY = -1
+NO_PRIMARY = -1
 _SLOW, _KEY_CHARACTERS = 10, 64
 
 
@@ -37,7 +37,7 @@ class Standing(msgspec.Struct, array_like=True, frozen=True):
     """The state of the replicas of one placement in one datacenter."""
 
     primary: int
-    """The index of the primary among the replicas there, or NOBODY."""
+    """The index of the primary among the replicas there, or NO_PRIMARY."""
     serving: int
     """Copies that may be read."""
     readable: int
@@ -167,7 +167,7 @@ def standing(route: Route, datacenter: str) -> Standing:
     elif route.primary is not None:
         primary, has_primary = route.order.index(route.primary), route.primary.is_open
     else:
-        primary, has_primary = NOBODY, False
+        primary, has_primary = NO_PRIMARY, False
     serving = int(route.serves) + sum(map(route.knows, route.copies))
     return Standing(
         primary,

@@ -39,7 +39,7 @@ class Trouble(msgspec.Struct, array_like=True, frozen=True):
 
 @define(eq=False)
 class Troubles:
-    """Those of one node."""
+    """Tracks the problems of one node."""
 
     server: Server
     _since: dict[str, float] = field(factory=dict)

@@ -15,7 +15,7 @@ from attrs import define, field
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
 
-WARM_UP, COMPARISON, HINTS = "warm_up", "comparison", "hints"
+INITIAL_SYNC, COMPARISON, HINTS = "warm_up", "comparison", "hints"
 _SPEED_S = 10.0
 """The speed is measured over this time."""
 _UNSURE_S = 3.0
@@ -27,7 +27,7 @@ this."""
 
 
 class Job(msgspec.Struct, array_like=True, frozen=True, kw_only=True):
-    """Something that a node is about."""
+    """A running sync, comparison or delivery of hints."""
 
     kind: str
     peers: list[str]
@@ -120,7 +120,7 @@ class Work:
             [peer.link.received_bytes for peer in engine.roster.peers.values() if peer.link is not None]
         )
         began_s = engine.turn.mono_s - max(0, engine.turn.now_ms - engine.own.state_ms) / 1000
-        now = before.get(WARM_UP) or Progress(WARM_UP, [], began_s, moved)
+        now = before.get(INITIAL_SYNC) or Progress(INITIAL_SYNC, [], began_s, moved)
         now.peers = [sync.peer.name for sync in syncs]
         # Each peer is asked for all slots, starting at a different one. When one has sent its part, the
         # others find it already there.
@@ -129,7 +129,7 @@ class Work:
         now.left = round(now.slots * left)
         now.records = max(now.records, sum([sync.records for sync in syncs]))
         now.bytes_now = max(now.bytes_now, moved)
-        self._progress[WARM_UP] = now
+        self._progress[INITIAL_SYNC] = now
 
     def _comparison(self, before: Mapping[Hashable, Progress]) -> None:
         one = self.engine.repair.comparison
