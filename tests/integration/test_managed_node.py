@@ -46,6 +46,13 @@ def test_a_crashed_server_is_told_and_replaced(node: LocalNode, engine: str) -> 
     assert node.command("GET", "key") == b"again"
 
 
+def test_a_clean_stop_is_not_logged_as_a_lost_server(node: LocalNode) -> None:
+    seen = len(node.log_text())
+    node.stop()
+    assert " stopped" in node.log_text()[seen:]
+    assert " warning " not in node.log_text()[seen:]
+
+
 @pytest.mark.parametrize("engine", ["redis"])
 def test_no_loop_holds_where_a_write_waits_for_its_record(node: LocalNode, engine: str) -> None:
     with socket.create_connection((node.host, node.port), 5) as wire:

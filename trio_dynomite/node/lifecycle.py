@@ -84,7 +84,7 @@ async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: t
         began_s = trio.current_time()
         process = begin()
         await process.run(stop, status)
-        if process.service is not None and process.service.lost:
+        if process.service is not None and process.service.lost and not stop.is_set():
             log.warning(
                 "the storage server is lost, and this life of the node with it", why=process.service.lost
             )

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 BACKOFF_FIRST_S = 0.05
 BACKOFF_MAX_S = 2.0
+_STOPPING = "the node stops"
 _STRANGE = (
     "the server sent",
     "the server was silent",
@@ -117,7 +118,7 @@ class Connection:
         try:
             await self._watch(pipe, ended)
         finally:
-            self.turn(lambda: pipe.close("the node stops"))
+            self.turn(lambda: pipe.close(_STOPPING))
 
     def _welcomed(self, pipe: ServerPipe, greeted: Greeted, mistake: str) -> None:
         if mistake:
@@ -138,8 +139,8 @@ class Connection:
 
     def _note(self, reason: str) -> None:
         """Log why it is not connected, once for each reason."""
-        if reason != self.mistake:
-            consequence = "no clients are served until it is; it is tried again and again"
+        if reason not in (self.mistake, _STOPPING):
+            consequence = "no clients are served until it is; the node keeps trying"
             self.log("storage server not connected", address=self.address, reason=reason, told=consequence)
         self.mistake = reason
 
