@@ -8,6 +8,7 @@ from redis.cluster import RedisCluster
 
 from tests.integration.cluster import QUORUM, Writers, client
 from tests.integration.seeded import SeededNodes, seed
+from trio_dynomite.errors import DynomiteError
 from trio_dynomite.testing.local import LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -138,3 +139,22 @@ def test_nodes_that_run_alone_are_introduced_by_hand(seeded: SeededNodes) -> Non
     assert str(one.command("CLUSTER", "FORGET", "0" * 40)).startswith("ERR Unknown node")
     own_id = one.command("CLUSTER", "MYID")
     assert "can't forget myself" in str(one.command("CLUSTER", "FORGET", own_id))
+
+
+def test_a_node_with_another_secret_starts_no_second_cluster(seeded: SeededNodes) -> None:
+    one, two = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack2")
+    for node in (one, two):
+        node.variables["TRIO_DYNOMITE__PEERS__SECRET"] = f"the secret of {node.name}"
+    two.variables["TRIO_DYNOMITE__TIMEOUTS__WARM_UP"] = "1s"
+    two.variables["TRIO_DYNOMITE__STORAGE__ENGINE"] = "rocksdb"
+    two.variables["TRIO_DYNOMITE__STORAGE__PATH"] = str(two.directory / "data")
+    for node in (one, two):
+        seeded.configure(node.name, "[]").start()
+        node.wait_ready()
+    two.command("SET", "key", "old")
+    two.stop()
+
+    seeded.configure("node2", seed(one)).start()
+    wait_until(lambda: "peers.secret" in two.log_text(), "it says why")
+    with pytest.raises(DynomiteError, match="was not ready"):
+        two.wait_ready(2.5)

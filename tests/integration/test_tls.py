@@ -153,9 +153,10 @@ def test_a_node_with_another_authority_stays_outside(make_cluster: MakeCluster) 
 
 @pytest.mark.parametrize("mistake", ["another secret", "no secret", "another authority"])
 def test_a_node_that_its_peers_refuse_does_not_serve_its_old_data(
-    make_cluster: MakeCluster, mistake: str
+    make_cluster: MakeCluster, tmp_path: Path, mistake: str
 ) -> None:
-    sections = {"storage": {"snapshot_every": "1m"}, "timeouts": {"warm_up": "200ms"}, "tls": {}}
+    storage = {"snapshot_every": "1m", "path": str(tmp_path / "data")}
+    sections = {"storage": storage, "timeouts": {"warm_up": "200ms"}, "tls": {}}
     right = {"secret": SECRET, "tls": "all" if mistake == "another authority" else "none"}
     cluster = make_cluster({"dc1": [1, 1]}, {**sections, "peers": right}, start=False)
     node = cluster["node2"]
