@@ -55,7 +55,7 @@ class NodeSettings:
 
     @property
     def place(self) -> tuple[str, str]:
-        """Datacenter and rack; rack names are unique within a datacenter only (Dynomite row T4)."""
+        """Datacenter and rack; rack names are unique within a datacenter only, as in Dynomite."""
         return self.datacenter, self.rack
 
 

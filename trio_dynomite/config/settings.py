@@ -360,7 +360,7 @@ def even_token(cluster: Cluster, index: int, count: int) -> int:
     """The token of node `index` of a rack of `count` nodes that share the ring evenly.
 
     With slots a token is the last slot a node owns; with hashes it is spaced as by Dynomite's own
-    `generate_yamls.py` (Dynomite row R5).
+    `generate_yamls.py`.
     """
     if cluster.partitioner == kinds.SLOTS:
         return SLOTS * (index + 1) // count - 1
