@@ -1,6 +1,7 @@
 """The interactive shell, with history and completion of command names."""
 
 import os
+import re
 import sys
 from collections.abc import Callable, Sequence
 from functools import cache
@@ -12,7 +13,7 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.inline import split_arguments
 
 _HISTORY_LINES = 1000
-_SECRET = ("auth", "hello", "acl setuser", "migrate", "config set requirepass")
+_SECRET = re.compile(r"\W*(auth|hello|acl\W+setuser|migrate|config\W+set\W.*(requirepass|auth))", re.I)
 """Commands with passwords, which no file keeps."""
 
 
@@ -65,7 +66,7 @@ class _History:
 
     def keep(self, line: str) -> None:
         """Remember a line, unless it has a password."""
-        if self._readline is None or " ".join(line.lower().split()).startswith(_SECRET):
+        if self._readline is None or _SECRET.match(line):
             return
         self._readline.add_history(line)
         self._readline.set_history_length(_HISTORY_LINES)
