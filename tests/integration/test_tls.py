@@ -17,6 +17,7 @@ import trustme
 from redis.cluster import RedisCluster
 
 from tests.integration import others
+from tests.integration.admin_port import get
 from tests.integration.certificates import certify
 from tests.integration.cluster import QUORUM, Writers, assert_kept, client
 from tests.integration.conftest import MakeCluster
@@ -174,6 +175,7 @@ def test_a_node_that_its_peers_refuse_does_not_serve_its_old_data(
     wait_until(lambda: re.search(r"warning peer\.(unproven|refuses) .* todo=", node.log_text()), "it warns")
     with pytest.raises(DynomiteError, match="was not ready"):
         node.wait_ready(2)
+    assert get(node, "/readyz").json()["reason"].startswith("refused by node1: ")
 
     node.stop()
     node.variables.clear()
