@@ -45,7 +45,7 @@ def are_serving(simulation: Simulation, *names: str) -> bool:
             peer.is_serving and peer.has_all_data and peer.has_same_ring
             for peer in node.engine.roster.peers.values()
         )
-        and not any(route.formers or route.cold for route in node.engine.table.routes)
+        and not any(route.formers or route.unsynced for route in node.engine.table.routes)
         for node in nodes
     )
 

@@ -183,7 +183,7 @@ def test_who_leads_no_more_does_not_know(node: Node) -> None:
     said = node.submit(b"X.SET", KEY, b"v")
     node.engine.table.of_key(KEY).stint += 1
     node.settle()
-    assert said[0].startswith(b"-UNKNOWN another node may have led")
+    assert said[0].startswith(b"-UNKNOWN another node may have been primary")
     assert node.record()[VALUE] == b"v"
 
 
