@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import re
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -169,6 +171,11 @@ def ask(port: int, *words: str) -> str:
     return reply.decode() if isinstance(reply, bytes) else str(reply)
 
 
+def primaries_at(port: int) -> set[int]:
+    """The ports of the primaries, as one server sees them."""
+    return {int(found) for found in re.findall(r":(\d+)@\S+ \S*master", ask(port, "CLUSTER", "NODES"))}
+
+
 def gets(port: int) -> int:
     """How many GETs a server has run."""
     stats = parse_info(ask(port, "INFO", "commandstats"))
@@ -177,6 +184,12 @@ def gets(port: int) -> int:
 
 @every_driver
 def test_replicas_of_a_redis_cluster_answer_reads_and_take_over(others: dict[str, str], driver: str) -> None:
+    async def use(db: Any, near: Any, key: str, turn: int) -> None:
+        assert [await view.get(key) for view in (db, near)] == [key] * 2
+        async with db.pipeline(transaction=True) as queue:
+            assert await queue.incr(f"{{{driver}}}:n").lpush(f"{{{driver}}}:l", turn).execute() == [turn, 1]
+        assert await db.blpop(f"{{{driver}}}:l", 5) == (f"{{{driver}}}:l", str(turn))
+
     async def program(db: Any) -> None:
         keys = [f"{driver}:{number}" for number in range(30)]
         await db.mset({key: key for key in keys})
@@ -198,19 +211,23 @@ def test_replicas_of_a_redis_cluster_answer_reads_and_take_over(others: dict[str
         after = [sum(gets(port) for _, port in nodes) for nodes in (primaries, replicas)]
         assert [now - then for now, then in zip(after, before, strict=True)] == [30, 30]
 
+        turn = 0
         for _, port in replicas:
-            ask(port, "CLUSTER", "FAILOVER")
-        for turn in range(1, 20):
-            assert [await view.get(keys[turn]) for view in (db, near)] == [keys[turn]] * 2
-            async with db.pipeline(transaction=True) as queue:
-                assert await queue.incr(f"{{{driver}}}:n").lpush(f"{{{driver}}}:l", turn).execute() == [
-                    turn,
-                    1,
-                ]
-            assert await db.blpop(f"{{{driver}}}:l", 5) == (f"{{{driver}}}:l", str(turn))
-        for _, port in replicas:
-            wait_until(lambda port=port: "role:master" in ask(port, "INFO", "replication"), "it takes over")  # type: ignore[misc]
+            # One after the other, and again if it has not won: Redis allows one election per epoch.
+            while "role:master" not in ask(port, "INFO", "replication"):
+                ask(port, "CLUSTER", "FAILOVER")
+                until_s = time.monotonic() + 6  # Redis gives up after 5 s
+                while time.monotonic() < until_s:
+                    turn += 1
+                    await use(db, near, keys[turn % len(keys)], turn)
+                    if "role:master" in ask(port, "INFO", "replication"):
+                        break
         assert await db.mget(keys) == keys
+        # The next test uses the same servers.
+        promoted = {port for _, port in replicas}
+        wait_until(
+            lambda: all(primaries_at(port) == promoted for _, port in primaries | replicas), "all agree"
+        )
 
     run(driver, others["cluster"], program, decode_responses=True, refresh=0.2)
 

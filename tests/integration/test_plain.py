@@ -210,6 +210,9 @@ def test_who_only_lost_sight_forgets_what_it_missed(make_cluster: MakeCluster, t
     for key in (led, "other"):
         assert first.command("SET", key, "old") == b"OK"
     wait_until(lambda: server_says(away, tmp_path, "EXISTS", led, "other") == 2, "it has both")
+    # Unacknowledged writes would count as missed. The read follows them to the server, and PING the turn
+    # that acknowledges them.
+    assert (away.command("GET", "other"), away.command("PING")) == (b"old", b"PONG")
     away.freeze()
     wait_missed(cluster, away)
     assert first.command("SET", led, "new") == b"OK"

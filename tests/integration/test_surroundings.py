@@ -136,7 +136,9 @@ def answers(node: LocalNode) -> bool:
 
 def test_clients_leave_open_files_for_the_data(make_cluster: MakeCluster) -> None:
     rocksdb = {"write_buffer": "64kb", "cache": "8mb"}
-    cluster = make_cluster({"dc1": [1]}, {"storage": {"engine": "rocksdb"}, "rocksdb": rocksdb}, start=False)
+    cluster = make_cluster({"dc1": [1]}, start=False)
+    storage = {"engine": "rocksdb", "path": str(cluster.directory / "data")}
+    cluster.configure({"storage": storage, "rocksdb": rocksdb})
     node = cluster["node1"]
     node.prefix = ("prlimit", "--nofile=300:300")
     node.start()
