@@ -118,7 +118,14 @@ def test_the_nth_reply_answers_the_nth_command(make_cluster: MakeCluster) -> Non
     threads = [threading.Thread(target=piper.run, daemon=True) for piper in pipers]
     for thread in threads:
         thread.start()
-    freeze_in_turn(cluster)
+
+    def seen(kind: str) -> int:
+        return sum([piper.replies[kind] for piper in pipers])
+
+    for _ in range(5):  # how many requests a freeze hits depends on the machine
+        freeze_in_turn(cluster)
+        if seen("error") > 10 and seen("hung up") > 2:
+            break
     wait_until(
         lambda: any(piper.wrong or piper.replies["right"] > 500 for piper in pipers), "much is answered"
     )
@@ -126,9 +133,8 @@ def test_the_nth_reply_answers_the_nth_command(make_cluster: MakeCluster) -> Non
     for thread in threads:
         thread.join(20)
     assert [wrong for piper in pipers for wrong in piper.wrong] == []
-    seen = sum([piper.replies for piper in pipers], Counter[str]())
-    assert seen["error"] > 10
-    assert seen["hung up"] > 2
+    assert seen("error") > 10
+    assert seen("hung up") > 2
 
 
 def test_a_command_on_all_keys_keeps_its_place_in_a_pipeline(cluster: LocalCluster) -> None:
