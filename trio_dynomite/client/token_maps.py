@@ -17,14 +17,17 @@ _RNG = Random()
 def read(options: Options) -> Topology | str:
     """The topology from the first URL that answers, or the errors of all. This blocks, so call it in a
     thread."""
+    token = options.admin_token.encode()
+    if b"\n" in token or b"\r" in token:  # http.client would raise an error that shows the token
+        return "admin_token must be a single line"
     problems = []
     tls = tls_context(options.tls_ca, options.tls_cert, options.tls_key, verify=options.tls_verify)
     # Without a proxy, as for the connections to the nodes.
     opener = build_opener(ProxyHandler({}), HTTPSHandler(context=tls))
     for url in _RNG.sample(options.token_maps, len(options.token_maps)):
         request = Request(url)
-        if options.admin_token:  # a redirect may point to another host, which must not get it
-            request.add_unredirected_header("Authorization", f"Bearer {options.admin_token}")
+        if token:  # a redirect may point to another host, which must not get it
+            request.add_unredirected_header("Authorization", f"Bearer {token.decode('latin-1')}")
         try:
             with opener.open(request, timeout=options.connect_timeout) as answer:
                 return of_tokens(

@@ -88,6 +88,7 @@ def test_the_admin_token_is_sent_and_never_shown() -> None:
     with FakeCluster() as cluster, serving({MANAGER: rows(cluster, "node1")}, "Bearer hunter2") as server:
         maps = (f"http://{server}{MANAGER}",)
         assert "401" in read(Options(token_maps=maps))
+        assert read(Options(token_maps=maps, admin_token="hunter2\n")) == "admin_token must be a single line"
         options = Options(token_maps=maps, admin_token="hunter2", password="hunter3")
         assert list(read(options).nodes) == [cluster.addresses["node1"]]
     assert "hunter" not in repr(options)
