@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -176,6 +175,11 @@ def primaries_at(port: int) -> set[int]:
     return {int(found) for found in re.findall(r":(\d+)@\S+ \S*master", ask(port, "CLUSTER", "NODES"))}
 
 
+def wait_promoted(port: int, servers: list[int]) -> None:
+    """Wait until all servers take this one for a primary."""
+    wait_until(lambda: all(port in primaries_at(server) for server in servers), "it takes over")
+
+
 def gets(port: int) -> int:
     """How many GETs a server has run."""
     stats = parse_info(ask(port, "INFO", "commandstats"))
@@ -211,23 +215,13 @@ def test_replicas_of_a_redis_cluster_answer_reads_and_take_over(others: dict[str
         after = [sum(gets(port) for _, port in nodes) for nodes in (primaries, replicas)]
         assert [now - then for now, then in zip(after, before, strict=True)] == [30, 30]
 
-        turn = 0
-        for _, port in replicas:
-            # One after the other, and again if it has not won: Redis allows one election per epoch.
-            while "role:master" not in ask(port, "INFO", "replication"):
-                ask(port, "CLUSTER", "FAILOVER")
-                until_s = time.monotonic() + 6  # Redis gives up after 5 s
-                while time.monotonic() < until_s:
-                    turn += 1
-                    await use(db, near, keys[turn % len(keys)], turn)
-                    if "role:master" in ask(port, "INFO", "replication"):
-                        break
+        # One after the other: Redis allows one election per epoch.
+        for at, (_, port) in enumerate(replicas):
+            ask(port, "CLUSTER", "FAILOVER")
+            for turn in range(7 * at + 1, 7 * at + 8):
+                await use(db, near, keys[turn], turn)
+            wait_promoted(port, [other for _, other in primaries | replicas])
         assert await db.mget(keys) == keys
-        # The next test uses the same servers.
-        promoted = {port for _, port in replicas}
-        wait_until(
-            lambda: all(primaries_at(port) == promoted for _, port in primaries | replicas), "all agree"
-        )
 
     run(driver, others["cluster"], program, decode_responses=True, refresh=0.2)
 
