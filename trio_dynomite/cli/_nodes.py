@@ -113,11 +113,11 @@ def settings(path: str, overrides: Sequence[str] = (), base_port: int | None = N
 
 def token(options: Namespace) -> str | None:
     """The token of the admin port: of `--token-file`, the environment, or the file. Raises RefusedError."""
-    from trio_dynomite.migration.credentials import secret_in
+    from trio_dynomite.config.secrets import secret_in
 
     if options.token_file is not None:
         return read_secret("--token-file", options.token_file)
-    return os.environ.get(TOKEN) or secret_in(options.file, "admin", "token")
+    return os.environ.get(TOKEN) or secret_in(options.file, os.environ, "admin", "token")
 
 
 def read_secret(option: str, path: str) -> str:

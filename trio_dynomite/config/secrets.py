@@ -9,8 +9,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from trio_dynomite.config.sources import Place, Problem, ignore
+from trio_dynomite.config.sources import Place, Problem, apply, ignore, read_file
 from trio_dynomite.config.text import read_text
+from trio_dynomite.errors import ConfigError
 
 _SINGLE = (("peers", "secret"), ("redis", "password"), ("admin", "token"), ("access", "requirepass"))
 _LISTED = (("access", "users", "password"), ("admin", "tokens", "token"))
@@ -37,6 +38,19 @@ def resolve(
         if odd := _odd(password):
             remark(f"{source}: {odd}, which are part of the password; remove them if they are not meant")
     return problems
+
+
+def secret_in(path: str | Path, environ: Mapping[str, str], section: str, key: str) -> str | None:
+    """Read a secret in clear text; `Settings` has only its hash. None if it is hashed or unavailable."""
+    try:
+        tree = read_file(Path(path))
+    except ConfigError:  # a command that is given an address needs no file
+        return None
+    apply(tree, environ, ())
+    if (section, key) in dict(resolve(tree, environ, Path(path).parent)):
+        return None
+    found = tree.get(section, {}).get(key)
+    return found if isinstance(found, str) and not found.startswith("sha256:") else None
 
 
 def visible(overrides: Iterable[str]) -> Iterator[str]:

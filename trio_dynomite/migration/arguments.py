@@ -9,7 +9,7 @@ from trio_dynomite.client.errors import DataError
 from trio_dynomite.client.options import PORT, Options, make_options, parse_url
 from trio_dynomite.config import load
 from trio_dynomite.config.reaching import client_ports, client_tls
-from trio_dynomite.migration.credentials import secret_in
+from trio_dynomite.config.secrets import secret_in
 from trio_dynomite.migration.entries import MigrationError
 
 _REDIS_PORT = 6379
@@ -59,4 +59,4 @@ def _of_configuration(path: Path) -> Options:
     settings = load(path, os.environ)
     ports = client_ports(settings)
     options = Options(seeds=ports.addresses, **(client_tls(settings, _can_read) if ports.has_tls else {}))
-    return evolve(options, password=secret_in(path, "access", "requirepass") or "")
+    return evolve(options, password=secret_in(path, os.environ, "access", "requirepass") or "")
