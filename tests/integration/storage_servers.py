@@ -122,14 +122,6 @@ async def _keep(kind: str, path: Path) -> None:
         print(server.pid, flush=True)
 
 
-def is_alive(pid: int) -> bool:
-    """Does the process run? One that is dead and that nobody has waited for does not."""
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except FileNotFoundError:
-        return False
-
-
 def facts(node: LocalNode) -> dict[str, str]:
     """What INFO tells of the server; nothing while the node is between two lives."""
     try:

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.storage_servers import facts, is_alive, server_of
+from tests.integration.storage_servers import facts, server_of
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.processes import freeze, is_alive
 
 pytestmark = pytest.mark.integration
 
@@ -69,7 +70,7 @@ def test_no_loop_holds_where_a_write_waits_for_its_record(node: LocalNode, engin
 def test_a_server_that_stood_still_has_what_it_had(node: LocalNode) -> None:
     assert node.command("SET", "key", "value") == b"OK"
     server = server_of(node)
-    os.kill(server, signal.SIGSTOP)
+    freeze(server)
     wait_until(lambda: "is lost" in node.log_text(), "the node notices")
     os.kill(server, signal.SIGCONT)
     wait_until(lambda: facts(node).get("up") == "1", "the node serves again")
@@ -91,7 +92,7 @@ def test_it_ends_with_its_node(node: LocalNode) -> None:
 
 
 def test_a_node_that_waits_for_its_server_can_be_stopped(node: LocalNode) -> None:
-    os.kill(server_of(node), signal.SIGSTOP)
+    freeze(server_of(node))
     wait_until(lambda: "is lost" in node.log_text(), "the node notices")
     node.send_signal(signal.SIGTERM)
     assert node.process is not None

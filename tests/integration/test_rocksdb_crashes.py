@@ -6,11 +6,9 @@ TRIO_DYNOMITE_CRASHES."""
 import json
 import os
 import shutil
-import signal
 import subprocess
 import sys
 import time
-from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 
@@ -23,6 +21,7 @@ from tests.integration.rocks_writer import COUNTER, keyspace, opened
 from tests.rocks import faults
 from trio_dynomite.model import Level
 from trio_dynomite.storage.rocksdb.store import open_store
+from trio_dynomite.testing.processes import freeze
 from trio_dynomite.topology.partitioner import make
 
 pytestmark = pytest.mark.integration
@@ -69,15 +68,14 @@ class Machine:
             assert writer.stdout is not None
             first = writer.stdout.readline()
             time.sleep(for_s)
-            writer.send_signal(signal.SIGSTOP)
-            wait_stopped(writer.pid)
-            self.freeze()
+            freeze(writer.pid)
+            self.copy_files()
             writer.kill()
             for line in [first, *writer.stdout]:
                 if line.endswith("\n"):
                     self.lengths, self.number = json.loads(line)
 
-    def freeze(self) -> None:
+    def copy_files(self) -> None:
         """Keep the files as they are now."""
         frozen = self.path.with_name("frozen")
         shutil.copytree(self.path, frozen)
@@ -89,20 +87,6 @@ class Machine:
         frozen.rename(self.path)
         for file in self.path.glob("*.log"):
             os.truncate(file, min(file.stat().st_size, self.lengths.get(file.name, 0)))
-
-
-def wait_stopped(pid: int) -> None:
-    """SIGSTOP stops all threads of a process soon."""
-    for _ in range(1000):
-        states = {stat.read_text().rpartition(")")[2].split()[0] for stat in stats(pid)}
-        if states == {"T"}:
-            return
-        time.sleep(0.001)
-    raise AssertionError(f"threads of {pid} are in {states}")
-
-
-def stats(pid: int) -> Iterator[Path]:
-    return Path(f"/proc/{pid}/task").glob("*/stat")
 
 
 @pytest.mark.parametrize("seed", range(CRASHES))

@@ -12,7 +12,7 @@ import pytest
 import trio
 from attrs import define
 
-from tests.integration.storage_servers import Events, asked, connection, is_alive, managed
+from tests.integration.storage_servers import Events, asked, connection, managed
 from tests.servers import CHOSEN, MEMCACHED, REDIS, VALKEY, program
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.hub.hub import Hub
@@ -22,6 +22,7 @@ from trio_dynomite.storage.servers.folder import ServerFolder
 from trio_dynomite.storage.servers.handshake import packed
 from trio_dynomite.storage.servers.managed import ManagedServer
 from trio_dynomite.storage.servers.pipe import LOST
+from trio_dynomite.testing.processes import freeze, is_alive
 
 pytestmark = pytest.mark.integration
 ROOT = Path(__file__).parents[2]
@@ -140,7 +141,7 @@ async def test_a_server_that_stands_still_is_left_until_it_goes_on(kind: str, tm
         pid, pipe = it.server.pid, it.connection.pipe
         assert pid is not None
         assert pipe is not None
-        os.kill(pid, signal.SIGSTOP)
+        freeze(pid)
         replies: list[bytes] = []
         it.hub.turn(lambda: pipe.send(GET[kind][0], replies.append))
         await it.events.wait("down: the server was silent")
@@ -149,7 +150,7 @@ async def test_a_server_that_stands_still_is_left_until_it_goes_on(kind: str, tm
         os.kill(pid, signal.SIGCONT)
         await it.events.wait("up", 2)
         assert it.server.pid == pid
-        os.kill(pid, signal.SIGSTOP)
+        freeze(pid)
     assert not is_alive(pid), "one that stands still is ended, too"
 
 

@@ -31,6 +31,7 @@ from attrs import define, field
 
 from trio_dynomite.config.nodes import ABOVE
 from trio_dynomite.errors import DynomiteError
+from trio_dynomite.testing.processes import freeze
 
 HOST = "127.0.0.1"
 POLL_S = 0.02
@@ -186,7 +187,8 @@ class LocalNode:
 
     def freeze(self) -> None:
         """Pause the process with SIGSTOP: its connections stay open, but it does not answer."""
-        self.send_signal(signal.SIGSTOP)
+        if self.is_running:
+            freeze(self.pid)
 
     def thaw(self) -> None:
         """Resume the process after `freeze`."""
