@@ -11,7 +11,8 @@ import pytest
 
 from tests.sim.planting import find
 from trio_dynomite.coordinator.blocking.blocked import Blocked
-from trio_dynomite.coordinator.replication.quorum import Comparison, VerifiedWrite
+from trio_dynomite.coordinator.replication.comparison import Comparison
+from trio_dynomite.coordinator.replication.quorum import VerifiedWrite
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.data import effect, elements, record

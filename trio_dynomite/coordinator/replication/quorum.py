@@ -1,29 +1,20 @@
-"""Quorum reads: compare digests, repair differences, then answer.
+"""Requests whose reply waits for a comparison of replicas.
 
-This node's copy gives the reply. As many other replicas as the level needs are asked for the digest of the
-keys. If all digests are equal, the reply is sent (after reading again, if newer writes have arrived).
-Otherwise the records that differ are fetched and merged here, and sent back to these replicas. When they have
-acknowledged, the reply is made from the merged records. So a value that was read once is on a quorum, and no
-later quorum read returns an older one.
-
-Writes at `DC_SAFE_QUORUM` and `DC_EACH_SAFE_QUORUM` end with the same comparison: their reply means that a
-quorum (in each datacenter) has equal records.
+These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUORUM` and `DC_EACH_SAFE_QUORUM`.
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.forwarding import forward
+from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.model import Level
-from trio_dynomite.peers.batch import Batch, Waiter, nothing_done
-from trio_dynomite.peers.link import LATE, LOST, Link
-from trio_dynomite.peers.packed import encode_effects
-from trio_dynomite.peers.peer import Peer
+from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -31,180 +22,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
-
-
-@define(eq=False)
-class Comparison:
-    """Gives this node and enough other replicas the same records of some keys."""
-
-    engine: Engine
-    route: Route
-    level: Level
-    keys: list[bytes]
-    waiter: Waiter = field(init=False)
-    reply: bytes = b""
-    """The reply if all digests are equal."""
-    size: int = 0
-    """The bytes of the reply while it waits."""
-    compared: list[Peer] = field(factory=list)
-    differing: list[Peer] = field(factory=list)
-    is_outdated: bool = False
-    """Whether newer writes had arrived when the digests were compared."""
-    waiting_for: int = 0
-    is_over: bool = False
-
-    def begin(self, waiter: Waiter, compared: list[Peer]) -> None:
-        """Ask these replicas for digests."""
-        self.waiter = waiter
-        self.size = len(self.reply)
-        self.engine.load.begin(self.size)
-        self.engine.watch(self)
-        self.engine.store.pin(self.keys)
-        self._ask_all(compared)
-
-    def _ask_all(self, compared: list[Peer]) -> None:
-        self.compared = compared
-        self.waiting_for = len(compared)
-        for peer in compared:
-            self._ask(peer)
-
-    @property
-    def _what(self) -> bytes | list[bytes]:
-        """The keys, in the form in which a digest is requested."""
-        return self.keys[0] if len(self.keys) == 1 else self.keys
-
-    def _ask(self, peer: Peer) -> None:
-        assert peer.link is not None
-        peer.link.ask_digest(self._what, lambda theirs, ours: self._compared(peer, theirs, ours))
-
-    def _compared(self, peer: Peer, theirs: int | None, ours: int) -> None:
-        if self.is_over:
-            return
-        if peer not in self.compared:
-            return  # it was late, and another was asked in its place
-        if theirs is None or theirs == LATE:
-            self._replace(peer, is_late=theirs is not None)
-            return
-        if theirs != ours:
-            self.differing.append(peer)
-        elif not self.is_reply_of(ours):
-            self.is_outdated = True
-        self._one_less(self._all_compared)
-
-    def _replace(self, lost: Peer, *, is_late: bool) -> None:
-        """Ask another replica: this one has disconnected, or is late. Fail if there is none."""
-        spare = [peer for peer in self._spares() if peer.node.datacenter == lost.node.datacenter]
-        if spare:
-            self.compared[self.compared.index(lost)] = spare[0]
-            self._ask(spare[0])
-        elif is_late:
-            return
-        elif self.route.is_changing:
-            self.try_again(f"{self.level.name}: the ring has changed meanwhile")
-        else:
-            self._fail(f"{self.level.name}: {lost.name} is down, and no other replica can take its place")
-
-    def _spares(self) -> list[Peer]:
-        others = [peer for peer in self.route.everywhere() if peer not in self.compared]
-        return [peer for peer in others if self.route.knows(peer)]
-
-    def _one_less(self, then: Any) -> None:
-        self.waiting_for -= 1
-        if not self.waiting_for:
-            then()
-
-    def _all_compared(self) -> None:
-        if not self.differing:
-            self._agreed()
-            return
-        self.engine.read_repairs += 1
-        self.waiting_for = len(self.differing)
-        for peer in self.differing:
-            if peer.link is None:
-                self._fail(f"{self.level.name}: {peer.name} went away during a repair")
-                return
-            peer.link.fetch(self.keys, self._fetched)
-
-    def _agreed(self) -> None:
-        """Answer: all replicas are equal. If the reply is outdated, read and compare again."""
-        if not self.is_outdated:
-            self._finish(self.reply)
-            return
-        compared = self.route.compared(self.level)
-        if len(compared) < len(self.compared):
-            self._fail(f"{self.level.name}: a replica went away meanwhile")
-            return
-        self.is_outdated = False
-        self.reply = self.answer()
-        self._ask_all(compared)
-
-    def _fetched(self, answer: Any) -> None:
-        if self.is_over:
-            return
-        if answer is LOST:
-            self._fail(f"{self.level.name}: a replica went away during a repair")
-            return
-        self.engine.replica.merge_records(answer[0])
-        self._one_less(self._send_back)
-
-    def _send_back(self) -> None:
-        """Send the merged records to all replicas that were asked."""
-        effects = self.engine.replica.records_of(self.keys)
-        self.reply = self.answer()
-        links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]
-        batch = Batch(effects, on_settled=self._sent_back)
-        if len(links) < len(self.compared):
-            self._fail(f"{self.level.name}: a replica went away during a repair")
-        else:
-            self._send(links, batch)
-
-    def _send(self, links: list[Link], batch: Batch) -> None:
-        origin = self.engine.node.id
-        body = encode_effects(origin, batch.effects)
-        for link in links:
-            link.send_effects(body, batch, origin, batch.effects)
-
-    def _sent_back(self, complete: bool) -> None:
-        if self.is_over:
-            return
-        if complete:
-            self._finish(self.reply)
-        else:
-            self._fail(f"{self.level.name}: a replica went away during a repair")
-
-    def try_again(self, reason: str) -> None:
-        """End a comparison that failed because the ring has changed."""
-        self._fail(reason)
-
-    def answer(self) -> bytes:
-        """Return the reply from this node's records."""
-        raise NotImplementedError
-
-    def is_reply_of(self, digest: int) -> bool:
-        """Whether the reply was made from records with this digest."""
-        raise NotImplementedError
-
-    def expire(self) -> None:
-        """Fail: the deadline has passed."""
-        if not self.is_over:
-            self._fail(f"{self.level.name}: not enough replicas answered in time")
-
-    def _fail(self, reason: str) -> None:
-        self._finish(self.failure(reason))
-
-    def failure(self, reason: str) -> bytes:
-        """Return the error reply for `reason`."""
-        raise NotImplementedError
-
-    def _finish(self, reply: bytes) -> None:
-        self._end()
-        self.waiter.done(reply)
-
-    def _end(self) -> None:
-        self.is_over = True
-        self.engine.load.end(self.size)
-        self.reply = b""  # its deadline keeps this object for a while
-        self.engine.store.unpin(self.keys)
 
 
 @define(eq=False)

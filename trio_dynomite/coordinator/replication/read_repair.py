@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.coordinator.replication.quorum import Comparison
+from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.model import Level
 from trio_dynomite.peers.peer import Peer
 
