@@ -5,10 +5,14 @@ keys. If all digests are equal, the reply is sent (after reading again, if newer
 Otherwise the records that differ are fetched and merged here, and sent back to these replicas. When they have
 acknowledged, the reply is made from the merged records. So a value that was read once is on a quorum, and no
 later quorum read returns an older one.
+
+Between replicas, a write on its way looks like a difference. Only the primary compares in the order of its
+writes. So other replicas do not repair large values: they pass the read to the primary.
 """
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -22,6 +26,9 @@ from trio_dynomite.peers.peer import Peer
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.routing.routes import Route
+
+_LARGE_BYTES = 16 << 10
+"""A value of this size in memory costs more to exchange than a request to the primary."""
 
 
 @define(eq=False)
@@ -41,7 +48,11 @@ class Comparison:
     differing: list[Peer] = field(factory=list)
     is_outdated: bool = False
     """Whether newer writes had arrived when the digests were compared."""
+    has_agreed: bool = False
+    """Whether the digests were equal before. This node has had all earlier writes since, so a second reply is
+    never outdated, and constant writes cannot starve a read."""
     waiting_for: int = 0
+    deadline_s: float = 0.0
     is_over: bool = False
 
     def begin(self, waiter: Waiter, compared: list[Peer]) -> None:
@@ -49,7 +60,7 @@ class Comparison:
         self.waiter = waiter
         self.size = len(self.reply)
         self.engine.load.begin(self.size)
-        self.engine.watch(self)
+        self.deadline_s = self.engine.watch(self)
         self.engine.store.pin(self.keys)
         self._ask_all(compared)
 
@@ -66,19 +77,21 @@ class Comparison:
 
     def _ask(self, peer: Peer) -> None:
         assert peer.link is not None
-        peer.link.ask_digest(self._what, lambda theirs, ours: self._compared(peer, theirs, ours))
+        # Our digest includes all writes of this turn. If they were held back, the peer would seem to differ.
+        self.route.batch.is_urgent = True
+        peer.link.ask_digest(self._what, partial(self._compared, self.compared, peer))
 
-    def _compared(self, peer: Peer, theirs: int | None, ours: int) -> None:
+    def _compared(self, asked: list[Peer], peer: Peer, theirs: int | None, ours: int) -> None:
         if self.is_over:
             return
-        if peer not in self.compared:
+        if asked is not self.compared or peer not in asked:
             return  # it was late, and another was asked in its place
         if theirs is None or theirs == LATE:
             self._replace(peer, is_late=theirs is not None)
             return
         if theirs != ours:
             self.differing.append(peer)
-        elif not self.is_reply_of(ours):
+        elif not (self.has_agreed or self.is_reply_of(ours)):
             self.is_outdated = True
         self._one_less(self._all_compared)
 
@@ -107,7 +120,24 @@ class Comparison:
     def _all_compared(self) -> None:
         if not self.differing:
             self._agreed()
-            return
+        elif (primary := self._primary_link()) is not None and self._has_large_value():
+            self.leave_to_primary(primary)
+        else:
+            self._repair()
+
+    def _primary_link(self) -> Link | None:
+        """Return the link to the primary, if that is another node and answers reads."""
+        route, primary = self.route, self.route.primary
+        return primary.link if primary is not None and route.is_away and route.knows(primary) else None
+
+    def _has_large_value(self) -> bool:
+        return max(map(self.engine.replica.weight_of, self.keys)) > _LARGE_BYTES
+
+    def leave_to_primary(self, link: Link) -> None:
+        """Leave a large value that differs to the primary. By default it is repaired here all the same."""
+        self._repair()
+
+    def _repair(self) -> None:
         self.engine.read_repairs += 1
         self.waiting_for = len(self.differing)
         for peer in self.differing:
@@ -121,11 +151,15 @@ class Comparison:
         if not self.is_outdated:
             self._finish(self.reply)
             return
+        self.has_agreed = True
+        self._compare_again()
+
+    def _compare_again(self) -> None:
         compared = self.route.compared(self.level)
         if len(compared) < len(self.compared):
             self._fail(f"{self.level.name}: a replica went away meanwhile")
             return
-        self.is_outdated = False
+        self.is_outdated, self.differing = False, []
         self.reply = self.answer()
         self._ask_all(compared)
 

@@ -5,17 +5,19 @@ These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUOR
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.forwarding import forward
 from trio_dynomite.coordinator.replication.comparison import Comparison
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.model import Level
 from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.protocol.replies import error
+from trio_dynomite.peers.link import LOST, Link
+from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
@@ -34,6 +36,7 @@ class QuorumRead(Comparison):
     lanes: Lanes | None = field(kw_only=True)
     seen: int = 0
     """The digest of the records that the reply was made from."""
+    has_asked_primary: bool = False
 
     @classmethod
     def start(cls, engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -54,6 +57,27 @@ class QuorumRead(Comparison):
         reply = self.engine.execute(self.row, self.args, self.resp)
         self.seen = self.engine.replica.digest_of(self._what)
         return reply
+
+    def leave_to_primary(self, link: Link) -> None:
+        """Have the primary serve the read at the same level, unless that has failed before."""
+        # An internal command such as PROBE must bring this node's copy up to date.
+        if self.has_asked_primary or self.args[0] in INTERNAL:
+            self._repair()
+            return
+        self.has_asked_primary = True
+        self.engine.forwarded += 1
+        group = (self.level, self.level, self.resp, [self.args], 0, 0, False)
+        link.serve(group, self._primary_answered, self.deadline_s, writes=False)
+
+    def _primary_answered(self, replies: Any, clock: int = 0) -> None:
+        if self.is_over:
+            return
+        if replies is not LOST and replies is not None and not is_error(replies[0]):
+            self._finish(replies[0])
+        elif self.route.serves and not self.route.is_changing:
+            self._compare_again()
+        else:
+            self.try_again(f"{self.level.name}: the ring has changed meanwhile")
 
     def try_again(self, reason: str) -> None:
         """Route the read again."""
@@ -152,7 +176,6 @@ class VerifiedWrite(WriteReply):
             return reply
         if not batch.effects:
             return confirm(engine, route, row, args, caller, reply)
-        batch.is_urgent = True
         write = cls(engine, route, caller.write_level, row.keys(args), stint=route.stint)
         compared = route.compared(write.level)
         if not compared:

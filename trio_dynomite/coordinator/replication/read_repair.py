@@ -19,6 +19,7 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.peers.link import Link
 
 UNDER_WAY_MAX = 100
 
@@ -65,6 +66,10 @@ class Background(Comparison):
     def failure(self, reason: str) -> bytes:
         """Leave the keys to anti-entropy."""
         return b""
+
+    def leave_to_primary(self, link: Link) -> None:
+        """Leave the keys to the primary's own comparisons, and to anti-entropy."""
+        self._finish(b"")
 
     def _replace(self, lost: Peer, *, is_late: bool) -> None:
         self._fail(f"{lost.name} went away")
