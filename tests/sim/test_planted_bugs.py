@@ -1,7 +1,7 @@
 """Do the judges see anything? Each test breaks one mechanism, and short storms must find it.
 
-Most are found by the first forty seeds, all within 250. The seed that found each stands beside it and is
-tried first; `pytest -s` tells which finds it now.
+Most are found by the first forty seeds; `tally_on_any_base` may need `PLANTED_SEEDS=2000`. The seed that
+found each stands beside it and is tried first; `pytest -s` tells which finds it now.
 """
 
 from collections.abc import Callable
@@ -184,7 +184,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (lead_without_agreement, "storm", 12),
         (deliver_no_hints, "storm", 0),
         (remove_without_a_tombstone, "storm", 0),
-        (tally_on_any_base, "parted", 121),
+        (tally_on_any_base, "parted", 794),
         (patch_any_parent, "parted", 0),
         (forget_an_elements_digest, "storm", 0),
         (tell_a_transaction_in_two_frames, "storm", 17),

@@ -12,12 +12,14 @@ from trio_dynomite.testing.sim_node import starve
 from trio_dynomite.testing.simulation import Simulation
 
 SECONDS = 15.0
+REQUEST_S = 10.0
+"""Each step of a request can meet a pause of almost a second, so the default would end some of them."""
 WRONG = ("peer.down", "peer.limbo", "clock.off", "node.state")
 
 
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(10))
 def test_nodes_that_starve_together_only_become_slow(seed: int) -> None:
-    simulation = Simulation(evolve(layout([1, 1, 1]), timeouts=Timeouts()), seed)
+    simulation = Simulation(evolve(layout([1, 1, 1]), timeouts=Timeouts(request=REQUEST_S)), seed)
     simulation.start()
     replies: list[bytes] = []
     rng = random.Random(seed)
