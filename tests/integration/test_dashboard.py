@@ -39,7 +39,8 @@ def browser() -> Iterator[Any]:
 class Dashboard:
     """The page of a node, and what that node answers."""
 
-    def __init__(self, browser: Any, **options: Any) -> None:
+    def __init__(self, browser: Any, origin: str = ORIGIN, **options: Any) -> None:
+        self.origin = origin
         self.answer: dict[str, Any] | None = None
         """The cluster's document; None: the node does not answer."""
         self.position = 0
@@ -56,7 +57,7 @@ class Dashboard:
         self.context.route("**/*", self._reply)
 
     def _reply(self, route: Any) -> None:
-        path = route.request.url.removeprefix(ORIGIN).partition("?")[0]
+        path = route.request.url.removeprefix(self.origin).partition("?")[0]
         if path.startswith("api/") and self.answer is None:
             route.abort("connectionrefused")
         elif path.startswith("api/") and self.token not in (route.request.headers.get("authorization") or ""):
@@ -72,7 +73,7 @@ class Dashboard:
     def show(self, answer: dict[str, Any], fragment: str = "") -> Any:
         """Open the page over a document."""
         self.answer = answer
-        self.page.goto(ORIGIN + fragment)
+        self.page.goto(self.origin + fragment)
         self.page.locator("main").wait_for()
         return self.page
 
@@ -173,8 +174,17 @@ def test_unknown_values_are_dashes(dashboard: Dashboard) -> None:
         assert not {"null", "undefined", "NaN"} & set(text.replace('"', " ").split())
 
 
-def test_a_node_that_stops_answering(open_page: Open) -> None:
-    dashboard = open_page()
+@pytest.mark.parametrize(
+    ("origin", "links"),
+    [
+        (ORIGIN, ["http://10.0.0.2:8002/", "http://10.0.0.3:8003/"]),
+        ("https://node1.example:8001/", ["https://10.0.0.2:8002/", "https://10.0.0.3:8003/"]),
+        ("https://node1.example:8443/", ["https://10.0.0.2:8443/", "https://10.0.0.3:8443/"]),
+    ],
+    ids=["plain", "admin_port with TLS", "admin_tls_port"],
+)
+def test_a_node_that_stops_answering(open_page: Open, origin: str, links: list[str]) -> None:
+    dashboard = open_page(origin=origin)
     nodes = [node(f"node{at}", rack=f"r{at}", host=f"10.0.0.{at}", admin_port=8000 + at) for at in (1, 2, 3)]
     page = dashboard.show(document(*nodes))
     dashboard.answer = None
@@ -184,7 +194,7 @@ def test_a_node_that_stops_answering(open_page: Open) -> None:
     dashboard.sees("h1", "ago every key could be read and written.")
     assert page.locator("html").get_attribute("data-tone") == "lost"
     others = page.locator("#verdict p a").evaluate_all("links => links.map(link => link.href)")
-    assert others == ["http://10.0.0.2:8002/", "http://10.0.0.3:8003/"]
+    assert others == links
 
     dashboard.answer = document(*nodes)
     page.clock.run_for(2000)

@@ -70,13 +70,18 @@ export function wordOf(node) {
   return node.clock_is_off ? "clock is off" : (WORDS[node.state] ?? "serving");
 }
 
-/** The address of the dashboard that a node serves itself; null without an admin port. */
+/** The address of the dashboard that a node serves itself; null if it has none, or its port is unknown. */
 export function homeOf(node) {
-  if (!node.admin_port) return null;
+  const own = nodeOf(page.doc.answered_by);
   // This page may have come through another name of its machine, which the reader can reach.
-  const isHere = node.host === nodeOf(page.doc.answered_by)?.host && !page.isSaved;
+  const isHere = node.host === own?.host && !page.isSaved;
+  // Nodes do not announce their admin_tls_port. On other machines it is usually the same.
+  const pagePort = Number(location.port || 443);
+  const isTlsPort = location.protocol === "https:" && pagePort !== own?.admin_port && !page.isSaved;
+  const port = isTlsPort ? !isHere && pagePort : node.admin_port;
+  if (!port) return null;
   const host = isHere ? location.hostname : node.host.includes(":") ? `[${node.host}]` : node.host;
-  return `${location.protocol}//${host}:${node.admin_port}/`;
+  return `${location.protocol}//${host}:${port}/`;
 }
 
 export const link = name => h`<a href="#node=${encodeURIComponent(name)}">${name}</a>`;
