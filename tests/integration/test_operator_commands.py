@@ -42,19 +42,13 @@ def test_a_night_of_an_operator(cluster: LocalCluster, typed: Typed, tmp_path: P
     assert (tmp_path / "node2" / "snapshot").exists()
 
     assert "It is safe to" in human("drain", "node2")
-    assert typed("status", file)[1].splitlines()[2].split("\t")[:5] == [
-        "node2",
-        "dc1",
-        "rack2",
-        "up",
-        "STANDBY",
-    ]
+    wait_until(lambda: "\nnode2\tdc1\track2\tup\tSTANDBY\t" in typed("status", file)[1], "node2 stands by")
     assert typed("drain", "node1", file)[0] == 1, "a quorum needs it"
     assert "node2 is serving again." in human("drain", "node2", "--undo")
 
     cluster["node3"].kill()
     wait_until(lambda: "node3 is down" in human("status"), "one is down")
-    assert typed("status", file)[0] == 1
+    wait_until(lambda: typed("status", file)[0] == 1, "the others have taken over its keys")
     cluster["node1"].command("SET", "key", "value")
     wait_until(lambda: "node3 is down since" in human("hints"), "somebody is owed something")
 
