@@ -162,15 +162,14 @@ class Jobs:
 
 @define(eq=False)
 class Cache:
-    """What one program has read of the strings of `Calls`, and was not told to forget."""
+    """The strings of `Calls` that one program has read, and that were not invalidated since."""
 
     calls: Calls
     client: Client
     name: str = "cache"
     held: dict[bytes, bytes | None] = field(factory=dict)
     _asked: bytes = b""
-    _number: int = 0
-    """Of the connection on which all that was read."""
+    _is_tracking: bool = False
     _is_busy: bool = False
 
     def names(self) -> Iterator[str]:
@@ -178,30 +177,41 @@ class Cache:
         return iter(())
 
     async def step(self, client: Client) -> None:
-        """Read a key that is not known, on a connection of its own."""
-        missing = [key for key in self.calls.histories if key not in self.held]
-        if self._is_busy or not missing:
+        """On a connection of its own, read a key that is not cached, or else receive invalidations."""
+        if self._is_busy:
             return
         self._is_busy = True
+        self.client.count = client.count
         try:
-            if await self._is_connected():
-                self._asked = key = self.calls.rng.choice(missing)
-                [value] = await self.client.ask_all([(b"GET", key)], 4.0)
-                if self._asked == key and (value is None or isinstance(value, bytes)):
-                    self.held[key] = value
+            if not self._is_tracking:
+                await self._track()
+            missing = [key for key in self.calls.histories if key not in self.held]
+            if missing and self._is_tracking:
+                await self._read(self.calls.rng.choice(missing))
+            else:
+                await self._ask(b"PING")
         finally:
             self._is_busy = False
 
-    async def _is_connected(self) -> bool:
-        if not await self.client.connect():
-            self.held.clear()
-            return False
-        if self.client.number != self._number:
-            self._number = self.client.number
-            self.held.clear()
+    async def _track(self) -> None:
+        if await self.client.connect():
             self.client.on_push = self._heard
-            await self.client.ask_all([(b"HELLO", b"3"), (b"CLIENT", b"TRACKING", b"ON")], 4.0)
-        return True
+            await self._ask(b"HELLO", b"3")
+            self._is_tracking = await self._ask(b"CLIENT", b"TRACKING", b"ON") == b"OK"
+
+    async def _read(self, key: bytes) -> None:
+        self._asked = key
+        value = await self._ask(b"GET", key)
+        if self._asked == key and (value is None or isinstance(value, bytes)):
+            self.held[key] = value
+
+    async def _ask(self, *request: bytes) -> Any:
+        """Return the reply. Drop all values if the connection has ended: invalidations are lost with it."""
+        [reply] = await self.client.ask_all([request], 4.0)
+        if reply is LOST:
+            self._is_tracking = False
+            self.held.clear()
+        return reply
 
     def _heard(self, message: Any) -> None:
         kind, keys = message
@@ -211,14 +221,13 @@ class Cache:
                 self._asked = b"" if key == self._asked else self._asked
 
     async def check(self, node: Asker) -> list[str]:
-        """What it still holds is what is there."""
-        held = dict(self.held) if await self._is_connected() else {}
-        await self.client.ask_all([(b"PING",)], 4.0)  # what it was told meanwhile comes before the answer
-        wrong = []
-        for key, value in held.items():
-            if key in self.held and (there := await node.ask("GET", key)) != value:
-                wrong.append(f"STALE in a cache: {value!r} of {key!r}, which is {there!r}")
-        return wrong
+        """Check that the cache contains only current values."""
+        await self._ask(b"PING")  # pending invalidations arrive before the reply
+        return [
+            f"STALE in a cache: {value!r} of {key!r}, which is {there!r}"
+            for key, value in self.held.items()
+            if (there := await node.ask("GET", key)) != value
+        ]
 
 
 def _value() -> bytes:
