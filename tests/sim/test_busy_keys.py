@@ -1,13 +1,15 @@
 """Quorum requests for a large collection that is being written: writes on their way cause no repair."""
 
 from collections.abc import Callable
+from typing import Any
 
 import pytest
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.settings import Repair
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.client import Client
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -120,3 +122,28 @@ def test_the_replica_repairs_if_the_primary_dies_with_the_read() -> None:
     cluster.crash(primary)
     cluster.run_for(2.0)
     assert list(map(parsed, replies)) == [SIZE + 1]
+
+
+@pytest.mark.parametrize("command", [b"SCARD", b"SUNION"])
+@pytest.mark.parametrize(
+    ("level", "state"),
+    [(QUORUM, NodeState.NORMAL), (QUORUM, NodeState.STANDBY), (Level.DC_ONE, NodeState.STANDBY)],
+)
+def test_a_reply_that_is_older_than_the_own_copy_is_not_cached(
+    level: Level, state: NodeState, command: bytes
+) -> None:
+    """The own copy has the write already, so it will not change when the other replicas get it."""
+    cluster, (*_, reader) = start()
+    node = cluster.nodes[reader]
+    node.turn(lambda: node.engine.set_state(state))
+    add_only_on(cluster, (reader,))
+    received: list[Any] = []
+    connection = Connection.open(node, level, received.append)
+    connection.send([(b"HELLO", b"3"), (b"CLIENT", b"TRACKING", b"ON", b"NOLOOP")], [repr] * 2)
+    cluster.run_for(1.0)
+    others = [b"other%d" % at for at in range(10) if command == b"SUNION"]
+    connection.send([(command, b"k", *others)], [received.append])
+    cluster.run_for(1.0)
+    reply, *pushes = received
+    is_current = reply == SIZE + 1 if command == b"SCARD" else b"missed" in reply
+    assert is_current or [b"invalidate", [b"k"]] in pushes

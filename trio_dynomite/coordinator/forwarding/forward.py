@@ -136,6 +136,8 @@ class Forward(Request):
 
     def _send(self, lane: Lane, peer: Peer) -> None:
         self.engine.forwarded += 1
+        if not self.row.write and self.route.is_replica and not self.route.serves:
+            self.engine.written_keys.read_elsewhere(self.row, self.args)
         self.is_ordered = self.row.write or lane.under_way > 0
         if self.is_ordered:
             lane.sent(peer)

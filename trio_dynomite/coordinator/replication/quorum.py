@@ -66,6 +66,7 @@ class QuorumRead(Comparison):
             return
         self.has_asked_primary = True
         self.engine.forwarded += 1
+        self.engine.written_keys.read_elsewhere(self.row, self.args)
         group = (self.level, self.level, self.resp, [self.args], 0, 0, False)
         link.serve(group, self._primary_answered, self.deadline_s, writes=False)
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.blocking.blocking import Blocking
     from trio_dynomite.peers.batch import Waiter
     from trio_dynomite.storage.store import Store
@@ -31,6 +32,7 @@ class WrittenKeys:
     """Called at the end of a turn in which slots were flushed."""
     _noticed: int = 0
     """How many of this turn's keys were handled already; -1 while commands are being called."""
+    _read_elsewhere: list[bytes] = field(factory=list)
 
     def listen(self) -> None:
         """Start to list written keys."""
@@ -66,6 +68,13 @@ class WrittenKeys:
         if own and self.on_own is not None:
             self.on_own(waiter, own)
 
+    def read_elsewhere(self, row: Row, args: list[bytes]) -> None:
+        """Invalidate the keys of a read that another replica answers, although this node has a copy.
+
+        This copy may be newer than the reply. Then no later write here would invalidate the reply."""
+        if self.listeners:
+            self._read_elsewhere += row.keys(args)
+
     def end_turn(self) -> None:
         """Notify the listeners."""
         self.notice()
@@ -76,6 +85,7 @@ class WrittenKeys:
             blocking.wake(list(blocking.room.queues))
             self.on_flushed()
         store.written = None if not self.listeners and blocking.is_quiet else []
-        if written:
+        keys, self._read_elsewhere = [*(written or ()), *self._read_elsewhere], []
+        if keys:
             for listener in list(self.listeners):
-                listener(written)
+                listener(keys)
