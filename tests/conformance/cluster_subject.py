@@ -13,7 +13,7 @@ from random import Random
 
 from attrs import define
 
-from tests.conformance.compare import Request, assert_same, planted, settled
+from tests.conformance.compare import Request, assert_same, comparable, planted
 from tests.conformance.draws import assert_same_draw, draws
 from tests.conformance.families import KEYS_OF_ALL
 from tests.conformance.oracle import Connection
@@ -149,7 +149,7 @@ def _agree(subject: ClusterSubject, keys: list[bytes]) -> bool:
 def state(copy: Callable[..., bytes], key: bytes) -> list[object]:
     """All that a server holds at a key."""
     requests = [*readings(copy, key), (b"PEXPIRETIME", key)]
-    return [settled(request, copy(*request)) for request in requests]
+    return [comparable(request, copy(*request)) for request in requests]
 
 
 def readings(copy: Callable[..., bytes], key: bytes) -> list[Request]:

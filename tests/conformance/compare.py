@@ -74,7 +74,7 @@ def assert_same_exec(requests: list[Request], ours: bytes, theirs: bytes) -> Non
         assert ours == theirs, requests
 
 
-def settled(request: Request, reply: bytes) -> object:
+def comparable(request: Request, reply: bytes) -> object:
     """A reply in one form, whatever the order: equal where two copies of one cluster are."""
     if request[0].upper() in UNORDERED | PAIRED and reply[:1] in b"*%~":
         return in_order(request, reply)

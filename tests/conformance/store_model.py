@@ -24,7 +24,7 @@ from trio_dynomite.data.effect import (
     pack_record,
     unpack_record,
 )
-from trio_dynomite.data.merge import merge, settle, winnow
+from trio_dynomite.data.merge import drop_collected, merge, refresh_value
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
@@ -70,14 +70,14 @@ class Model:
         """Up to where what was dead has been forgotten."""
         return self.cutoffs.get(slot, 0)
 
-    def bar(self, slot: int) -> int:
+    def absent_at(self, slot: int) -> int:
         """The higher of both."""
         return max(self.floor(slot), self.cutoff(slot))
 
     def get(self, key: bytes) -> Record:
-        """The join of all facts; of an unknown key, that it was absent at the bar."""
+        """The join of all facts; of an unknown key, that it was absent."""
         if key not in self.facts:
-            return _absent(self.bar(self.slot_of(key)))
+            return _absent(self.absent_at(self.slot_of(key)))
         return reduce(merge, map(unpack_record, self.facts[key]))
 
     def keys(self, slot: int) -> list[bytes]:
@@ -128,7 +128,7 @@ class Model:
                 # Told again of a value that has expired, only a record has it back, until the next look.
                 seen, wanted = [pack_record(_expired(one, self.now_ms) or one) for one in (new, joined)]
                 assert seen == wanted, "an effect does what its record does"
-            self._add(key, fact, _absent(self.bar(slot)))
+            self._add(key, fact, _absent(self.absent_at(slot)))
         return True
 
     def join(self, key: bytes, record: Record, cutoff_there: int = 0) -> None:
@@ -136,8 +136,8 @@ class Model:
         slot = self.slot_of(key)
         base = _absent(self.floor(slot))
         if cutoff_there < self.cutoff(slot):
-            winnow(record, self.get(key), self.cutoff(slot))
-            base = _absent(self.bar(slot))
+            drop_collected(record, self.get(key), self.cutoff(slot))
+            base = _absent(self.absent_at(slot))
         self._add(key, record, base)
 
     def _add(self, key: bytes, fact: Record, base: Record) -> None:
@@ -172,7 +172,7 @@ class Model:
                 for element, cell in [*body.cells.items()]:
                     if _is_past(cell, cutoff):
                         body.forget(element, cell)
-                record = settle(record)
+                record = refresh_value(record)
             has_dead_cells = isinstance(body, Cells) and body.dead
             self._leave(key, record if has_dead_cells or not _is_past(record, cutoff) else None)
 
@@ -207,7 +207,7 @@ def _expired(record: Record, now_ms: int) -> Record | None:
     if 0 < record[EXPIRES] <= now_ms:
         return shell(record)
     body = record[COUNTS]
-    return settle(record) if isinstance(body, Cells) and body.sweep(now_ms) else None
+    return refresh_value(record) if isinstance(body, Cells) and body.sweep(now_ms) else None
 
 
 def _is_past(record: Record, cutoff: int) -> bool:

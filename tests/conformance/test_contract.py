@@ -306,7 +306,7 @@ class Contract(RuleBasedStateMachine):
                 )
             assert store.floors[slot] == model.floor(slot)
             assert store.cutoffs[slot] == model.cutoff(slot)
-            assert store.bars[slot] == model.bar(slot)
+            assert store.absent_at[slot] == model.absent_at(slot)
 
     def teardown(self) -> None:
         """Whatever is kept by difference is right in the end."""

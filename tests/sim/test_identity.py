@@ -32,7 +32,7 @@ def beside(simulation: Simulation, settings: Settings) -> Simulation:
 def keep(simulation: Simulation) -> None:
     """The records of all nodes outlive them."""
     for node in simulation.nodes.values():
-        node.engine.roster.identity.keepers = tuple(simulation.nodes)
+        node.engine.roster.identity.durable_nodes = tuple(simulation.nodes)
 
 
 @pytest.mark.parametrize("racks", [2, 3, 5])

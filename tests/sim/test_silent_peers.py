@@ -118,7 +118,7 @@ def test_where_disks_may_have_data_a_refused_connection_is_no_answer() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     node = simulation.nodes[A]
     node.start()
-    node.engine.roster.identity.keepers = tuple(simulation.nodes)
+    node.engine.roster.identity.durable_nodes = tuple(simulation.nodes)
     simulation.run_for(1.0)
     assert state(simulation, A) is NodeState.JOINING
     simulation.run_for(LONG_S)

@@ -24,7 +24,7 @@ def why_not_ready(engine: Engine) -> str:
         return ""
     if state is NodeState.INIT:
         return "starting: the node is opening its storage"
-    if state is NodeState.JOINING and engine.roster.identity.is_outcast:
+    if state is NodeState.JOINING and engine.roster.identity.is_refused:
         peer = next(peer for peer in engine.roster.peers.values() if peer.refusal)
         return f"refused by {peer.name}: {peer.refusal}"
     if state is NodeState.JOINING:

@@ -61,7 +61,7 @@ def load(
         remark(visible)
     _resolve_seeds_file(tree, folder)
     _resolve_certificates(tree, folder)
-    settings = settle(tree, problems)
+    settings = settings_of(tree, problems)
     if settings is None:
         raise ConfigError(str(path), tuple(_report(tree, problem) for problem in problems))
     return settings
@@ -130,7 +130,7 @@ _CHECKS: tuple[tuple[Callable[..., Iterable[Problem]], tuple[str, ...]], ...] = 
 """The checks, with the sections that each one needs."""
 
 
-def settle(tree: dict[str, Any], problems: list[Problem]) -> Settings | None:
+def settings_of(tree: dict[str, Any], problems: list[Problem]) -> Settings | None:
     """The settings in `tree`; None when `problems` has any, after all that are in the tree were added."""
     problems += [((key,), unknown(key, [*KEYS])) for key in tree if key not in KEYS]
     found: dict[str, Any] = {"nodes": _nodes(tree.get("nodes", []), problems)}

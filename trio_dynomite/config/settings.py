@@ -273,7 +273,7 @@ class Settings:
         return ENGINES[engine].outlives_node
 
     @property
-    def keepers(self) -> frozenset[str]:
+    def durable_nodes(self) -> frozenset[str]:
         """The names of the nodes whose records are there when they start again."""
         each = [(node.name, self.of_node(node.name)) for node in self.nodes]
         return frozenset(name for name, own in each if own.records_outlive_node or own.storage.snapshot_every)

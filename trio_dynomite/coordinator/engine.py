@@ -138,8 +138,8 @@ class Engine:
         if leap_ms > LEAP_MS:
             self.roster.clock_leapt()
         elif lapse_s > LAPSE_S:
-            self.roster.check_vouchers()
-        self.roster.wind_clock()
+            self.roster.check_leases()
+        self.roster.advance_clock()
         self.turn.run_waiting()
 
     def end(self) -> None:
@@ -172,9 +172,9 @@ class Engine:
         return self.deadlines.watch(operation, self.turn.mono_s, deadline_s)
 
     def was_late(self, late_s: float) -> None:
-        """Excuse peers and requests for a time in which this process itself did not run."""
+        """Extend the deadlines of peers and requests by a time in which this process did not run."""
         self.deadlines.lateness.add(late_s, self.turn.mono_s)
-        self.roster.excuse(late_s)
+        self.roster.extend_deadlines(late_s)
 
     def next_number(self) -> int:
         """Return a number that this run of the node has not used."""

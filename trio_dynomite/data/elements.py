@@ -7,7 +7,7 @@ of another type is replaced. A newer one stays, and its reset rises to the times
 from typing import Any
 
 from trio_dynomite.data.cells import SET, SORTED_SET, Cells
-from trio_dynomite.data.merge import merge, settle
+from trio_dynomite.data.merge import merge, refresh_value
 from trio_dynomite.data.record import (
     COUNTS,
     EXPIRES,
@@ -54,7 +54,7 @@ def apply(
         return None
     if stamp > body.made:
         body.made = stamp
-    return settle(record)
+    return refresh_value(record)
 
 
 def elements_of(kind: int, payload: Any) -> list[bytes]:

@@ -105,7 +105,7 @@ def _dated(mine: Record, theirs: Record, reset: int, value: Any, extra: Any) -> 
     return (reset, value, expiry, expires_ms, extra)
 
 
-def winnow(theirs: Record, mine: Record, cutoff: int) -> None:
+def drop_collected(theirs: Record, mine: Record, cutoff: int) -> None:
     """Remove cells from `theirs` that `mine` lacks and that are as old as the `cutoff`.
 
     They are dead, but the other replica has not collected their tombstones yet.
@@ -119,7 +119,7 @@ def winnow(theirs: Record, mine: Record, cutoff: int) -> None:
             body.forget(element, cell)
 
 
-def settle(record: Record) -> Record:
+def refresh_value(record: Record) -> Record:
     """`record` after its body was changed: it has a value as long as the body has elements."""
     stamp, value, expiry, expires_ms, body = record
     now = body.kind if body.live else None

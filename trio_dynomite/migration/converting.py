@@ -6,7 +6,7 @@ from typing import Any
 
 import tomli
 
-from trio_dynomite.config.load import settle
+from trio_dynomite.config.load import settings_of
 from trio_dynomite.config.security import SECRET_LEAST
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.config.text import read_text
@@ -54,6 +54,6 @@ def _checked(draft: Draft) -> Draft:
     tree = tomli.loads(draft.text())
     if "peers" in tree:
         tree["peers"]["secret"] = "x" * SECRET_LEAST  # its file does not exist yet; `draft.todo` says so
-    settle(tree, problems)
+    settings_of(tree, problems)
     draft.open = [f"{'.'.join(map(str, place))}: {message}" for place, message in problems]
     return draft

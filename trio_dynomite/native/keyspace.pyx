@@ -108,11 +108,11 @@ cdef class Keyspace:
         """Return the digest of a key's record. For an unknown key it is the timestamp max(floor, cutoff)
         of the slot."""
         cdef Entry* entry = self.table.find(slot, key, size)
-        cdef Stamp bar
+        cdef Stamp absent_at
         if entry != NULL:
             return _digest(self.table, entry)
-        bar = self.table.bars[slot]
-        return (bar.clock << 32) + bar.node
+        absent_at = self.table.absent_at[slot]
+        return (absent_at.clock << 32) + absent_at.node
 
     def digest_of(self, slots: list[int], keys: list[bytes]) -> int:
         """Return the joint digest of some keys (`Store.digest_of`)."""
@@ -196,7 +196,7 @@ cdef class Keyspace:
         counted it, too."""
         cdef Table table = self.table
         cdef Entry* entry = table.find(slot, key, size)
-        cdef Stamp stamp = table.bars[slot]
+        cdef Stamp stamp = table.absent_at[slot]
         cdef Count count = Count(self.origin.clock, self.origin.node, 0, 0), known
         cdef uint64_t change = 0
         cdef uint8_t[20] digits
@@ -344,14 +344,14 @@ cdef class Keyspace:
     ) except -1:
         """Merge one effect, as `storage.store.Store` does. Return 0 unless both sides are strings or
         absent."""
-        cdef Stamp bar = self.table.bars[slot]
+        cdef Stamp absent_at = self.table.absent_at[slot]
         cdef Entry* entry
         cdef const uint8_t* value = NULL
         cdef size_t value_size = 0
         cdef Date date
         if kind not in (PUT, COUNT, EXPIRE):
             return 0
-        if not _is_newer(clock, node, bar.clock, bar.node):
+        if not _is_newer(clock, node, absent_at.clock, absent_at.node):
             return 1  # older than the last flush, or than tombstones that were collected
         entry = self.table.find(slot, key, size)
         if entry != NULL and entry.form & IS_OBJECT:
@@ -381,7 +381,7 @@ cdef class Keyspace:
     ) except -1:
         """Merge the running total of an origin, if no other origin has counted the key."""
         cdef Table table = self.table
-        cdef Stamp base, stamp = table.bars[slot], origin
+        cdef Stamp base, stamp = table.absent_at[slot], origin
         cdef Count count = Count(0, 0, 0, 0), known
         cdef uint32_t fields = 0
         cdef uint64_t change = 0

@@ -58,7 +58,7 @@ cdef class Table:
     cdef int64_t* dead
     cdef int64_t* dated
     cdef uint64_t* dates
-    cdef Stamp* bars
+    cdef Stamp* absent_at
     cdef readonly bint is_numbered  # whether any name has ever had a database in it
 
     cdef Entry* find(self, int slot, const uint8_t* key, size_t size) noexcept

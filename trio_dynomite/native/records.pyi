@@ -27,5 +27,5 @@ class Dated(list[int]):
 class Dates(list[int]):
     def __init__(self, table: Table) -> None: ...
 
-class Bars(list[int]):
+class AbsentAt(list[int]):
     def __init__(self, table: Table) -> None: ...

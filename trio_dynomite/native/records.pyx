@@ -2,8 +2,8 @@
 
 Python code sees the same interface as that of `storage/memory.py`: for each slot, a mapping from key to
 record (`data/record.py`). Beside it are the digest sums, the numbers of tombstones, and the timestamps
-max(floor, cutoff) of the slots, called bars. Strings, tombstones, and counters with one origin need no Python
-object. Any other record is stored as its tuple.
+max(floor, cutoff) of the slots (`absent_at`). Strings, tombstones, and counters with one origin need no
+Python object. Any other record is stored as its tuple.
 
 The tables use Python's own hash of bytes. Its secret prevents attackers from choosing keys that collide.
 """
@@ -131,8 +131,8 @@ cdef class Table:
         self.dead = <int64_t*>PyMem_RawCalloc(SLOTS, sizeof(int64_t))
         self.dated = <int64_t*>PyMem_RawCalloc(SLOTS, sizeof(int64_t))
         self.dates = <uint64_t*>PyMem_RawCalloc(SLOTS, sizeof(uint64_t))
-        self.bars = <Stamp*>PyMem_RawCalloc(SLOTS, sizeof(Stamp))
-        if self.places == NULL or self.sums == NULL or self.dead == NULL or self.bars == NULL:
+        self.absent_at = <Stamp*>PyMem_RawCalloc(SLOTS, sizeof(Stamp))
+        if self.places == NULL or self.sums == NULL or self.dead == NULL or self.absent_at == NULL:
             raise MemoryError
         if self.dated == NULL or self.dates == NULL:
             raise MemoryError
@@ -147,7 +147,7 @@ cdef class Table:
         PyMem_RawFree(self.dead)
         PyMem_RawFree(self.dated)
         PyMem_RawFree(self.dates)
-        PyMem_RawFree(self.bars)
+        PyMem_RawFree(self.absent_at)
 
     cdef Entry* find(self, int slot, const uint8_t* key, size_t size) noexcept:
         """Return the entry of a key, or NULL."""
@@ -580,7 +580,7 @@ cdef class Dates:
 
 
 @cython.final
-cdef class Bars:
+cdef class AbsentAt:
     """The timestamp max(floor, cutoff), by slot. Keys without a record did not exist at that time."""
 
     cdef Table table
@@ -592,11 +592,11 @@ cdef class Bars:
         return SLOTS
 
     def __getitem__(self, int slot) -> int:
-        cdef Stamp stamp = self.table.bars[_checked(slot)]
+        cdef Stamp stamp = self.table.absent_at[_checked(slot)]
         return stamp_as_int(stamp.clock, stamp.node)
 
     def __setitem__(self, int slot, object value) -> None:
-        self.table.bars[_checked(slot)] = stamp_from_int(value)
+        self.table.absent_at[_checked(slot)] = stamp_from_int(value)
 
 
 cdef int _checked(int slot) except -1:

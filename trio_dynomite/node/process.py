@@ -102,7 +102,7 @@ class NodeProcess:
     is_normal: trio.Event = field(factory=trio.Event)
 
     def __attrs_post_init__(self) -> None:
-        keepers = self.settings.keepers
+        durable_nodes = self.settings.durable_nodes
         self.settings = settings = self.settings.of_node(self.name)
         self.engine = engine = build_engine(
             settings,
@@ -125,7 +125,8 @@ class NodeProcess:
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
         run_id = secrets.token_hex(20)
         identity = engine.roster.identity
-        identity.run, identity.keepers, identity.on_taken = int(run_id[:16], 16), keepers, self._on_taken
+        identity.run, identity.durable_nodes = int(run_id[:16], 16), durable_nodes
+        identity.on_taken = self._on_taken
         self.server = Server(
             engine,
             settings,

@@ -163,7 +163,7 @@ class PassthroughStore(Store):
         for request, reply in zip(requests, replies, strict=True):
             if reply[0] in ERRORS:
                 self._drop(request)
-        self.applied.settle(number)
+        self.applied.confirm(number)
 
     def _drop(self, request: bytes) -> None:
         """Delete the keys of a write that the primary's server accepted and ours refused."""

@@ -34,7 +34,7 @@ class Batch:
     acks: int = 0
     outstanding: int = 0
     """Replicas that have not acknowledged yet."""
-    on_settled: Callable[[bool], None] | None = None
+    on_done: Callable[[bool], None] | None = None
     """Called when no replica is outstanding, with whether all have acknowledged."""
     losses: int = 0
     is_hinted: bool = False
@@ -47,12 +47,12 @@ class Batch:
         if self.waiting:
             self._release()
         if not self.outstanding:
-            self._settled()
+            self._done()
 
-    def _settled(self) -> None:
+    def _done(self) -> None:
         self.effects = []  # the entry for its deadline keeps this object alive
-        if self.on_settled is not None:
-            self.on_settled(not self.losses)
+        if self.on_done is not None:
+            self.on_done(not self.losses)
 
     def _release(self) -> None:
         acks, waiting = self.acks, self.waiting
@@ -75,7 +75,7 @@ class Batch:
         self.waiting = [entry for entry in self.waiting if entry[0] <= possible]
         self._fail(failed)
         if not self.outstanding:
-            self._settled()
+            self._done()
 
     def expire(self) -> None:
         """Fail all waiting requests after their deadline."""

@@ -74,7 +74,7 @@ class Delivery:
             self._send(link, origin, effects, Batch(is_hinted=True))
         keys = hints.take(HINTS_A_FRAME, PAGE_BYTES, replica.weight_of)
         effects = replica.records_of(keys, hints.part_of)
-        batch = Batch(is_hinted=True, on_settled=lambda _: self._settled(peer, link))
+        batch = Batch(is_hinted=True, on_done=lambda _: self._done(peer, link))
         self._send(link, self.roster.node.id, effects, batch)
 
     def _may_send(self, peer: Peer) -> bool:
@@ -98,7 +98,7 @@ class Delivery:
         self._next_s = max(self._next_s, earliest_s) + len(body) / self.roster.settings.hints_rate
         link.send_effects(body, batch, origin, effects)
 
-    def _settled(self, peer: Peer, link: Link) -> None:
+    def _done(self, peer: Peer, link: Link) -> None:
         """Handle the acknowledgement, or the end of the link. Rejected frames were merged, too."""
         peer.is_delivering = False
         if link.is_closed:

@@ -73,7 +73,7 @@ class Identity:
     """0: this node sends no identity."""
     data: int = 0
     founders: Founders = frozenset()
-    keepers: Collection[str] = ()
+    durable_nodes: Collection[str] = ()
     """Names of nodes whose data outlives them. If there are any, a majority of these founds the cluster."""
     on_taken: Callable[[str], None] = lambda reason: None
     """Called when another node with this name is running."""
@@ -143,7 +143,7 @@ class Identity:
         `is_expected`: it has the address from this node's configuration."""
         if not claim.founders or not self.founders or claim.founders & self.founders:
             return None
-        if is_expected and not self.keepers:
+        if is_expected and not self.durable_nodes:
             return None
         name, theirs = self._cluster_name, min(claim.founders)
         return f"your cluster {name!r} is {theirs:016x}, this node's is {self.cluster:016x}: they are two"
@@ -167,7 +167,7 @@ class Identity:
         if peer.rival != run:
             peer.rival, peer.rival_s = run, self.roster.turn.mono_s
             peer.link.ping()
-        is_alive = peer.vouched_s >= peer.rival_s and peer.state is not NodeState.STANDBY
+        is_alive = peer.leased_s >= peer.rival_s and peer.state is not NodeState.STANDBY
         return _taken(name, peer.node.host, peer.node.peer_port, is_sure=is_alive)
 
     # Outgoing connections
@@ -200,7 +200,7 @@ class Identity:
         peer.refusal = reason
 
     @property
-    def is_outcast(self) -> bool:
+    def is_refused(self) -> bool:
         """Whether peers refuse this node and none accepts it."""
         peers = self.roster.peers.values()
         return any(peer.refusal for peer in peers) and not any(peer.is_open for peer in peers)
@@ -253,7 +253,7 @@ class Identity:
         here[self.roster.node.name] = self.data
         if members.is_open:  # there is no list of all nodes: all known ones must be connected
             return list(here.values()) if members.has_nobody else []
-        electors = set(self.keepers or members.known)
+        electors = set(self.durable_nodes or members.known)
         voices = [data for name, data in here.items() if name in electors]
         return voices if 2 * len(voices) > len(electors) else []
 

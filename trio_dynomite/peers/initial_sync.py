@@ -49,7 +49,7 @@ def _may_know(roster: Roster, peer: Peer) -> bool:
             peer.synced and peer.has_sent_common and peer.has_same_ring
         )
     is_gone = peer.liveness is Liveness.DOWN and peer.was_refused
-    return not is_gone or (peer.name in roster.identity.keepers and not roster.store.is_restored)
+    return not is_gone or (peer.name in roster.identity.durable_nodes and not roster.store.is_restored)
 
 
 def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
@@ -58,7 +58,7 @@ def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
     They may still have data. So a node that started empty needs answers from serving peers that together
     cover all its slots, or from a majority that is empty as well. A refused connection or an unknown host
     counts as an answer."""
-    if roster.identity.is_outcast:
+    if roster.identity.is_refused:
         return False
     store = roster.store
     is_growing = roster.own.state is NodeState.NORMAL  # it lacks only the slots that it has just got

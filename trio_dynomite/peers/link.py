@@ -284,7 +284,7 @@ class Link:
             self.roster.replica.fill_gaps(self, fields[0])
         elif kind == Kind.PONG:
             self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()
-            self.roster.vouch(self.peer, asked_s)
+            self.roster.renew_lease(self.peer, asked_s)
             self.roster.peer_reported(self.peer, *fields, asked_s=asked_s)
         elif kind == Kind.REPORT:
             self.roster.peer_reported(self.peer, *fields)
@@ -307,7 +307,7 @@ class Link:
         self.is_open = self.was_welcome = True
         self.peer.clock = Offset()  # it may be another process
         asked_s = self._asked_s.popleft()
-        roster.vouch(self.peer, asked_s)
+        roster.renew_lease(self.peer, asked_s)
         roster.peer_reported(self.peer, *report[:REPORT_FIELDS], asked_s=asked_s)
         roster.link_opened(self.peer)
         roster.identity.met(self.peer, claim)
@@ -354,8 +354,8 @@ class Link:
                 self.peer.hints.append(origin, effects)
             batch.lost()
         asked, self._asked = self._asked, {}
-        self.peer.unsettled += asked.values()
-        self.peer.settle(self.roster.turn.mono_s)
+        self.peer.unanswered += asked.values()
+        self.peer.fail_unanswered(self.roster.turn.mono_s)
         self.forget_digests()
         self.on_closed()
 

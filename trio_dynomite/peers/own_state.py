@@ -34,7 +34,7 @@ class OwnState:
         newer = (self.abilities, int(turn.steady_ms)) if self.abilities else ()
         return int(self.state), turn.now_ms, self.view_number, self.view.ring, self.has_all_data, *newer
 
-    def opinion(self) -> tuple[int, list[str], int]:
+    def report_primaries(self) -> tuple[int, list[str], int]:
         """Return the view number, each route's primary in that view, and the ring that the routes
         belong to."""
         return self.view_number, self.primaries, self.view.ring

@@ -54,9 +54,9 @@ class Peer:
     """Its view number at the last sync. It accepts this node's writes as primary while the number stays."""
     synced_view: int = 0
     """This node's view number when the peer last synced with it."""
-    vouched_s: float = 0.0
+    leased_s: float = 0.0
     """When the last ping (or HELLO) that it answered was sent; the lease starts then."""
-    vouches: bool = False
+    grants_lease: bool = False
     """The lease is valid: it cannot have declared this node down and accepted another primary."""
     agreed: frozenset[int] = frozenset()
     """The numbers of the routes for which it also takes this node for the primary."""
@@ -76,7 +76,7 @@ class Peer:
     """Protocol features that it supports (`frames.Ability`)."""
     clock: Offset = field(factory=Offset)
     """Its monotonic clock, in which deadlines for its requests are given."""
-    unsettled: list[Asked] = field(factory=list)
+    unanswered: list[Asked] = field(factory=list)
     """Requests that it may still execute although their link has ended."""
     reason: str = NOT_YET
     """Why its link ended last."""
@@ -98,17 +98,17 @@ class Peer:
         """The node's name."""
         return self.node.name
 
-    def settle(self, now_s: float, *, is_gone: bool = False) -> None:
+    def fail_unanswered(self, now_s: float, *, is_gone: bool = False) -> None:
         """Answer LOST to requests that can no longer be executed.
 
         `is_gone`: its process has ended. Requests that it may have forwarded can still be executed."""
-        if self.unsettled:
-            asked, self.unsettled = self.unsettled, []
+        if self.unanswered:
+            asked, self.unanswered = self.unanswered, []
             for one in asked:
                 if one.until_s <= now_s or (is_gone and not one.may_be_passed_on):
                     one.answer(LOST)
                 else:
-                    self.unsettled.append(one)
+                    self.unanswered.append(one)
 
     @property
     def takes_groups(self) -> bool:
@@ -132,7 +132,7 @@ class Peer:
 
     def agrees(self, number: int) -> bool:
         """Whether it accepts this node as primary of route `number`, and this node has all of its data."""
-        return self.synced and self.vouches and number in self.agreed
+        return self.synced and self.grants_lease and number in self.agreed
 
     @property
     def may_be_primary(self) -> bool:

@@ -48,7 +48,7 @@ class PendingConnections(Generic[T]):
             if not self._counts[arrival.caller]:
                 del self._counts[arrival.caller]
 
-    def excuse(self, late_s: float) -> None:
+    def extend_deadlines(self, late_s: float) -> None:
         """Give all connections `late_s` more seconds."""
         self._since_s = {arrival: since_s + late_s for arrival, since_s in self._since_s.items()}
 

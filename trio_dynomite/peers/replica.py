@@ -126,7 +126,7 @@ class Replica:
         effects: Flat = []
         known = store.slot_digests(slots)
         if known == digests:
-            return [len(slots), floors, effects, *self.own.opinion()]
+            return [len(slots), floors, effects, *self.own.report_primaries()]
         looked = weight = 0
         for slot, ours, theirs in zip(slots, known, digests, strict=True):
             if ours != theirs and not self.store.is_open([slot]):
@@ -134,14 +134,14 @@ class Replica:
             looked += 1
             if ours == theirs:
                 continue
-            if store.bars[slot]:
+            if store.absent_at[slot]:
                 floors.append([slot, pack(store.floors[slot]), pack(store.cutoffs[slot])])
             for key, record in store.scan(slot):
                 effects += record_effect(slot, key, record)
                 weight += weight_of_any(key, record)
             if len(effects) > SYNC_PAGE_EFFECTS * FIELDS or weight > PAGE_BYTES:
                 break
-        return [looked, floors, effects, *self.own.opinion()]
+        return [looked, floors, effects, *self.own.report_primaries()]
 
     def slots_shared_with(self, peer: Peer) -> list[int]:
         """Return the slots of which both this node and `peer` have copies."""

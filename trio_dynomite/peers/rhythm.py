@@ -80,4 +80,4 @@ class Rhythm:
             return inf
         # Frequent ticks show whether this node itself was paused, before it declares peers down.
         dates = [self._ticked_s + roster.settings.down_after_s / 4, self._next_s(roster.turn.mono_s)]
-        return min(dates + [peer.vouched_s + self.lease_s for peer in peers if peer.vouches])
+        return min(dates + [peer.leased_s + self.lease_s for peer in peers if peer.grants_lease])

@@ -178,7 +178,7 @@ class Roster:
         peer.reason, peer.was_refused, peer.is_unnamed = reason, refused, unnamed
         peer.refusal = "" if refused or unnamed else peer.refusal
         if refused:
-            peer.settle(self.turn.mono_s, is_gone=True)
+            peer.fail_unanswered(self.turn.mono_s, is_gone=True)
         if refused and peer.liveness is Liveness.LIMBO:
             self._declare_down(peer, reason)
 
@@ -249,13 +249,13 @@ class Roster:
             if peer.link is not None:
                 peer.link.look_at_digests()
         self.strangers.tick(now)
-        self.check_vouchers()
+        self.check_leases()
         self.look_at_clocks()
         if self.rhythm.is_time(now):
             self.gossip_view.keep_step()
             self.identity.tick()
             for peer in self.peers.values():
-                peer.settle(now)
+                peer.fail_unanswered(now)
                 self.gossip_view.look(peer)
                 self._check(peer, now)
         self.syncs.tick()
@@ -266,10 +266,10 @@ class Roster:
         if not has_all and self.members.is_introduced and not self.clocks.is_off:
             initial_sync.warm_up(self, now - max(self._started_s, self._warming_s))
 
-    def excuse(self, late_s: float) -> None:
+    def extend_deadlines(self, late_s: float) -> None:
         """Extend all peers' time limits after this node itself was paused for `late_s`."""
         now = self.turn.mono_s
-        self.strangers.excuse(late_s)
+        self.strangers.extend_deadlines(late_s)
         for peer in self.peers.values():
             peer.since_s = min(now, peer.since_s + late_s)
             if peer.link is not None:
@@ -310,20 +310,20 @@ class Roster:
         """The queue of hints of each peer."""
         return {name: peer.hints for name, peer in self.peers.items()}
 
-    def vouch(self, peer: Peer, asked_s: float) -> None:
+    def renew_lease(self, peer: Peer, asked_s: float) -> None:
         """Renew this node's lease with a peer that answered a request sent at `asked_s`."""
-        peer.vouched_s = asked_s
-        if not peer.vouches:
-            self.check_vouchers()
+        peer.leased_s = asked_s
+        if not peer.grants_lease:
+            self.check_leases()
 
-    def check_vouchers(self) -> None:
+    def check_leases(self) -> None:
         """Stop being primary for peers whose lease has expired, before they can choose another one."""
         oldest = max(self._leapt_s, self.turn.mono_s - self.rhythm.lease_s)
         changed = False
         for peer in self.peers.values():
-            vouches = peer.is_open and peer.vouched_s >= oldest
-            changed |= vouches is not peer.vouches
-            peer.vouches = vouches
+            grants_lease = peer.is_open and peer.leased_s >= oldest
+            changed |= grants_lease is not peer.grants_lease
+            peer.grants_lease = grants_lease
         if changed:
             self.coordinator.synced()
 
@@ -334,7 +334,7 @@ class Roster:
         """
         self._leapt_s = self.turn.mono_s
         self.look_at_clocks()
-        self.check_vouchers()
+        self.check_leases()
         self.report_state()
 
     def look_at_clocks(self) -> None:
@@ -346,7 +346,7 @@ class Roster:
             if clocks.is_off and self.own.state is NodeState.NORMAL:
                 self.coordinator.set_state(NodeState.WRITES_ONLY)
 
-    def wind_clock(self) -> None:
+    def advance_clock(self) -> None:
         """Advance the clock that timestamps come from; by the other nodes' time while this node's is wrong.
 
         Before a node has served, it cannot know whether its clock is right, and makes no timestamps."""
@@ -364,7 +364,7 @@ class Roster:
         self.identity.begin()
         if self.own.state is NodeState.NORMAL:
             self.has_served = True
-            self.wind_clock()
+            self.advance_clock()
         self.report_state()
 
     def report_state(self) -> None:

@@ -58,9 +58,9 @@ class Strangers:
         """Remove a connection that has sent HELLO, or was closed."""
         self._pending.discard(stranger)
 
-    def excuse(self, late_s: float) -> None:
+    def extend_deadlines(self, late_s: float) -> None:
         """Give all connections `late_s` more seconds, because this node did not run."""
-        self._pending.excuse(late_s)
+        self._pending.extend_deadlines(late_s)
 
     def tick(self, now_s: float) -> None:
         """Close those whose time is over."""

@@ -65,7 +65,7 @@ class Branches:
 
 BRANCHES, SLOTS, KEYS = b"branches", b"slots", b"keys"
 """The names of the messages, with SLOTS and KEYS."""
-SETTLE_S = 1.0
+RECHECK_S = 1.0
 """A slot that still differs after this time differs for another reason than a write under way."""
 _SLOTS_A_PAGE, _KEYS_A_PAGE = 512, 2000
 """The most slots, and about the most keys, in one message."""
@@ -158,7 +158,7 @@ class Comparison:
             slots = self.slots[branch * SLOTS_A_BRANCH : (branch + 1) * SLOTS_A_BRANCH]
             self._suspects += _unequal(slots, self._digests(slots), theirs)
         if self._suspects:
-            self._next_s = self.whole.roster.turn.mono_s + SETTLE_S
+            self._next_s = self.whole.roster.turn.mono_s + RECHECK_S
 
     def _slots(self, slots: list[int], theirs: list[int]) -> None:
         self.left = _unequal(slots, self._digests(slots), theirs)

@@ -90,7 +90,7 @@ class Round:
         ):
             participant.is_done = True
 
-    def go_on(self, now_s: float, settle_s: float) -> bool:
+    def go_on(self, now_s: float, least_s: float) -> bool:
         """Begin the next phase if this one is complete. Return whether the round is over."""
         participants = self.participants.values()
         if self.phase < 3:
@@ -99,7 +99,7 @@ class Round:
                 for participant in participants:
                     participant.is_done = False
             return False
-        return now_s - self.began_s >= settle_s and all(
+        return now_s - self.began_s >= least_s and all(
             participant.is_flushed for participant in participants
         )
 

@@ -4,7 +4,7 @@ Nothing is replicated for this: the expiry time is part of the record, and diges
 """
 
 from trio_dynomite.data.cells import Cells
-from trio_dynomite.data.merge import settle
+from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, shell
 from trio_dynomite.storage.store import Store
 
@@ -38,7 +38,7 @@ def expire_key(store: Store, key: bytes, now_ms: int) -> None:
 def sweep(store: Store, slot: int, key: bytes, record: Record, now_ms: int) -> Record:
     """Return the record of a hash without its expired fields."""
     if record[COUNTS].sweep(now_ms):
-        record = settle(record)
+        record = refresh_value(record)
         store.set(slot, key, record)
         store.on_expired("hexpired", key)
         if record[VALUE] is None:

@@ -1,7 +1,7 @@
 """The gate: hold replies until storage confirms the writes of their turn.
 
 This is for stores whose writes are on disk, or on a server, only some time after the turn. `made` grows with
-each commit that writes something, and `settle` is called when all commits up to one are safe. What clients
+each commit that writes something, and `confirm` is called when all commits up to one are safe. What clients
 and peers are sent in a turn leaves when its commits, and all before, are safe. So nobody sees anything that
 may still be lost, not even a reader. Turns go on meanwhile, and many commits become safe together.
 """
@@ -37,7 +37,7 @@ class Gate:
         """Whether any commit is not safe yet."""
         return self.made > self.safe
 
-    def settle(self, number: int) -> None:
+    def confirm(self, number: int) -> None:
         """Send what waited for the commits up to `number`: they are safe. Call it in a turn."""
         self.safe = max(self.safe, number)
         held, self.held = self.held, []

@@ -65,7 +65,7 @@ class NativeStore(MemoryStore):
         super().__attrs_post_init__()
         from trio_dynomite.native.keyspace import Keyspace  # compiled, or not
         from trio_dynomite.native.records import (
-            Bars,
+            AbsentAt,
             Dated,
             Dates,
             Dead,
@@ -76,7 +76,7 @@ class NativeStore(MemoryStore):
 
         self._table = table = Table()
         self.records = [Slot(table, slot) for slot in range(SLOTS)]
-        self.sums, self.dead, self.bars = Sums(table), Dead(table), Bars(table)
+        self.sums, self.dead, self.absent_at = Sums(table), Dead(table), AbsentAt(table)
         self.dated, self.dates = Dated(table), Dates(table)
         self.strings = Keyspace(table, self.expiry_index)
 

@@ -126,7 +126,7 @@ def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]
             kept, number = NUMBERS[name](store), unpack(packed)
             kept[slot] = max(kept[slot], number)
             store.newest = max(store.newest, number)
-    store.bars[slot] = max(store.floors[slot], store.cutoffs[slot])
+    store.absent_at[slot] = max(store.floors[slot], store.cutoffs[slot])
     for key, data in zip(page[::2], page[1::2], strict=True):
         record = _unpacked(data)
         store.set(slot, key, record)

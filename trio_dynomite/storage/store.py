@@ -9,7 +9,7 @@ Everything happens inside a turn. For each slot the store keeps:
 * the `cutoff`: the timestamp up to which tombstones were collected (`tombstones.py`). All replicas have every
   write that is as old.
 
-`bars` has the higher of floor and cutoff.
+`absent_at` has the higher of floor and cutoff.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
@@ -22,7 +22,7 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.effect import COUNT, EXPIRE, FIELDS, FLUSH, PUT, RECORD, Flat, unpack_record
 from trio_dynomite.data.elements import CELLS
-from trio_dynomite.data.merge import fingerprint_of, merge, winnow
+from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
@@ -56,9 +56,9 @@ class Store(Listing):
     """For each slot, the timestamp of the last flush."""
     cutoffs: list[int] = field(init=False)
     """For each slot, the timestamp up to which tombstones were collected."""
-    bars: list[int] = field(init=False)
+    absent_at: list[int] = field(init=False)
     """For each slot, the higher of floor and cutoff: unknown keys were absent at that time."""
-    withered: set[int] = field(factory=set)
+    with_dead_cells: set[int] = field(factory=set)
     """Slots with collections that may have tombstones for elements."""
     expiry_index: Calendar = field(factory=ExpiryIndex)
     expires_actively: bool = True
@@ -92,7 +92,7 @@ class Store(Listing):
 
     def __attrs_post_init__(self) -> None:
         self.sums, self.dead = [0] * SLOTS, [0] * SLOTS
-        self.floors, self.cutoffs, self.bars = [0] * SLOTS, [0] * SLOTS, [0] * SLOTS
+        self.floors, self.cutoffs, self.absent_at = [0] * SLOTS, [0] * SLOTS, [0] * SLOTS
 
     @property
     def peer_gate(self) -> Gate | None:
@@ -189,7 +189,7 @@ class Store(Listing):
             if new[COUNTS].due_ms:
                 self.expiry_index.plan(key, new[COUNTS].due_ms)
             if new[COUNTS].dead:
-                self.withered.add(slot)
+                self.with_dead_cells.add(slot)
         if key in records and old[VALUE] is None:
             self.dead[slot] -= 1
         self._date(slot, old, -1)
@@ -221,14 +221,14 @@ class Store(Listing):
             self.written.append(key)
 
     def get(self, slot: int, key: bytes) -> Record:
-        """Return the record at `key`. An unknown key was absent at the bar."""
+        """Return the record at `key`. For an unknown key, see `absent_at`."""
         record = self.records[slot].get(key)
         return self.absent(slot) if record is None else record
 
     def absent(self, slot: int) -> Record:
         """Return the record of an unknown key."""
-        bar = self.bars[slot]
-        return (bar, None, 0, 0, None) if bar else ABSENT
+        absent_at = self.absent_at[slot]
+        return (absent_at, None, 0, 0, None) if absent_at else ABSENT
 
     def merge(self, slot: int, key: bytes, record: Record, cutoff_there: int = 0) -> bool:
         """Merge another replica's record of `key`. Return whether it had anything new.
@@ -236,12 +236,12 @@ class Store(Listing):
         If its cutoff is lower than ours, whatever is older than ours and unknown here belongs to a deleted
         key."""
         stamp, value, expiry, _, extra = record
-        if extra is None and not expiry and stamp > self.bars[slot] and key not in self.records[slot]:
+        if extra is None and not expiry and stamp > self.absent_at[slot] and key not in self.records[slot]:
             self.put(slot, key, stamp, value, 0)  # most of what an empty node learns
             return True
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
         if cutoff_there < cutoff:
-            winnow(record, old, cutoff)
+            drop_collected(record, old, cutoff)
         elif key not in self.records[slot]:
             old = (self.floors[slot], None, 0, 0, None)
         before, fingerprint = self.digest_here(slot, key), fingerprint_of(old)
@@ -280,8 +280,8 @@ class Store(Listing):
     def apply(self, origin: int, effects: list[Any]) -> list[bytes]:
         """Merge effects that `origin` has made. Return the keys whose earlier version is missing here."""
         gaps: list[bytes] = []
-        all_records, sums, bars, is_counted = self.records, self.sums, self.bars, self.usage is not None
-        fields = iter(effects)
+        all_records, sums, absent_at = self.records, self.sums, self.absent_at
+        fields, is_counted = iter(effects), self.usage is not None
         if self.written is not None:
             self.written.extend(effects[2::FIELDS])
         self.note_numbered(max(effects[2::FIELDS], default=b""))
@@ -292,7 +292,7 @@ class Store(Listing):
                 records = all_records[slot]
                 old = records.get(key)
                 if old is None:
-                    if stamp > bars[slot]:
+                    if stamp > absent_at[slot]:
                         records[key] = (stamp, payload, 0, 0, None)
                         sums[slot] += hash_of(key) * stamp
                         continue
@@ -300,7 +300,7 @@ class Store(Listing):
                     records[key] = (stamp, payload, 0, 0, None)
                     sums[slot] += hash_of(key) * (stamp - old[0])
                     continue
-            elif kind == CELLS and not expires_ms and stamp > bars[slot]:
+            elif kind == CELLS and not expires_ms and stamp > absent_at[slot]:
                 record = all_records[slot].get(key)
                 before = None if record is None else elements.grow(record, stamp, payload)
                 if record is not None and before is not None:
@@ -332,11 +332,11 @@ class Store(Listing):
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""
         self.was_flushed = True
-        floors, bars, cutoffs = self.floors, self.bars, self.cutoffs
+        floors, absent_at, cutoffs = self.floors, self.absent_at, self.cutoffs
         for slot, records in enumerate(self.records[first : last + 1], first):
             if stamp > floors[slot]:
                 floors[slot] = stamp
-                bars[slot] = max(stamp, cutoffs[slot])
+                absent_at[slot] = max(stamp, cutoffs[slot])
                 if records or self.sums[slot] or self.dead[slot]:  # there are thousands, and few have
                     self._rebuild(slot, stamp)
         if self.written is not None:
@@ -345,7 +345,7 @@ class Store(Listing):
     def set_cutoff(self, slot: int, cutoff: int) -> None:
         """Set the cutoff of `slot`."""
         self.cutoffs[slot] = cutoff
-        self.bars[slot] = max(cutoff, self.floors[slot])
+        self.absent_at[slot] = max(cutoff, self.floors[slot])
 
     def forget(self, slot: int, key: bytes) -> None:
         """Remove the record at `key` without a tombstone."""
@@ -372,7 +372,7 @@ class Store(Listing):
             records[key] = new = merge(record, flushed)
             if self.usage is not None:
                 self.usage.weigh(key, new)
-        self.amend(slot, self.counted(slot))
+        self.set_counted(slot, self.counted(slot))
         self._date_again(slot, list(records.values()) if len(records) else [])
 
     def counted(self, slot: int) -> tuple[int, int]:
@@ -381,7 +381,7 @@ class Store(Listing):
         dead = sum(record[VALUE] is None for _, record in records)
         return sum(hash_of(key) * digest(record) for key, record in records), dead
 
-    def amend(self, slot: int, counted: tuple[int, int]) -> None:
+    def set_counted(self, slot: int, counted: tuple[int, int]) -> None:
         """Set the result of `counted`."""
         self.sums[slot], self.dead[slot] = counted
 

@@ -16,7 +16,7 @@ from collections.abc import Iterable
 from attrs import evolve, frozen
 
 from trio_dynomite.data.cells import Cells
-from trio_dynomite.data.merge import settle
+from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, newest
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.storage.store import Store
@@ -27,12 +27,12 @@ _LARGE = 1000
 
 def has_garbage(store: Store, slot: int) -> bool:
     """Whether a slot may have tombstones."""
-    return store.dead[slot] > 0 or slot in store.withered
+    return store.dead[slot] > 0 or slot in store.with_dead_cells
 
 
 def slots_with_garbage(store: Store) -> set[int]:
     """Return the slots that may have tombstones."""
-    return {slot for slot, count in enumerate(store.dead[:]) if count > 0} | store.withered
+    return {slot for slot, count in enumerate(store.dead[:]) if count > 0} | store.with_dead_cells
 
 
 @frozen
@@ -55,7 +55,7 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page]]
     store.set_cutoff(slot, cutoff)
     if is_clean:
         return 0, []
-    store.withered.discard(slot)
+    store.with_dead_cells.discard(slot)
     gone, pages = 0, []
     for key, record in store.scan(slot):
         body = record[COUNTS]
@@ -77,7 +77,7 @@ def purge(store: Store, page: Page, limit: int) -> tuple[int, Page | None]:
     cursor, cells = body.cells.page(page.cursor, limit)
     gone = _purge(body, cells, page.cutoff)
     if gone:
-        store.set(page.slot, page.key, settle(record), before)
+        store.set(page.slot, page.key, refresh_value(record), before)
     if not cursor:
         return gone, None
     return gone, evolve(page, cursor=cursor)
@@ -98,7 +98,7 @@ def drop_until(store: Store, slot: int, cutoff: int) -> int:
             old = [(element, cell) for element, cell in body.cells.items() if newest(cell) <= cutoff]
             for element, cell in old:
                 body.forget(element, cell)
-            store.set(slot, key, settle(record), before)
+            store.set(slot, key, refresh_value(record), before)
         else:
             continue
         touched += 1
@@ -112,10 +112,10 @@ def _collect(store: Store, slot: int, key: bytes, record: Record, cutoff: int) -
         before = store.digest_here(slot, key)
         gone = _purge(body, body.cells.items(), cutoff)
         if gone:
-            record = settle(record)
+            record = refresh_value(record)
             store.set(slot, key, record, before)
         elif body.dead:
-            store.withered.add(slot)
+            store.with_dead_cells.add(slot)
     if record[VALUE] is None and _is_past(record, cutoff) and not (isinstance(body, Cells) and body.dead):
         store.forget(slot, key)
         gone += 1

@@ -22,7 +22,7 @@ def verify(store: Store, slot: int) -> bool:
     counted = total, dead = store.counted(slot)
     is_right = (total - store.sums[slot]) & DIGEST_MASK == 0 and dead == store.dead[slot]
     if not is_right:
-        store.amend(slot, counted)
+        store.set_counted(slot, counted)
     return is_right and not wrong
 
 

@@ -152,7 +152,7 @@ class SharedElements(Shared):
         def replied(reply: bytes) -> None:
             result = result_of(reply)
             if result is not Result.UNKNOWN:
-                self._settle(element, is_there=result is Result.DONE)
+                self._decide(element, is_there=result is Result.DONE)
 
         self.workload.ask(name, self.level(), _ADD[self.kind](self.key, element), replied)
 
@@ -164,11 +164,11 @@ class SharedElements(Shared):
             result = result_of(reply)
             if result is not Result.UNKNOWN:
                 # A removal that did not see the element had no effect.
-                self._settle(element, is_there=result is Result.UNDONE or not parsed(reply))
+                self._decide(element, is_there=result is Result.UNDONE or not parsed(reply))
 
         self.workload.ask(name, self.level(), [_REMOVE[self.kind], self.key, element], replied)
 
-    def _settle(self, element: bytes, *, is_there: bool) -> None:
+    def _decide(self, element: bytes, *, is_there: bool) -> None:
         self.open.discard(element)
         (self.there if is_there else self.gone).add(element)
 

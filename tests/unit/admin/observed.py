@@ -14,7 +14,7 @@ def make() -> Subject:
 def agree(subject: Subject) -> None:
     """The peers that can be reached let this node lead."""
     for peer in subject.engine.roster.peers.values():
-        peer.vouched_s, peer.vouches, peer.synced = subject.engine.turn.mono_s, True, peer.is_open
+        peer.leased_s, peer.grants_lease, peer.synced = subject.engine.turn.mono_s, True, peer.is_open
     subject.engine.synced()
 
 

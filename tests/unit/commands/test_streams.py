@@ -7,7 +7,7 @@ import pytest
 from tests.keyspace import Events, Run, patches
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.streams.ids import any_id_argument, parse_id, spelled
-from trio_dynomite.commands.streams.reads import settle
+from trio_dynomite.commands.streams.reads import resolve_ids
 from trio_dynomite.commands.table import find
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -133,22 +133,22 @@ def test_a_read_that_finds_nothing_waits_only_where_it_may(ks: StoreKeyspace, ru
     assert run("XREAD BLOCK 5 STREAMS s $") == b"_\r\n"
 
 
-def test_what_dollar_means_is_settled_before_the_wait(ks: StoreKeyspace, run: Run) -> None:
+def test_what_dollar_means_is_resolved_before_the_wait(ks: StoreKeyspace, run: Run) -> None:
     run("XADD s 1-1 f v")
     line = "XREAD COUNT 9 BLOCK 0 STREAMS s none t $ $ 5"
-    settled = settle(ks, words(line))
-    assert settled == words("XREAD COUNT 9 BLOCK 0 STREAMS s none t 1-1 0-0 5")
+    resolved = resolve_ids(ks, words(line))
+    assert resolved == words("XREAD COUNT 9 BLOCK 0 STREAMS s none t 1-1 0-0 5")
     run("XADD s 2-1 f v")
     assert run(line) == BLOCKED
     assert (
-        run(b" ".join(settled).decode())
+        run(b" ".join(resolved).decode())
         == b"*1\r\n*2\r\n$1\r\ns\r\n*1\r\n*2\r\n$3\r\n2-1\r\n*2\r\n$1\r\nf\r\n$1\r\nv\r\n"
     )
 
 
-def test_settling_leaves_other_requests_alone(ks: StoreKeyspace) -> None:
+def test_resolving_leaves_other_requests_alone(ks: StoreKeyspace) -> None:
     for line in ("XREAD BLOCK 0 STREAMS $ +", "XREADGROUP GROUP $ $ STREAMS $ >"):
-        assert settle(ks, words(line)) == words(line)
+        assert resolve_ids(ks, words(line)) == words(line)
 
 
 def test_a_consumer_that_waits_gets_what_comes(run: Run) -> None:

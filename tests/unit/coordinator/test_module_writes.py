@@ -181,7 +181,7 @@ def test_who_was_told_that_nobody_knows_is_told_nothing_more(node: Node) -> None
 def test_who_leads_no_more_does_not_know(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")
-    node.engine.table.of_key(KEY).stint += 1
+    node.engine.table.of_key(KEY).term += 1
     node.settle()
     assert said[0].startswith(b"-UNKNOWN another node may have been primary")
     assert node.record()[VALUE] == b"v"

@@ -63,7 +63,7 @@ class Cluster:
         """These peers' word is fresh, and they agree with all that we think."""
         for name in names or self.engine.roster.peers:
             peer = self.peer(name)
-            peer.synced, peer.vouches, peer.vouched_s = True, True, self.engine.turn.mono_s
+            peer.synced, peer.grants_lease, peer.leased_s = True, True, self.engine.turn.mono_s
             peer.agreed = frozenset(range(len(self.engine.table.routes)))
         self.engine.synced()
 

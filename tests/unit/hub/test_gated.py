@@ -38,8 +38,8 @@ class Line:
 
         self.hub.turn(act)
 
-    def settles(self, number: int) -> None:
-        self.hub.turn(lambda: self.gate.settle(number))
+    def confirms(self, number: int) -> None:
+        self.hub.turn(lambda: self.gate.confirm(number))
 
     def heard(self, at: int = 0) -> bytes:
         try:
@@ -74,7 +74,7 @@ def test_what_is_said_with_a_write_leaves_when_that_is_safe(line: Line) -> None:
     line.says(0, b"ok", writes=True)
     assert line.heard() == b""
     assert line.channels[0].unsent == 2
-    line.settles(1)
+    line.confirms(1)
     assert line.heard() == b"ok"
     assert not line.channels[0].unsent
 
@@ -83,7 +83,7 @@ def test_a_reader_waits_for_what_it_may_have_read(line: Line) -> None:
     line.says(0, b"ok", writes=True)
     line.says(1, b"value")
     assert line.heard(1) == b""
-    line.settles(1)
+    line.confirms(1)
     assert line.heard(1) == b"value"
 
 
@@ -91,23 +91,23 @@ def test_later_commits_hold_back_later_words_only(line: Line) -> None:
     line.says(0, b"1", writes=True)
     line.says(0, b"2", writes=True)
     line.says(0, b"3")
-    line.settles(1)
+    line.confirms(1)
     assert line.heard() == b"1"
-    line.settles(2)
+    line.confirms(2)
     assert line.heard() == b"23"
 
 
-def test_what_is_said_in_the_turn_that_settles_keeps_its_order(line: Line) -> None:
+def test_what_is_said_in_the_turn_that_confirms_keeps_its_order(line: Line) -> None:
     line.says(0, b"1", writes=True)
 
     def act() -> None:
         line.channels[0].write(b"2")
         line.gate.made += 1
-        line.gate.settle(1)
+        line.gate.confirm(1)
 
     line.hub.turn(act)
     assert line.heard() == b"1"
-    line.settles(2)
+    line.confirms(2)
     assert line.heard() == b"2"
 
 
@@ -116,7 +116,7 @@ def test_a_channel_closes_after_its_last_words(line: Line) -> None:
     line.hub.turn(line.channels[0].close_when_sent)
     assert line.heard() == b""
     assert not line.channels[0].is_closed
-    line.settles(1)
+    line.confirms(1)
     assert line.heard() == b"bye"
     assert line.channels[0].is_closed
 
@@ -124,6 +124,6 @@ def test_a_channel_closes_after_its_last_words(line: Line) -> None:
 def test_a_closed_channel_is_forgotten(line: Line) -> None:
     line.says(0, b"lost", writes=True)
     line.hub.turn(line.channels[0].close)
-    line.settles(1)
+    line.confirms(1)
     assert line.heard() == b""
     assert not line.gate.held

@@ -66,11 +66,11 @@ def test_the_deadline_fails_who_still_waits_and_late_acknowledgements_change_not
 @pytest.mark.parametrize(
     ("outcomes", "complete"), [("aa", True), ("al", False), ("la", False), ("ll", False)]
 )
-def test_it_is_settled_once_when_nobody_is_outstanding(outcomes: str, complete: bool) -> None:
+def test_it_is_done_once_when_nobody_is_outstanding(outcomes: str, complete: bool) -> None:
     told: list[bool] = []
-    batch = Batch(outstanding=2, on_settled=told.append)
+    batch = Batch(outstanding=2, on_done=told.append)
     for number, outcome in enumerate(outcomes):
-        assert told == [], f"settled after {number} of 2"
+        assert told == [], f"done after {number} of 2"
         batch.acked() if outcome == "a" else batch.lost()
 
     assert told == [complete]

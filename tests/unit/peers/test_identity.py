@@ -78,12 +78,14 @@ def test_of_two_founders_of_one_cluster_the_lower_stand() -> None:
         assert identity.founders == set(expected)
 
 
-@pytest.mark.parametrize(("is_expected", "keepers", "is_foreign"), [(True, (), False), (True, (A,), True)])
+@pytest.mark.parametrize(
+    ("is_expected", "durable_nodes", "is_foreign"), [(True, (), False), (True, (A,), True)]
+)
 def test_founders_of_nodes_without_disks_count_less_than_addresses(
-    is_expected: bool, keepers: tuple[str, ...], is_foreign: bool
+    is_expected: bool, durable_nodes: tuple[str, ...], is_foreign: bool
 ) -> None:
     identity = identity_of(identified(data_of()), B)
-    identity.keepers = keepers
+    identity.durable_nodes = durable_nodes
     others = Claim(1, 1, frozenset([8, 9]))
     assert (identity.why_foreign(others, is_expected=is_expected) is not None) is is_foreign
     assert identity.why_foreign(others, is_expected=False) is not None

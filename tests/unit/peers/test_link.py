@@ -262,19 +262,19 @@ def test_an_unknown_kind_of_frame_is_ignored() -> None:
 
 def test_batches_are_acknowledged_in_the_order_in_which_they_were_sent() -> None:
     pair, there, _ = acquainted()
-    settled: list[int] = []
+    done: list[int] = []
     for number in range(3):
         effects = [PUT, 1, b"k%d" % number, 1 + number, b"v", 0]
-        batch = Batch(effects, on_settled=lambda ok, number=number: settled.append(number))  # type: ignore[misc]
+        batch = Batch(effects, on_done=lambda ok, number=number: done.append(number))  # type: ignore[misc]
         there.link.send_effects(encode_effects(1, effects), batch, 1, effects)
     first = there.link._acked
     pair.turn(A, lambda: there.link.received(encode(Kind.ACK, first + 2, [])))
-    assert settled == [0, 1]
+    assert done == [0, 1]
     pair.turn(A, lambda: there.link.received(encode(Kind.ACK, first + 2, [])))
-    assert settled == [0, 1]
+    assert done == [0, 1]
     pair.turn(A, lambda: there.link.received(encode(Kind.ACK, first + 3, [])))
 
-    assert settled == [0, 1, 2]
+    assert done == [0, 1, 2]
 
 
 def test_a_peer_that_leaves_in_order_is_not_asked_any_more() -> None:

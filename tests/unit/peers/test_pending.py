@@ -32,6 +32,6 @@ def test_the_oldest_goes_where_all_have_as_many() -> None:
         pending.add(Connection(f"10.0.0.{at}"), float(at))
     assert pending.one_to_drop() == Connection("10.0.0.0")
     assert [one.caller for one in pending.added_before(1.0)] == ["10.0.0.0", "10.0.0.1"]
-    pending.excuse(1.0)
+    pending.extend_deadlines(1.0)
     assert [one.caller for one in pending.added_before(1.0)] == ["10.0.0.0"]
     assert PendingConnections[Connection]().one_to_drop() is None

@@ -59,7 +59,7 @@ class Stage:
     def __attrs_post_init__(self) -> None:
         engine = self.subject.engine
         for peer in engine.roster.peers.values():
-            peer.vouched_s, peer.vouches, peer.synced = engine.turn.mono_s, True, True
+            peer.leased_s, peer.grants_lease, peer.synced = engine.turn.mono_s, True, True
         engine.synced()
         self.session = self.pipe.session = self.subject.server.open_session(self.pipe, "10.0.0.9:1", "here:1")
 

@@ -27,14 +27,14 @@ def test_plain_records_and_tombstones(
     if is_known:
         store.put(SLOT, b"key", 9 << NODE_BITS, b"own", 0)
     record: Record = (stamp, value, 0, 0, None)
-    old, bar = store.get(SLOT, b"key"), max(floor, cutoff)
+    old, absent_at = store.get(SLOT, b"key"), max(floor, cutoff)
     expected = merge(old, record)
 
     told = store.merge(SLOT, b"key", record, cutoff_there)
 
     if is_known:
         assert (told, store.records[SLOT]) == (False, {b"key": old})
-    elif stamp > bar:
+    elif stamp > absent_at:
         assert (told, store.records[SLOT]) == (True, {b"key": expected})
         assert expected == record
     elif cutoff_there < cutoff or stamp < floor:

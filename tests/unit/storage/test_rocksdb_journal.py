@@ -35,9 +35,9 @@ def test_columns_are_unpacked_as_they_were_packed() -> None:
     told = unpacked(packed(7, [3, 5], [1, 2**64 - 1], [9, 2**96 - 1], [5], ([1], [2], [3], [True])))
     assert (told.generation, told.slots, told.sums) == (7, [3, 5], [1, 2**64 - 1])
     assert (told.newests, told.recounted) == ([9, 2**96 - 1], [5])
-    assert (told.sizes, told.dead, told.volatile, told.withered) == ([1], [2], [3], [True])
+    assert (told.sizes, told.dead, told.volatile, told.with_dead_cells) == ([1], [2], [3], [True])
     told = unpacked(packed(7, [3, 5], [1, 2], [9]))
-    assert (told.newests, told.recounted, told.withered) == ([9, 9], [], [])
+    assert (told.newests, told.recounted, told.with_dead_cells) == ([9, 9], [], [])
 
 
 @settings(max_examples=15, deadline=None)

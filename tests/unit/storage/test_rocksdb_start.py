@@ -92,7 +92,7 @@ def made_second(path: str) -> None:
     disk = Disk(open_database(path, Tuning()), Tuning())
     area = disk.area(SUMMARIES)
     told = unpacked(area.get(SUMMARIES) or b"")
-    counts = (told.sizes, told.dead, told.volatile, told.withered)
+    counts = (told.sizes, told.dead, told.volatile, told.with_dead_cells)
     for slot, sum_, newest, *row in zip(told.slots, told.sums, told.newests, *counts, strict=True):
         area.put(SUMMARIES + slot.to_bytes(2), ROW.pack(sum_, newest >> 32, newest & 0xFFFFFFFF, *row))
     for name in [SUMMARIES, *[name for name, _ in disk.area(JOURNAL).walk()]]:

@@ -39,7 +39,8 @@ def test_everything_that_chaos_made_comes_back() -> None:
         again, facts = loaded(saved(store))
         assert facts["node"] == "n1"
         assert known(again) == known(store)
-        assert (again.floors, again.cutoffs, [*again.bars]) == (store.floors, store.cutoffs, [*store.bars])
+        assert (again.floors, again.cutoffs) == (store.floors, store.cutoffs)
+        assert [*again.absent_at] == [*store.absent_at]
         assert again.slot_digests([*range(16384)]) == store.slot_digests([*range(16384)])
         assert [*again.dead] == [*store.dead]
         assert not list(unsound(again))
@@ -55,7 +56,7 @@ def test_the_newest_stamp_is_known() -> None:
 def test_what_was_forgotten_is_known_to_be() -> None:
     slot = PARTITIONER.slot(b"21")
     store = loaded(saved(small()))[0]
-    assert (store.cutoffs[slot], store.bars[slot]) == (30 << NODE_BITS, 30 << NODE_BITS)
+    assert (store.cutoffs[slot], store.absent_at[slot]) == (30 << NODE_BITS, 30 << NODE_BITS)
     assert b"21" not in store.records[slot]
 
 

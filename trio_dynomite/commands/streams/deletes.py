@@ -42,7 +42,7 @@ class _Deletion:
             if entry_id in body.groups[name].pending:
                 self.acknowledged.setdefault(name, {})[entry_id] = None
 
-    def settle(self, body: StreamBody, entry_id: int, policy: bytes) -> bool:
+    def delete_if_allowed(self, body: StreamBody, entry_id: int, policy: bytes) -> bool:
         """Note the entry's end, if the policy lets it end."""
         if policy == b"ACKED" and any(
             self.is_pending(body, name, entry_id) or group.last_id < entry_id
@@ -89,7 +89,7 @@ def xdelex(ks: Keyspace, args: list[bytes]) -> bytes:
     for entry_id in ids:
         is_there = entry_id in body.entries and entry_id not in deletion.entries
         # DELREF also removes references to deleted entries.
-        ends = (is_there or policy == b"DELREF") and deletion.settle(body, entry_id, policy)
+        ends = (is_there or policy == b"DELREF") and deletion.delete_if_allowed(body, entry_id, policy)
         deletion.replies.append((ONE if ends else _KEPT) if is_there else MINUS_ONE)
     _carry_out(ks, stream, args[1], deletion)
     return array(deletion.replies)
@@ -107,7 +107,7 @@ def xackdel(ks: Keyspace, args: list[bytes]) -> bytes:
     for entry_id in ids:
         if deletion.is_pending(body, name, entry_id):
             deletion.acknowledge([name], body, entry_id)
-            deletion.replies.append(ONE if deletion.settle(body, entry_id, policy) else _KEPT)
+            deletion.replies.append(ONE if deletion.delete_if_allowed(body, entry_id, policy) else _KEPT)
         else:
             deletion.replies.append(MINUS_ONE)
     _carry_out(ks, stream, args[1], deletion)

@@ -1,7 +1,7 @@
 """XREAD and XREADGROUP: what is new in streams, for anybody or for a consumer of a group.
 
 A request with BLOCK that finds nothing answers BLOCKED and runs again when a key changes. `$` would mean
-something else then, so `settle` puts the id in its place that it means now.
+something else then, so `resolve_ids` puts the id in its place that it means now.
 """
 
 from itertools import islice
@@ -31,7 +31,7 @@ def _meaningless(symbol: str) -> CommandError:
     )
 
 
-def settle(ks: Keyspace, args: list[bytes]) -> list[bytes]:
+def resolve_ids(ks: Keyspace, args: list[bytes]) -> list[bytes]:
     """XREAD's arguments with the ids in place of every `$` that it means now: to run again later."""
     reading = parse(args)
     if b"$" not in reading.ids:

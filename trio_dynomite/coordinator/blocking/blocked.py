@@ -145,7 +145,7 @@ class Blocked(Request):
         blocking = self.engine.blocking
         reply = self._run(stake)
         if reply is BLOCKED:
-            stake.args = blocking.settled(self.row, stake.args)
+            stake.args = blocking.resolved(self.row, stake.args)
             stake.number = stake.number or blocking.room.next_number()
             keys = self.row.keys(stake.args)
             call = partial(self._called_here, stake)

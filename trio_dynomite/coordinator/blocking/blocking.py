@@ -18,7 +18,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.streams.reads import settle
+from trio_dynomite.commands.streams.reads import resolve_ids
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.blocking.blocked import Blocked, is_nothing
 from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, WaitingRoom
@@ -87,9 +87,9 @@ class Blocking:
         # There is something to read: a quorum must stand for it, as for any other read.
         return self.engine.submit_to(route, row, args, caller)
 
-    def settled(self, row: Row, args: list[bytes]) -> list[bytes]:
+    def resolved(self, row: Row, args: list[bytes]) -> list[bytes]:
         """Return the arguments for the next attempt. "From now on" becomes the id of this moment."""
-        return settle(self.engine.keyspace, args) if row.name == "xread" else args
+        return resolve_ids(self.engine.keyspace, args) if row.name == "xread" else args
 
     # This node's clients
 
@@ -195,7 +195,7 @@ class Blocking:
             entry = QueueEntry(number, keys, partial(self._call, acceptor, token), row.name == "xreadgroup")
             self._of_peers[acceptor, token] = entry
             self.enqueue(entry)
-            answer([b"queued", entry.number, self.settled(row, args)])
+            answer([b"queued", entry.number, self.resolved(row, args)])
         elif reply is not None:
             answer([b"done", reply])
         if was_held is not None:

@@ -20,7 +20,7 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request, run_late
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import unpack_record
-from trio_dynomite.data.merge import settle
+from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import is_error
@@ -160,7 +160,7 @@ class Guests:
         store, now_ms = self.keyspace.store, self.keyspace.now_ms
         for key, record in self.records.items():
             if isinstance(record[COUNTS], Cells) and record[COUNTS].sweep(now_ms):
-                record = settle(record)  # else a reader would do it, and count it among our own
+                record = refresh_value(record)  # else a reader would do it, and count it among our own
             slot = store.slot_of(key)
             self._own.append((slot, key, store.lend(slot, key, record)))
 

@@ -51,8 +51,8 @@ class ModuleWrite(Request):
 
     store: ListedStore = field(kw_only=True)
     route: Route = field(kw_only=True)
-    stint: int = field(kw_only=True)
-    """The route's `stint` at the beginning: while it is equal, no other node was primary."""
+    term: int = field(kw_only=True)
+    """The route's `term` at the beginning: while it is equal, no other node was primary."""
     keys: list[bytes] = field(kw_only=True)
     places: list[Place] = field(factory=list)
     errors: list[bytes] = field(factory=list)
@@ -71,7 +71,7 @@ class ModuleWrite(Request):
             *(engine, row, args, *levels, caller.resp, caller.lanes, waiter),
             store=store,
             route=route,
-            stint=route.stint,
+            term=route.term,
             keys=list(dict.fromkeys(row.keys(args))),
         )
         write.begin()
@@ -142,7 +142,7 @@ class ModuleWrite(Request):
             return outcome.reply
         engine, route = self.engine, self.route
         row = evolve(self.row, handler=lambda ks, args: self._apply(ks, outcome))
-        if not self.row.write or not route.is_ready or route.stint != self.stint:
+        if not self.row.write or not route.is_ready or route.term != self.term:
             engine.keyspace.effects = None
             engine.execute(row, self.args, self.resp)
             return self._unknown("another node may have been primary meanwhile")

@@ -177,7 +177,7 @@ class Comparison:
         effects = self.engine.replica.records_of(self.keys)
         self.reply = self.answer()
         links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]
-        batch = Batch(effects, on_settled=self._sent_back)
+        batch = Batch(effects, on_done=self._sent_back)
         if len(links) < len(self.compared):
             self._fail(f"{self.level.name}: a replica went away during a repair")
         else:

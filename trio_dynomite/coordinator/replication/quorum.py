@@ -119,7 +119,7 @@ def confirm(
         return reply
     if (full := engine.over_limit(caller)) is not None:
         return full
-    confirmation = Confirmation(engine, route, caller.write_level, row.keys(args), stint=route.stint)
+    confirmation = Confirmation(engine, route, caller.write_level, row.keys(args), term=route.term)
     confirmation.reply = reply
     confirmation.begin(caller.wait(), compared)
     return None
@@ -129,8 +129,8 @@ def confirm(
 class WriteReply(Comparison):
     """The reply of a write that ran here. It is valid while this node stays primary."""
 
-    stint: int = field(kw_only=True)
-    """The route's `stint` when the write ran."""
+    term: int = field(kw_only=True)
+    """The route's `term` when the write ran."""
 
     def answer(self) -> bytes:
         """Return the reply of the write."""
@@ -141,7 +141,7 @@ class WriteReply(Comparison):
         return True
 
     def _if_still_primary(self, reply: bytes) -> bytes:
-        if self.route.is_ready and self.route.stint == self.stint:
+        if self.route.is_ready and self.route.term == self.term:
             return reply
         return self.failure(f"{self.level.name}: another node may have been primary meanwhile")
 
@@ -177,7 +177,7 @@ class VerifiedWrite(WriteReply):
             return reply
         if not batch.effects:
             return confirm(engine, route, row, args, caller, reply)
-        write = cls(engine, route, caller.write_level, row.keys(args), stint=route.stint)
+        write = cls(engine, route, caller.write_level, row.keys(args), term=route.term)
         compared = route.compared(write.level)
         if not compared:
             return reply

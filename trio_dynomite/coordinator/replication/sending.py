@@ -104,7 +104,7 @@ class Sender:
                 peer.hints.append(origin, effects)
         for peer in gateways:
             assert peer.link is not None
-            relayed = Batch(on_settled=self._hint_if_lost(route, peer, effects))
+            relayed = Batch(on_done=self._hint_if_lost(route, peer, effects))
             peer.link.send_effects(body, relayed, origin, effects, relay=True)
 
     def _token_for(self, route: Route, peer: Peer) -> int:
@@ -118,7 +118,7 @@ class Sender:
         relayed."""
         datacenter = gateway.node.datacenter
 
-        def settled(complete: bool) -> None:
+        def done(complete: bool) -> None:
             if complete:
                 return
             # After a change of the ring, the keys have other replicas.
@@ -127,4 +127,4 @@ class Sender:
                 for peer in current.remote.get(datacenter, ()):
                     peer.hints.append(self.node.id, group)
 
-        return settled
+        return done

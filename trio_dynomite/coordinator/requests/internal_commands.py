@@ -34,7 +34,7 @@ def version(ks: Any, key: bytes) -> int:
     if is_live(record, ks.now_ms):
         return int(digest(record) << 1 & DIGEST_MASK | 1)
     stamp = newest(record)
-    return int(stamp << 1 & DIGEST_MASK) if stamp > store.bars[slot] else 0
+    return int(stamp << 1 & DIGEST_MASK) if stamp > store.absent_at[slot] else 0
 
 
 def has_changed(ks: Any, key: bytes, seen: int) -> bool:

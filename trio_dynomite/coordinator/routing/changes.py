@@ -124,6 +124,6 @@ def _let_go(engine: Engine, peer: Peer) -> None:
     for acceptor in list(engine.roster.acceptors):
         if acceptor.peer is peer:
             acceptor.pipe.close("it was forgotten")
-    peer.settle(engine.turn.mono_s, is_gone=True)
+    peer.fail_unanswered(engine.turn.mono_s, is_gone=True)
     peer.hints.clear()
     engine.roster.members.on_left(peer)

@@ -72,7 +72,7 @@ class Route:
     """Whether the ring has changed: the keys have other routes now."""
     sent: Batch = field(factory=Batch)
     """The last batch that was sent."""
-    stint: int = 0
+    term: int = 0
     """Counts how often this node became ready. While it is equal, no other node was primary."""
     primary_since: int = 0
     """The number of this node's view in which `last_primary` became primary."""
@@ -170,7 +170,7 @@ class Route:
         if self.formers and self.is_ready:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
         if self.is_ready and not before:
-            self.stint, self.has_acted = self.stint + 1, True
+            self.term, self.has_acted = self.term + 1, True
             self.sent = Batch()  # this node may have writes that no other replica has
         elif not self.is_ready:
             self.batch.is_urgent = True  # under the agreement that it was made under

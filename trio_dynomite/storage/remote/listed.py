@@ -69,7 +69,7 @@ class ListedStore(RemoteStore):
             elif name[:1] == _FLOOR:
                 for slot in range(int.from_bytes(name[1:3]), int.from_bytes(name[3:]) + 1):
                     self.floors[slot] = max(self.floors[slot], unpack(value))
-        self.bars = [max(pair) for pair in zip(self.floors, self.cutoffs, strict=True)]
+        self.absent_at = [max(pair) for pair in zip(self.floors, self.cutoffs, strict=True)]
         left = [SLOTS]
         for slot in range(SLOTS):
             self._ask(self.driver.heads(slot), self.driver.listed, partial(self._count, slot, left, then))
@@ -83,7 +83,7 @@ class ListedStore(RemoteStore):
         left[0] -= 1
         if not left[0]:
             self.is_restored = self.knows_any
-            self.newest = max(self.newest, *self.bars)
+            self.newest = max(self.newest, *self.absent_at)
             then()
 
     def _add(self, slot: int, heads: dict[bytes, Head]) -> None:
@@ -98,7 +98,7 @@ class ListedStore(RemoteStore):
                 if due_ms:
                     self.expiry_index.plan(key, due_ms)
             if head.has_dead:
-                self.withered.add(slot)
+                self.with_dead_cells.add(slot)
 
     @property
     def knows_any(self) -> bool:
@@ -328,9 +328,9 @@ class ListedStore(RemoteStore):
     def _rebuild(self, slot: int, floor: int) -> None:
         self.sums[slot] = self.dead[slot] = 0
         if self.records[slot].size:
-            self.look([slot], lambda: self._weed(slot), is_full=False)
+            self.look([slot], lambda: self._delete_flushed(slot), is_full=False)
 
-    def _weed(self, slot: int) -> None:
+    def _delete_flushed(self, slot: int) -> None:
         """Delete on the server what is older than the last flush, and count the rest."""
         floor, heads = self.floors[slot], self.heads(slot)
         kept = [key for key, head in heads.items() if head.newest >= floor]

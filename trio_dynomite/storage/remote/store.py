@@ -261,7 +261,7 @@ class RemoteStore(Store):
                 busy.pop(sent[0], None)
         for commit in commits:
             commit.left -= 1
-        self._settle()
+        self._confirm_commits()
         self._send_all(again)
         if self.unwritten.trial is not None and any([key == self.unwritten.trial for key, _ in changed]):
             self._accepted()
@@ -275,12 +275,12 @@ class RemoteStore(Store):
                 for act in self._when_idle.pop(key, ()):
                     act()
 
-    def _settle(self) -> None:
+    def _confirm_commits(self) -> None:
         safe = 0
         while self._commits and not self._commits[0].left:
             safe = self._commits.popleft().number
         if safe:
-            self.gate.settle(safe)
+            self.gate.confirm(safe)
             if self.is_behind and self.unwritten.why is None and safe >= self.unwritten.commit:
                 self.is_behind = False
 
@@ -302,7 +302,7 @@ class RemoteStore(Store):
             commit.left -= 1
         if commits:
             self.gate.refuse(min([commit.number for commit in commits]))
-        self._settle()
+        self._confirm_commits()
         self._judge()
         self.on_refused()
 
@@ -338,7 +338,7 @@ class RemoteStore(Store):
         self.unwritten.commit = commit.number
         for about, request in requests.items():
             self._write(about, request, [commit])
-        self._settle()
+        self._confirm_commits()
 
     def _write(self, about: bytes, request: bytes, commits: list[Commit]) -> None:
         """Send a request that is about no single key, and that must succeed eventually."""
@@ -352,7 +352,7 @@ class RemoteStore(Store):
     def _written(self, about: bytes, commits: list[Commit]) -> None:
         for commit in commits:
             commit.left -= 1
-        self._settle()
+        self._confirm_commits()
         if self.unwritten.trial == about:
             self._accepted()
 

@@ -36,8 +36,8 @@ class Counted(Protocol):
 class Journal:
     """The summaries of one store, in the store's own lists."""
 
-    def __init__(self, disk: Disk, sums: list[int], dead: list[int], withered: set[int]) -> None:
-        self._disk, self._sums, self._dead, self._withered = disk, sums, dead, withered
+    def __init__(self, disk: Disk, sums: list[int], dead: list[int], with_dead_cells: set[int]) -> None:
+        self._disk, self._sums, self._dead, self._with_dead_cells = disk, sums, dead, with_dead_cells
         self.counted: Sequence[Counted] = ()
         """For each slot."""
         self.newests = [0] * SLOTS
@@ -66,11 +66,11 @@ class Journal:
         columns = unpacked(data)
         for slot, total, newest in zip(columns.slots, columns.sums, columns.newests, strict=True):
             self._sums[slot], self.newests[slot] = total, max(newest, self.newests[slot])
-        counts = (columns.recounted, columns.sizes, columns.dead, columns.volatile, columns.withered)
-        for slot, size, dead, volatile, is_withered in zip(*counts, strict=True):
+        counts = (columns.recounted, columns.sizes, columns.dead, columns.volatile, columns.with_dead_cells)
+        for slot, size, dead, volatile, has_dead_cells in zip(*counts, strict=True):
             self.counted[slot].size, self.counted[slot].volatile = size, volatile
             self._dead[slot] = dead
-            (self._withered.add if is_withered else self._withered.discard)(slot)
+            (self._with_dead_cells.add if has_dead_cells else self._with_dead_cells.discard)(slot)
         return columns.generation
 
     def touch(self, slots: Iterable[int]) -> None:
@@ -103,12 +103,12 @@ class Journal:
         totals = [sums[slot] & DIGEST_MASK for slot in slots]
         if not recounted:
             return packed(generation, slots, totals, newests)
-        dead, withered, counted = self._dead, self._withered, self.counted
+        dead, with_dead_cells, counted = self._dead, self._with_dead_cells, self.counted
         counts = (
             [counted[slot].size for slot in recounted],
             [dead[slot] for slot in recounted],
             [counted[slot].volatile for slot in recounted],
-            [slot in withered for slot in recounted],
+            [slot in with_dead_cells for slot in recounted],
         )
         return packed(generation, slots, totals, newests, recounted, counts)
 

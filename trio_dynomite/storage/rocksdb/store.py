@@ -67,7 +67,7 @@ class RocksStore(Store):
         if self.disk.tuning.durability == ALWAYS:
             self.gate = Gate(self.disk.commits, self.disk.commits)
         self.expiry_index = self._calendar = DiskExpiryIndex(self.disk)
-        self._journal = Journal(self.disk, self.sums, self.dead, self.withered)
+        self._journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
         self._book = Book(self.disk, self._calendar, self._journal)
         self._journal.counted = self.records = [Slot(self._book, slot) for slot in range(SLOTS)]
         self._floor_area = self.disk.area(_FLOORS)
@@ -80,12 +80,12 @@ class RocksStore(Store):
         self._journal.load()
         self._calendar.count = sum([records.volatile for records in self.records])
         self.is_restored = any(records.size for records in self.records)
-        self.newest = max(*self.bars, *self._journal.newests)
+        self.newest = max(*self.absent_at, *self._journal.newests)
         self.identity = self.disk.area(_IDENTITY).get(_IDENTITY) or b""
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
-            self.floors[slot] = self.bars[slot] = max(self.floors[slot], stamp)
+            self.floors[slot] = self.absent_at[slot] = max(self.floors[slot], stamp)
 
     def put(self, slot: int, key: bytes, stamp: int, value: bytes | None, expires_ms: int) -> None:
         """As in `Store`, with a shorter way for a plain value that replaces another, as most writes do."""
@@ -156,11 +156,11 @@ class RocksStore(Store):
             super()._rebuild(slot, floor)
         else:
             self.sums[slot] = self.dead[slot] = 0
-            self.withered.discard(slot)
+            self.with_dead_cells.discard(slot)
 
-    def amend(self, slot: int, counted: tuple[int, int]) -> None:
+    def set_counted(self, slot: int, counted: tuple[int, int]) -> None:
         """As in `Store`. The turn's commit writes it."""
-        super().amend(slot, counted)
+        super().set_counted(slot, counted)
         self._journal.touch((slot,))
 
     def lend(self, slot: int, key: bytes, record: Record) -> Record | None:
@@ -196,7 +196,7 @@ class RocksStore(Store):
             return
         self.syncs.note(number, took_s)
         if self.gate is not None:
-            self.gate.settle(number)
+            self.gate.confirm(number)
             if self.gate.is_shut:
                 self.on_commit()
 

@@ -36,7 +36,7 @@ class Columns:
     sizes: list[int]
     dead: list[int]
     volatile: list[int]
-    withered: list[bool]
+    with_dead_cells: list[bool]
 
 
 def packed(
@@ -63,12 +63,12 @@ def unpacked(data: bytes) -> Columns:
     end = at + stamps * STAMP_BYTES
     newests = [int.from_bytes(data[first : first + STAMP_BYTES]) for first in range(at, end, STAMP_BYTES)]
     counts = unpack_from(_counts(counted), data, end)
-    recounted, sizes, dead, volatile, withered = [
+    recounted, sizes, dead, volatile, with_dead_cells = [
         list(counts[first * counted : (first + 1) * counted]) for first in range(5)
     ]
     newests = newests * many if stamps == 1 else newests
     sums = (list(fields[:many]), list(fields[many:]), newests)
-    return Columns(generation, *sums, recounted, sizes, dead, volatile, withered)
+    return Columns(generation, *sums, recounted, sizes, dead, volatile, with_dead_cells)
 
 
 def _counts(many: int) -> str:

@@ -30,7 +30,7 @@ class _Tally:
     size: int = 0
     dead: int = 0
     volatile: int = 0
-    is_withered: bool = False
+    has_dead_cells: bool = False
 
     def count(self, key: bytes, record: Record) -> None:
         self.size += 1
@@ -38,11 +38,12 @@ class _Tally:
         self.newest = max(self.newest, newest(record))
         self.dead += record[VALUE] is None
         self.volatile += due(record) > 0
-        self.is_withered = self.is_withered or (type(record[COUNTS]) is Cells and record[COUNTS].dead > 0)
+        self.has_dead_cells |= type(record[COUNTS]) is Cells and record[COUNTS].dead > 0
 
     def row(self) -> bytes:
         stamp = (self.newest >> 32, self.newest & 0xFFFFFFFF)
-        return ROW.pack(self.sum & DIGEST_MASK, *stamp, self.size, self.dead, self.volatile, self.is_withered)
+        counts = (self.size, self.dead, self.volatile, self.has_dead_cells)
+        return ROW.pack(self.sum & DIGEST_MASK, *stamp, *counts)
 
 
 def upgrade_first(disk: Disk) -> None:
