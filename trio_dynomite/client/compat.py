@@ -6,6 +6,7 @@ up. `install` replaces redis-py's classes, for libraries that create their clien
 
 from __future__ import annotations
 
+import ssl
 from functools import cache
 from typing import Any, Self
 
@@ -29,6 +30,7 @@ if int(redis.__version__.partition(".")[0]) < 8:
 _OWN_URLS = ("dyno://", "dynos://")
 _SHARED = ("host", "port", "db", "username", "password", "decode_responses", "encoding", "client_name")
 """Settings that apply to the pool and to this package's client."""
+_TLS_FILES = ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile")
 _REDIS, _POOL = redis.Redis, redis.ConnectionPool
 _RESUBSCRIBES = 50
 
@@ -64,8 +66,30 @@ class _Moving:
 
 
 @cache
-def _moving(kind: type) -> type:
-    return kind if issubclass(kind, _Moving) else type(kind.__name__, (_Moving, kind), {})
+def _moving(kind: type, *, tls: bool) -> type:
+    if issubclass(kind, _Moving):
+        return kind
+    added = (redis.SSLConnection,) if tls and not issubclass(kind, redis.SSLConnection) else ()
+    return type(kind.__name__, (_Moving, *added, kind), {})
+
+
+def _take_tls(settings: dict[str, Any]) -> dict[str, Any]:
+    """Remove the settings for TLS, and return them as this package's client takes them."""
+    given = {name: settings.pop(name) for name in list(settings) if name.startswith(("ssl", "tls"))}
+    if given.pop("ssl_cert_reqs", "required") in (None, "none", ssl.CERT_NONE):
+        given["tls_verify"] = False
+    given.pop("ssl_check_hostname", None)  # a certificate that is verified must always name its host
+    for name, value in given.items():
+        if value and name.startswith("ssl_") and name not in _TLS_FILES:
+            raise redis.DataError(f"{name} is not supported; use {', '.join(_TLS_FILES)} and ssl_cert_reqs")
+    return {name: value for name, value in given.items() if value or name == "tls_verify"}
+
+
+def _ssl_settings(options: Options) -> dict[str, Any]:
+    """The settings for TLS of redis-py's connections."""
+    files = (options.tls_ca or None, options.tls_cert or None, options.tls_key or None)
+    verified = "required" if options.tls_verify else "none"
+    return dict(zip(_TLS_FILES, files, strict=True), ssl_cert_reqs=verified) if options.tls else {}
 
 
 class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
@@ -74,13 +98,16 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
     def __init__(
         self, connection_class: type = redis.Connection, max_connections: int | None = None, **settings: Any
     ) -> None:
-        options = settings.pop("dynomite", None)
+        options, tls = settings.pop("dynomite", None), _take_tls(settings)
         if options is None:
             known = {name: settings[name] for name in _SHARED if settings.get(name) is not None}
             host, port = known.pop("host", "localhost"), int(known.pop("port", 6379))
-            options = make_options(str(host), port, known)
-        settings["retry"] = Retry(NoBackoff(), 0)
-        super().__init__(_moving(connection_class), max_connections, dynomite=options, **settings)
+            if issubclass(connection_class, redis.SSLConnection):
+                tls["ssl"] = True
+            options = make_options(str(host), port, known | tls)
+        settings.update(_ssl_settings(options), retry=Retry(NoBackoff(), 0))
+        kind = _moving(connection_class, tls=options.tls)
+        super().__init__(kind, max_connections, dynomite=options, **settings)
 
     @classmethod
     def from_url(cls, url: str, **settings: Any) -> Self:
@@ -88,7 +115,7 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
         if not url.startswith(_OWN_URLS):
             return cls(**{**parse_redis_url(url), **settings})  # type: ignore[no-untyped-call]
         shared = {name: settings[name] for name in _SHARED if settings.get(name) is not None}
-        options = parse_url(url, shared)
+        options = parse_url(url, shared | _take_tls(settings))
         own = {name: getattr(options, name) for name in _SHARED[2:] if getattr(options, name)}
         return cls(dynomite=options, **{**settings, **own})
 
