@@ -141,6 +141,23 @@ def test_nodes_that_run_alone_are_introduced_by_hand(seeded: SeededNodes) -> Non
     assert "can't forget myself" in str(one.command("CLUSTER", "FORGET", own_id))
 
 
+def test_members_are_added_repaired_and_removed_with_a_hash_partitioner(seeded: SeededNodes) -> None:
+    one, two = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack2")
+    for node in (one, two):
+        node.variables["TRIO_DYNOMITE__CLUSTER__PARTITIONER"] = "murmur"
+        seeded.configure(node.name, "[]").start()
+    for node in (one, two):
+        node.wait_ready()
+    assert "cluster support disabled" in str(one.command("CLUSTER", "NODES"))
+
+    assert one.command("CLUSTER", "MEET", two.host, two.peer_port) == b"OK"
+    wait_until(lambda: one.sees("node2") and two.sees("node1"), "the nodes see each other")
+    assert one.command("CLUSTER", "REPAIR", "NOW") > 0
+    two.kill()
+    wait_until(lambda: one.command("CLUSTER", "FORGET", "node2") == b"OK", "node2 is down and can be removed")
+    wait_until(lambda: "peer_node2" not in one.info("everything"), "node2 is no member")
+
+
 def test_a_node_with_another_secret_starts_no_second_cluster(seeded: SeededNodes) -> None:
     one, two = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack2")
     for node in (one, two):

@@ -111,8 +111,7 @@ async def forget(site: Site, request: Request) -> Response:
         raise RefusedError(
             404, f"there is no node {name[:60]!r}; the nodes are: {', '.join(sorted(members))}"
         )
-    node = members[name].node
-    await ask(site.observer.server, site.observer.turn, cluster_forget, "CLUSTER", "FORGET", node.cluster_id)
+    await ask(site.observer.server, site.observer.turn, cluster_forget, "CLUSTER", "FORGET", name)
     return json_reply({"forgotten": name})
 
 

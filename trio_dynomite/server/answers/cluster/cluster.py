@@ -51,7 +51,7 @@ _HELP = (
     "    Return 1 if this node has found <node-id> dead, else 0.",
     "COUNTKEYSINSLOT <slot>",
     "    Return the number of keys in <slot>.",
-    "FORGET <node-id>",
+    "FORGET <node-id>|<name>",
     "    Take a node that is down, and never comes back, out of the ring.",
     "GETKEYSINSLOT <slot> <count>",
     "    Return key names stored by current node in a slot.",
@@ -326,21 +326,22 @@ def _if_cluster(answer: Answer) -> Answer:
 _IN_A_CLUSTER: Mapping[str, Answer] = {
     "count-failure-reports": failure_reports,
     "countkeysinslot": count_keys,
-    "forget": members.forget,
     "getkeysinslot": get_keys,
     "help": help_answer("CLUSTER", _HELP),
     "info": info,
     "keyslot": key_slot,
     "links": links,
-    "meet": members.meet,
     "myid": my_id,
     "myshardid": my_shard_id,
     "nodes": nodes,
-    "repair": repair,
     "shards": answer_shards,
     "slots": slots,
 }
 
 ANSWERS: Mapping[str, Answer] = {
-    f"cluster|{name}": _if_cluster(answer) for name, answer in _IN_A_CLUSTER.items()
+    **{f"cluster|{name}": _if_cluster(answer) for name, answer in _IN_A_CLUSTER.items()},
+    # Operators need these with every partitioner.
+    "cluster|forget": members.forget,
+    "cluster|meet": members.meet,
+    "cluster|repair": repair,
 }

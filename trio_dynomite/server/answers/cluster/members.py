@@ -28,7 +28,7 @@ def meet(session: Session, args: list[bytes]) -> bytes:
 
 
 def forget(session: Session, args: list[bytes]) -> bytes:
-    """CLUSTER FORGET node-id: remove a node that is down; other nodes get its part of the ring."""
+    """CLUSTER FORGET node-id|name: remove a node that is down; other nodes get its part of the ring."""
     members = _open_members(session)
     member = _member(members, args[2])
     if member is None:
@@ -49,8 +49,9 @@ def _open_members(session: Session) -> Members:
     return members
 
 
-def _member(members: Members, cluster_id: bytes) -> Member | None:
+def _member(members: Members, name_or_id: bytes) -> Member | None:
+    wanted = name_or_id.decode("utf-8", "replace")
     for member in members.known.values():
-        if cluster_id in (member.node.cluster_id.encode(), member.node.primary_id.encode()):
+        if wanted in (member.name, member.node.cluster_id, member.node.primary_id):
             return member
     return None
