@@ -54,7 +54,7 @@ class Admin:
     open_reads: kinds.Flag = False
     """Whether reading needs no token, from any machine."""
     open_changes: kinds.Flag = False
-    """Whether changes need no token, as in Dynomite."""
+    """Whether neither changes nor reading need a token, as in Dynomite."""
 
     @property
     def known(self) -> tuple[AdminToken, ...]:

@@ -17,8 +17,6 @@ from trio_dynomite.server.modes import MONITORING
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
-_NO_DISK = "nothing is on disk here: the data is in memory, and on the nodes of the other racks"
-
 
 def monitor(session: Session, args: list[bytes]) -> bytes:
     """MONITOR. A session that already monitors gets no reply, as in Redis."""
@@ -54,7 +52,7 @@ def _refused(text: str) -> Answer:
 
 
 ANSWERS: Mapping[str, Answer] = {
-    "bgrewriteaof": _refused(f"BGREWRITEAOF is not supported: {_NO_DISK}"),
+    "bgrewriteaof": _refused("BGREWRITEAOF is not supported: a node has no append-only file; use BGSAVE"),
     "failover": _refused("FAILOVER not allowed in cluster mode."),
     "migrate": _refused("MIGRATE is not supported: keys belong where the ring places them"),
     "monitor": monitor,

@@ -46,7 +46,7 @@ _LITTLE = (
     " conditions. Please, leave for your mission on Earth and fill it with some data. The new Sam and I will"
     " be back to our programming as soon as I finished rebooting.\n"
 )
-_NO_MODULES = "ERR MODULE command not allowed: this server loads no modules"
+_NO_MODULES = "ERR MODULE command not allowed: only a Redis below a node loads modules (redis.modules)"
 
 
 def memory_stats(session: Session, args: list[bytes]) -> bytes:
