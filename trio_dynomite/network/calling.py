@@ -173,7 +173,7 @@ class Caller:
         try:
             await greeting.agreed.wait()
         except trio.Cancelled:
-            self.hub.turn(lambda: channel.close("it took too long to agree"))
+            self.hub.turn(lambda: channel.close("the handshake took too long"))
             raise
         if greeting.failure:
             raise UnprovenError(greeting.failure)

@@ -97,7 +97,7 @@ class Supervisor:
         try:
             await ended.wait()
         finally:
-            self._turn(lambda: opened[0].close("the peer's scope was cancelled"))
+            self._turn(lambda: opened[0].close("closed by this node"))
         if opened[0].was_welcome:
             self._backoff_s = BACKOFF_FIRST_S
 

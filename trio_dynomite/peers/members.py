@@ -281,13 +281,13 @@ class Members:
         else:
             self._is_refused = False
             self.hear(map(decode_member, members))
-            self._introduced("a seed told who is there")
+            self._introduced("a seed sent the members")
 
     def _wait_for_seeds(self, waited_s: float) -> None:
         if any(peer.is_serving for peer in self.roster.peers.values()):
-            self._introduced("a member that serves told")
+            self._introduced("a serving node sent the members")
         elif self.has_nobody and waited_s > FIRST_S:
-            self._introduced("there is nobody else to ask")
+            self._introduced("there is no other node to ask")
         elif waited_s > self.wait_s and not self._is_refused and not self._may_be_missing_others:
             self._introduced("no seed answered in time")
 

@@ -261,7 +261,7 @@ class SimNode:
 
     def _on_down(self, peer: Peer) -> None:
         if peer.link is not None:
-            peer.link.close("the peer's scope was cancelled")
+            peer.link.close("closed by this node")
 
     # The supervisor's part
 
