@@ -59,7 +59,7 @@ OPERATIONS: dict[str, tuple[str, list[bytes]]] = {
 
 
 class Subject:
-    """A store with one collection of each type."""
+    """A store with large collections."""
 
     def __init__(self, path: str) -> None:
         self.path = path
@@ -96,12 +96,11 @@ class Subject:
             self.store.commit()
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def subject() -> Iterator[Subject]:
+    """A new store for each test: the counters also include steps over keys that other tests have deleted."""
     with folder() as path:
         subject = Subject(path)
-        for kind in FILL:
-            subject.fill(kind)
         yield subject
         subject.store.close()
 
@@ -109,6 +108,7 @@ def subject() -> Iterator[Subject]:
 @pytest.mark.parametrize("name", OPERATIONS)
 def test_a_write_to_a_large_collection_costs_little(subject: Subject, name: str) -> None:
     kind, words = OPERATIONS[name]
+    subject.fill(kind)
     subject.store.close()
     subject.open()
     before = counters(subject.store.disk)
@@ -133,9 +133,10 @@ GROUPED: dict[str, list[bytes]] = {
 }
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def grouped(subject: Subject) -> Subject:
     """Of the stream half of the entries are delivered, and not acknowledged."""
+    subject.fill("stream")
     for group in (b"g", b"idle"):
         subject.run([b"XGROUP", b"CREATE", b"stream", group, b"0"])
     for _ in range(ELEMENTS // A_TURN // 2):
@@ -170,6 +171,7 @@ def test_a_change_of_a_group_with_much_pending_costs_little(grouped: Subject, na
 def test_a_queue_is_not_looked_for_behind_all_that_was_taken(
     subject: Subject, kind: str, take: list[bytes], look: list[bytes]
 ) -> None:
+    subject.fill(kind)
     subject.run(take)
     subject.store.commit()
     subject.run(look)
