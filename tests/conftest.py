@@ -1,5 +1,4 @@
-"""For all tests: what holds of a store holds of each engine's; several processes of tests do not meet; and
-none waits for ever for a test that hangs."""
+"""For all tests: what holds of a store holds of each engine's, and a test that hangs is stopped."""
 
 import faulthandler
 import gc
@@ -11,13 +10,7 @@ import pytest
 
 from tests.engines import MAKERS, MakeStore
 from tests.search import TIMES
-from trio_dynomite.testing import local
 from trio_dynomite.testing.small_ring import small_ring
-
-_PARTS = 16
-"""Of the ports, one for each process of tests: one that ends over a test is replaced by another."""
-_WORKER = int(os.environ.get("PYTEST_XDIST_WORKER", "gw0").removeprefix("gw"))
-local.PORTS = local.PORTS[_WORKER % _PARTS :: _PARTS]
 
 TIMEOUT_S = 240.0 * max(TIMES, 1)
 """What a test may take, unless its mark says otherwise."""

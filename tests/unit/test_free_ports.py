@@ -1,6 +1,9 @@
 """Local clusters get ports that do not collide, also before their nodes have started."""
 
+import os
 import socket
+import subprocess
+import sys
 
 import pytest
 
@@ -21,3 +24,13 @@ def test_a_port_is_skipped_while_it_is_taken(monkeypatch: pytest.MonkeyPatch, ab
     with socket.create_server((local.HOST, port + above)), pytest.raises(DynomiteError, match="no 1 free"):
         local.free_ports(1)
     assert local.free_ports(1) == [port]
+
+
+def test_programs_that_different_workers_start_get_different_ports() -> None:
+    def ports(worker: str) -> set[bytes]:
+        code = "from trio_dynomite.testing.local import PORTS; print(*PORTS)"
+        environment = {**os.environ, "PYTEST_XDIST_WORKER": worker}
+        return set(subprocess.check_output([sys.executable, "-c", code], env=environment).split())
+
+    first, second = ports("gw0"), ports("gw1")
+    assert len(first | second) == 2 * len(first) > 1000

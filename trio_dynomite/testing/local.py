@@ -35,11 +35,13 @@ from trio_dynomite.testing.processes import freeze
 
 HOST = "127.0.0.1"
 POLL_S = 0.02
-PORTS = range(10_000, 10_000 + ABOVE)
+_PARTS = 16
+_WORKER = os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
+PORTS = range(10_000, 10_000 + ABOVE)[slice(int(_WORKER) % _PARTS, None, _PARTS) if _WORKER else slice(None)]
 """The ports for nodes. These and the shard ports above them are below the range for outgoing connections, so
 that no other program takes one while a node restarts.
 
-Processes that create clusters at the same time need separate parts of this range."""
+Each worker of pytest-xdist has its own part of the range, together with the programs that it starts."""
 _LOG_TAIL = 4000
 Sections = Mapping[str, Mapping[str, object]]
 
