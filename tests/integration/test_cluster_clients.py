@@ -157,7 +157,7 @@ def test_redis_cli_reads_from_the_terminal_and_counts(cluster: LocalCluster) -> 
     assert redis_cli(node, "PING") == "PONG\n"
     assert redis_cli(node, "-r", "3", "INCR", "cli").split()[-1] == "3"
     assert redis_cli(node, "-x", "SET", "piped", given="from a pipe") == "OK\n"
-    assert redis_cli(node, "--scan", "--pattern", "pip*") == "piped\n"
+    assert redis_cli(node, "--scan", "--pattern", "pipe?") == "piped\n"
     assert redis_cli(node, "--bigkeys")
     assert "keys=" in redis_cli(node, "INFO", "keyspace")
 

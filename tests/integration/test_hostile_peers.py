@@ -38,9 +38,9 @@ NO = bytes(32)
 """In the place of the node's proof: it does not believe ours."""
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def guarded() -> Iterator[LocalCluster]:
-    """Two nodes with a secret."""
+    """Two nodes with a secret. Each test has new ones, since a node logs only its first refusals."""
     with running(LocalCluster({"dc1": [1, 1]}, {"peers": {"secret": SECRET.decode()}})) as cluster:
         yield cluster
 
@@ -48,7 +48,7 @@ def guarded() -> Iterator[LocalCluster]:
 AUTHORITY = trustme.CA()
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def secure() -> Iterator[LocalCluster]:
     """Two nodes with certificates, too."""
     cluster = LocalCluster({"dc1": [1, 1]}, {"peers": {"secret": SECRET.decode(), "tls": "all"}})

@@ -58,33 +58,33 @@ def server_says(node: LocalNode, path: Path, *args: str) -> Any:
 def test_types_pass_and_reach_every_server(whole: LocalCluster, path: Path) -> None:
     first, second, third = whole
     for request, reply in {
-        ("SET", "s", "1", "EX", "100"): b"OK",
-        ("INCRBY", "s", "41"): 42,
-        ("RPUSH", "l", "a", "b", "c"): 3,
-        ("LPOP", "l"): b"a",
-        ("HSET", "h", "f", "v"): 1,
-        ("SADD", "set", "a", "b", "c"): 3,
-        ("ZADD", "z", "1.5", "a"): 1,
-        ("PFADD", "p", "a"): 1,
+        ("SET", "types:s", "1", "EX", "100"): b"OK",
+        ("INCRBY", "types:s", "41"): 42,
+        ("RPUSH", "types:l", "a", "b", "c"): 3,
+        ("LPOP", "types:l"): b"a",
+        ("HSET", "types:h", "f", "v"): 1,
+        ("SADD", "types:set", "a", "b", "c"): 3,
+        ("ZADD", "types:z", "1.5", "a"): 1,
+        ("PFADD", "types:p", "a"): 1,
         ("MSET", "{a}1", "x", "{b}2", "y"): b"OK",
         ("MGET", "{a}1", "{b}2", "none"): [b"x", b"y", None],
-        ("SINTERSTORE", "{set}2", "set"): None,
+        ("SINTERSTORE", "{types:set}2", "types:set"): None,
         ("EXISTS", "{a}1", "{b}2", "none"): 2,
         ("DEL", "{a}1", "{b}2", "none"): 2,
     }.items():
         said = second.command(*request)
         assert reply is None or said == reply, request
-    popped = first.command("SPOP", "set")
-    entry = third.command("XADD", "x", "MAXLEN", "~", "1000", "*", "f", "v")
+    popped = first.command("SPOP", "types:set")
+    entry = third.command("XADD", "types:x", "MAXLEN", "~", "1000", "*", "f", "v")
     for node in whole:
-        wait_until(lambda node=node: server_says(node, path, "XLEN", "x") == 1, "the last has come")
-        assert server_says(node, path, "GET", "s") == b"42"
-        assert 0 < server_says(node, path, "TTL", "s") <= 100
-        assert server_says(node, path, "LRANGE", "l", "0", "-1") == [b"b", b"c"]
-        assert popped not in server_says(node, path, "SMEMBERS", "set")
-        assert server_says(node, path, "SCARD", "set") == 2
-        assert server_says(node, path, "XRANGE", "x", "-", "+")[0][0] == entry
-        assert node.command("ZSCORE", "z", "a") == b"1.5"
+        wait_until(lambda node=node: server_says(node, path, "XLEN", "types:x") == 1, "the last has come")
+        assert server_says(node, path, "GET", "types:s") == b"42"
+        assert 0 < server_says(node, path, "TTL", "types:s") <= 100
+        assert server_says(node, path, "LRANGE", "types:l", "0", "-1") == [b"b", b"c"]
+        assert popped not in server_says(node, path, "SMEMBERS", "types:set")
+        assert server_says(node, path, "SCARD", "types:set") == 2
+        assert server_says(node, path, "XRANGE", "types:x", "-", "+")[0][0] == entry
+        assert node.command("ZSCORE", "types:z", "a") == b"1.5"
 
 
 def test_no_server_has_a_part_of_a_value(whole: LocalCluster, path: Path) -> None:
