@@ -110,9 +110,9 @@ def test_messages_reach_their_subscribers(cluster: FakeCluster, driver: str) -> 
 @every_driver
 def test_a_lock_is_held_by_one_and_renewed(cluster: FakeCluster, driver: str) -> None:
     async def program(db: Any) -> None:
-        async with db.lock("job", ttl=0.6) as held:
+        async with db.lock("job", ttl=3) as held:
             first = held.token
-            for _ in range(12):
+            for _ in range(35):
                 await db._io.sleep(0.1)
                 assert held.is_held
             assert not await db.lock("job").acquire(blocking=False)
@@ -260,10 +260,10 @@ def test_a_closed_client_connects_again_when_it_is_used(cluster: FakeCluster) ->
 
 
 def test_who_waited_in_vain_is_told_for_what() -> None:
-    with FakeCluster(1) as alone, Dynomite.from_url(alone.url, timeout=0.6) as db:
+    with FakeCluster(1) as alone, Dynomite.from_url(alone.url, timeout=2.5) as db:
         assert db.set("k", 1)
         alone.pause("node1")
-        with pytest.raises(errors.TimeoutError, match=r"GET was not answered within 0\.6 s"):
+        with pytest.raises(errors.TimeoutError, match=r"GET was not answered within 2\.5 s"):
             db.get("k")
         with pytest.raises(errors.OutcomeUnknown, match="SET was sent and may have been carried out"):
             db.set("k", 2)

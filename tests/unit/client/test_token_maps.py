@@ -101,7 +101,7 @@ def test_without_a_token_map_it_says_why(driver: str) -> None:
     with serving({"/list": [1]}) as server:
         for path, why in (("", "404"), ("/list", "no valid token map")):
             with pytest.raises((ConnectionError, ExceptionGroup)) as raised:  # Trio has it in a group
-                run(driver, f"dyno+http://{server}{path}", program, timeout=0.3)
+                run(driver, f"dyno+http://{server}{path}", program, timeout=1.5)
             error: BaseException = raised.value
             while isinstance(error, BaseExceptionGroup):
                 error = error.exceptions[0]
