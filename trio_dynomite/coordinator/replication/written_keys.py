@@ -85,7 +85,8 @@ class WrittenKeys:
             blocking.wake(list(blocking.room.queues))
             self.on_flushed()
         store.written = None if not self.listeners and blocking.is_quiet else []
-        keys, self._read_elsewhere = [*(written or ()), *self._read_elsewhere], []
-        if keys:
+        if self._read_elsewhere:
+            written, self._read_elsewhere = [*(written or ()), *self._read_elsewhere], []
+        if written:
             for listener in list(self.listeners):
-                listener(keys)
+                listener(written)
