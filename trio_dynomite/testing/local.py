@@ -35,9 +35,9 @@ from trio_dynomite.testing.processes import freeze
 
 HOST = "127.0.0.1"
 POLL_S = 0.02
-_PARTS = 16
 _WORKER = os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
-PORTS = range(10_000, 10_000 + ABOVE)[slice(int(_WORKER) % _PARTS, None, _PARTS) if _WORKER else slice(None)]
+_PARTS = 16 if _WORKER else 1
+PORTS = range(10_000 + int(_WORKER or 0) % _PARTS, 10_000 + ABOVE, _PARTS)
 """The ports for nodes. These and the shard ports above them are below the range for outgoing connections, so
 that no other program takes one while a node restarts.
 
