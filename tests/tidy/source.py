@@ -17,7 +17,6 @@ class Module:
 
     path: Path
     tree: ast.Module
-    lines: int
     name: str = field(init=False)
     """Dotted, without the package's own name: `peers.link`; the package itself is ""."""
 
@@ -125,7 +124,4 @@ def modules(*folders: str) -> list[Module]:
 @cache
 def _read(folder: str) -> list[Module]:
     paths = sorted((ROOT / folder).rglob("*.py"))
-    texts = [path.read_text(encoding="utf-8") for path in paths]
-    return [
-        Module(path, ast.parse(text), len(text.splitlines())) for path, text in zip(paths, texts, strict=True)
-    ]
+    return [Module(path, ast.parse(path.read_text(encoding="utf-8"))) for path in paths]

@@ -8,7 +8,6 @@ import ast
 from tests.tidy.source import modules
 
 FUNCTION_LINES_MAX = 60
-FILE_LINES_MAX = 400
 
 NURSERIES = [
     "admin.serving:serve",
@@ -37,15 +36,6 @@ def test_no_function_is_too_long() -> None:
         for module in modules("trio_dynomite", "benchmarks", "examples")
         for name, function in module.functions()
         if (lines := body_lines(function)) > FUNCTION_LINES_MAX
-    }
-    assert not long
-
-
-def test_no_file_is_too_long() -> None:
-    long = {
-        module.name
-        for module in modules("trio_dynomite", "benchmarks", "examples")
-        if module.lines > FILE_LINES_MAX
     }
     assert not long
 

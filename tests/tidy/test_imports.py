@@ -92,7 +92,7 @@ def test_imports_between_the_folders_of_a_part_point_one_way(part: str) -> None:
     assert not wrong
 
 
-def test_no_module_imports_itself_by_way_of_others() -> None:
+def test_no_import_circle_exists_at_run_time() -> None:
     graph = {module.name: {name for name in module.imports() if name in names()} for module in modules()}
     while leaves := {name for name, imported in graph.items() if not imported}:
         graph = {name: imported - leaves for name, imported in graph.items() if name not in leaves}
