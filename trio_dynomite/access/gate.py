@@ -6,6 +6,7 @@ Source: `processCommand` in Valkey's `server.c`; SORT's patterns: `sort.c`.
 from collections.abc import Iterator
 
 from trio_dynomite.access.denial import Denial, Reason
+from trio_dynomite.access.touched import READ, WRITE
 from trio_dynomite.access.user import User
 from trio_dynomite.access.users import Users
 from trio_dynomite.commands.row import Row
@@ -34,17 +35,24 @@ def must_log_in(users: Users, user: User, row: Row | None) -> bool:
     return row is None or "no_auth" not in row.flags
 
 
+def acting(users: Users, user: User) -> User:
+    """Return the user whose permissions apply to a session of `user`."""
+    return users.default if user is users.stranger and users.is_open else user
+
+
 def denial(users: Users, user: User, row: Row, args: list[bytes], database: int = 0) -> Denial | None:
     """Return why `user` may not make a request in `database`, or None. The number of arguments must be
     valid."""
-    if user is users.stranger and users.is_open:
-        user = users.default
+    user = acting(users, user)
     return user.denial(row, args, database) or _refused_pattern(user, row, args, database)
 
 
 def _refused_pattern(user: User, row: Row, args: list[bytes], database: int) -> Denial | None:
-    """Refuse patterns of SORT, which find keys that no request names, unless the user may read all keys."""
-    if row.name not in ("sort", "sort_ro") or user.may_read_every_key(row, args, database):
+    """Refuse patterns, which stand for keys that no request names, unless the user may use all keys."""
+    if row.name == "debug" and args[1].upper() == b"POPULATE":
+        is_allowed = user.may_touch_every_key(row, args, database, WRITE)
+        return None if is_allowed else Denial(Reason.KEY, user.name, row.name, b"*")
+    if row.name not in ("sort", "sort_ro") or user.may_touch_every_key(row, args, database, READ):
         return None
     for option, value in _options_of_sort(args):
         if option == b"GET" or (option == b"BY" and b"*" in value):

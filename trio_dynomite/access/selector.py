@@ -143,8 +143,11 @@ class Selector:
             return channel in self.channels
         return any(compile_glob(pattern).fullmatch(channel) for pattern in self.channels)
 
-    @property
-    def lets_read_every_key(self) -> bool:
-        """Whether every key may be read. SORT's BY and GET find keys that no request names."""
+    def lets_touch_every_key(self, needs: int) -> bool:
+        """Whether every key may be accessed as `needs` says."""
         patterns = self.key_patterns
-        return patterns is None or bool(patterns.get(b"*", 0) & READ)
+        return patterns is None or patterns.get(b"*", 0) & needs == needs
+
+    def lets_select(self, database: int) -> bool:
+        """Whether `database` may be used."""
+        return self.databases is None or database in self.databases

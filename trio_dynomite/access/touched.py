@@ -17,6 +17,11 @@ WRITE = 2
 
 _NEEDS = {"access": READ, "insert": WRITE, "delete": WRITE, "update": WRITE}
 _OF_A_DATABASE = frozenset(["keyspace", "read", "write"])
+_WITHOUT_KEY_PLACES = frozenset(["select", "cluster|getkeysinslot", "cluster|countkeysinslot"])
+"""Commands that use a database, although they have neither keys nor one of these categories."""
+_DEBUG_KEYS = {b"OBJECT": slice(2, 3), b"DIGEST-VALUE": slice(2, None)}
+_DEBUG_DATA = frozenset([*_DEBUG_KEYS, b"POPULATE", b"DIGEST"])
+"""The subcommands of DEBUG that use data."""
 _CHANNELS = {
     "publish": slice(1, 2),
     "spublish": slice(1, 2),
@@ -37,7 +42,7 @@ class Key(NamedTuple):
 
 def has_keys(row: Row) -> bool:
     """Whether requests of `row` have keys. Channels that clients route like keys are not keys."""
-    return (row.first > 0 or row.keys_of is not None) and row.name not in _CHANNELS
+    return (row.first > 0 or row.keys_of is not None or row.name == "debug") and row.name not in _CHANNELS
 
 
 def has_channels(row: Row) -> bool:
@@ -47,7 +52,7 @@ def has_channels(row: Row) -> bool:
 
 def has_database(row: Row) -> bool:
     """Whether `row` accesses the data of a database."""
-    return has_keys(row) or row.name == "select" or not _OF_A_DATABASE.isdisjoint(row.categories)
+    return has_keys(row) or row.name in _WITHOUT_KEY_PLACES or not _OF_A_DATABASE.isdisjoint(row.categories)
 
 
 def keys(row: Row, args: list[bytes]) -> list[Key]:
@@ -55,7 +60,14 @@ def keys(row: Row, args: list[bytes]) -> list[Key]:
 
     A key without a specification needs full access.
     """
-    return [Key(name, _needs(flags)) for name, flags in keys_with_flags(row, args)]
+    if row.name == "debug":
+        return [Key(name, READ) for name in args[_DEBUG_KEYS.get(args[1].upper(), slice(0))]]
+    found = [Key(name, _needs(flags)) for name, flags in keys_with_flags(row, args)]
+    # A module may not specify its keys, and PFMERGE's specifications find none if it has no sources.
+    if row.is_module or (not found and row.keys_of is None and has_keys(row)):
+        specified = {key.name for key in found}
+        found += [Key(name, READ | WRITE) for name in row.keys(args) if name not in specified]
+    return found
 
 
 def needs_of_one_key(row: Row) -> int | None:
@@ -98,9 +110,18 @@ def refused_database(row: Row, args: list[bytes], database: int, allowed: Contai
         number = parse_int64(word)
         if number is not None and number not in allowed:
             return word
-    if row.name == "flushall":
+    if _uses_all_databases(row, args):
         return args[0]
-    return None if row.name in ("select", "swapdb") or database in allowed else args[0]
+    if row.name in ("select", "swapdb") or (row.name == "debug" and args[1].upper() not in _DEBUG_DATA):
+        return None
+    return None if database in allowed else args[0]
+
+
+def _uses_all_databases(row: Row, args: list[bytes]) -> bool:
+    if row.is_module:
+        # A storage server has all databases in one, so a module's search finds the keys of all.
+        return not row.keys(args)
+    return row.name == "flushall" or (row.name == "debug" and args[1].upper() == b"DIGEST")
 
 
 def _named_databases(name: str, args: list[bytes]) -> list[bytes]:

@@ -123,12 +123,22 @@ class User:
         literally."""
         return any(selector.lets_use(channel, is_pattern=is_pattern) for selector in self.selectors)
 
-    def may_read_every_key(self, row: Row, args: list[bytes], database: int = 0) -> bool:
-        """Whether one selector allows the request and also reading every key."""
+    def may_touch_every_key(self, row: Row, args: list[bytes], database: int, needs: int) -> bool:
+        """Whether one selector allows the request, and also the access `needs` to every key."""
         keys = touched.keys(row, args)
         return any(
-            selector.lets_read_every_key and selector.lack(row, args, keys, database) is None
+            selector.lets_touch_every_key(needs) and selector.lack(row, args, keys, database) is None
             for selector in self.selectors
+        )
+
+    def may_select(self, database: int) -> bool:
+        """Whether this user may use `database`."""
+        return any(selector.lets_select(database) for selector in self.selectors if selector.allowed)
+
+    def may_know_of(self, database: int, key: bytes) -> bool:
+        """Whether this user has any permission for a key."""
+        return any(
+            selector.lets_select(database) and selector.lets_touch(key, 0) for selector in self.selectors
         )
 
     def apply(self, rule: bytes) -> None:

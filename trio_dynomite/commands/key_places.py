@@ -10,9 +10,11 @@ from collections.abc import Callable, Mapping
 from types import MappingProxyType
 from typing import Any, TypeAlias
 
+from trio_dynomite.commands.keys.sort_options import sort_keys
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.reference import key_specs
 from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.streams.read_options import keys_of as stream_keys
 
 Access: TypeAlias = tuple[bytes, list[str]]
 """A key and its flags: RO, RW, OW or RM, then access, update, insert, delete."""
@@ -21,7 +23,6 @@ _READ = ["RO", "access"]
 _OVERWRITE = ["OW", "update"]
 _UPDATE = ["RW", "access", "update"]
 _TAKE = ["RW", "access", "delete"]
-_SORT_WORDS = {b"LIMIT": 2, b"GET": 1, b"BY": 1}
 _BITFIELD_READS = {b"GET": 2, b"OVERFLOW": 1}
 _MIGRATE_WORDS = {b"AUTH": 1, b"AUTH2": 2}
 _GEO_OPTIONS = 5
@@ -37,8 +38,8 @@ def has_keys(row: Row) -> bool:
 def keys_with_flags(row: Row, args: list[bytes]) -> list[Access]:
     """Return each key of the request `args` with its flags; nothing if the request is invalid."""
     ask = _ASKED.get(row.name)
-    if ask is not None:
-        return ask(args)
+    if ask is not None and (asked := ask(args)) is not None:
+        return asked
     found: list[Access] = []
     for spec in _specs(row.name):
         places = _places(spec, args)
@@ -99,19 +100,17 @@ def _bitfield(args: list[bytes]) -> list[Access]:
 
 
 def _sort(args: list[bytes]) -> list[Access]:
-    """The last STORE counts, at any position."""
-    target: list[Access] = []
-    at = 2
-    while at < len(args):
-        word = args[at].upper()
-        if word == b"STORE" and at + 1 < len(args):
-            target = [(args[at + 1], _OVERWRITE)]
-        at += 1 + _SORT_WORDS.get(word, 0)
-    return [(args[1], _READ), *target]
+    source, *target = sort_keys(args)
+    return [(source, _READ), *[(key, _OVERWRITE) for key in target]]
 
 
 def _sort_ro(args: list[bytes]) -> list[Access]:
     return [(args[1], _READ)]
+
+
+def _xreadgroup(args: list[bytes]) -> list[Access] | None:
+    """The specification would take a group or consumer called STREAMS for that keyword."""
+    return [(key, _specs("xreadgroup")[0]["flags"]) for key in stream_keys(args)] or None
 
 
 def _georadius(args: list[bytes]) -> list[Access]:
@@ -136,15 +135,16 @@ def _migrate(args: list[bytes]) -> list[Access]:
     return [(args[3], _TAKE)]
 
 
-_ASKED: Mapping[str, Callable[[list[bytes]], list[Access]]] = MappingProxyType(
+_ASKED: Mapping[str, Callable[[list[bytes]], list[Access] | None]] = MappingProxyType(
     {
         "set": _set,
         "bitfield": _bitfield,
         "sort": _sort,
         "sort_ro": _sort_ro,
+        "xreadgroup": _xreadgroup,
         "georadius": _georadius,
         "georadiusbymember": _georadius,
         "migrate": _migrate,
     }
 )
-"""The commands whose key specifications are incomplete."""
+"""The commands whose key specifications are incomplete. None leaves a request to the specifications."""

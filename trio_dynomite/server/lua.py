@@ -34,6 +34,8 @@ if TYPE_CHECKING:
 
 SCRIPTS = b"scripts"
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
+_NAMELESS = "NOPERM a user with limited permissions needs a name to run scripts"
+"""Between nodes, the empty name stands for no limits."""
 
 
 def host_scripts(server: Server) -> ScriptHost:
@@ -95,6 +97,8 @@ def for_nodes(session: Session, row: Row, args: list[bytes], database: int) -> t
     if database:
         row, args = IN, [IN.name.encode(), b"%d" % database, *args]
     if not session.user.is_all:
+        if not session.user.name:
+            raise CommandError(_NAMELESS)
         row, args = AS, [AS.name.encode(), session.user.name, *args]
     return row, args
 

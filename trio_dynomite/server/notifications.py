@@ -129,9 +129,9 @@ class Notifications:
     def _publish(self, event: bytes, name: bytes, letters: frozenset[str]) -> None:
         database, key = split(name)
         if "K" in letters:
-            self.pubsub.publish(b"__keyspace@%d__:%b" % (database, key), event)
+            self.pubsub.publish(b"__keyspace@%d__:%b" % (database, key), event, database=database)
         if "E" in letters:
-            self.pubsub.publish(b"__keyevent@%d__:%b" % (database, event), key)
+            self.pubsub.publish(b"__keyevent@%d__:%b" % (database, event), key, database=database)
 
     def _send_events(self) -> None:
         unsent, self._unsent = self._unsent, []

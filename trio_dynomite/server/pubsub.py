@@ -13,9 +13,10 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.access.gate import acting
 from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.protocol.replies import bulk
-from trio_dynomite.server.modes import SUBSCRIBED
+from trio_dynomite.server.modes import GATED, SUBSCRIBED
 from trio_dynomite.server.names import weight
 
 if TYPE_CHECKING:
@@ -122,14 +123,16 @@ class PubSub:
 
     # Publishing
 
-    def publish(self, channel: bytes, message: bytes) -> int:
-        """Deliver a message to this node's subscribers of `channel`, and return their number."""
+    def publish(self, channel: bytes, message: bytes, *, database: int | None = None) -> int:
+        """Deliver a message to this node's subscribers of `channel`, and return their number.
+
+        A message about a `database` goes only to users who may use it."""
         receivers = 0
         if (listeners := self.channels.get(channel)) is not None:
-            receivers = _send(listeners, (b"message", channel, message))
+            receivers = _send(listeners, (b"message", channel, message), database)
         for pattern, glob in self._globs.items():
             if glob.fullmatch(channel) is not None:
-                receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message))
+                receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message), database)
         return receivers
 
     def publish_to_shard(self, channel: bytes, message: bytes) -> int:
@@ -166,17 +169,23 @@ def _encoded(part: bytes | int | None, resp: int) -> bytes:
     return bulk(part) if isinstance(part, bytes) else b":%d\r\n" % part
 
 
-def _send(listeners: Listeners, parts: tuple[bytes, ...]) -> int:
+def _send(listeners: Listeners, parts: tuple[bytes, ...], database: int | None = None) -> int:
     encoded: dict[int, bytes] = {}
     receivers = len(listeners)
     # A copy, because a subscriber that reads too slowly is disconnected and removed meanwhile.
     for session in list(listeners):
+        if database is not None and session.modes & GATED and not _may_select(session, database):
+            continue
         resp = session.resp
         data = encoded.get(resp)
         if data is None:
             data = encoded[resp] = push_message(parts, resp)
         session.push(data)
     return receivers
+
+
+def _may_select(session: Session, database: int) -> bool:
+    return acting(session.server.users, session.user).may_select(database)
 
 
 def _matching(names: Iterable[bytes], pattern: bytes = b"*") -> list[bytes]:

@@ -15,11 +15,12 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.access.gate import acting
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.replication.invalidation import FLUSHED, Invalidation
-from trio_dynomite.data.databases import key_of
+from trio_dynomite.data.databases import key_of, split
 from trio_dynomite.protocol.replies import NULL, bulk, bulk_array
-from trio_dynomite.server.modes import MULTI, SUBSCRIBED, TRACKING
+from trio_dynomite.server.modes import GATED, MULTI, SUBSCRIBED, TRACKING
 from trio_dynomite.server.outbox import Place
 
 if TYPE_CHECKING:
@@ -220,9 +221,21 @@ class TrackingTable:
             self._notify_flush()
         for key in keys:
             self._invalidate(key, author)
-        for prefix, ids in self.prefixes.items():
+        # A copy, because a client that reads too slowly is disconnected meanwhile.
+        for prefix, ids in list(self.prefixes.items()):
             if found := [key for key in keys if key.startswith(prefix)]:
-                self._send(ids, bulk_array(found), author)
+                self._broadcast_keys(ids, found, names, author)
+
+    def _broadcast_keys(self, ids: set[int], keys: list[bytes], names: Iterable[bytes], author: int) -> None:
+        """Send `keys` to clients in BCAST mode; to a limited user only those of `names` that it may use."""
+        sessions = self.server.sessions
+        limited = [sessions[number] for number in ids if sessions[number].modes & GATED]
+        self._send(ids.difference([session.id for session in limited]), bulk_array(keys), author)
+        for session in limited:
+            user = acting(self.server.users, session.user)
+            known = {key for database, key in map(split, names) if user.may_know_of(database, key)}
+            if shown := [key for key in keys if key in known]:
+                self._send((session.id,), bulk_array(shown), author)
 
     def _invalidate(self, key: bytes, author: int) -> None:
         ids = self.readers.pop(key, None)

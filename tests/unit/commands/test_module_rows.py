@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from trio_dynomite.access.rules import CATEGORIES
+from trio_dynomite.access.user import User
 from trio_dynomite.commands import introspection
 from trio_dynomite.commands.module_rows import knows_its_keys, rows_of
 from trio_dynomite.commands.reference import key_specs
@@ -113,3 +114,21 @@ def test_what_only_reads_needs_no_more_than_that() -> None:
     told = introspection.command_info(ROWS[b"x.r"], 2)
     assert b"x.r" in told
     assert set(ROWS[b"x.r"].categories) <= set(CATEGORIES)
+
+
+def refusal(rules: bytes, row: Row, *args: bytes) -> str | None:
+    user = User(b"alice")
+    user.change(rules.split())
+    return user.may_run(row, [row.name.encode(), *args])
+
+
+def test_keys_without_a_specification_need_permission() -> None:
+    row = row_of(entry(b"m.get", b"readonly module", 1, 1, 1, specs=[spec(find=UNKNOWN)]))
+    assert refusal(b"+@all ~a", row, b"a") is None
+    assert refusal(b"+@all ~a", row, b"b") == "NOPERM No permissions to access a key"
+
+
+def test_search_needs_all_databases() -> None:
+    row = row_of(entry(b"ft.search", b"readonly module", 1, 1, 1))
+    assert refusal(b"+@all ~a", row, b"index", b"*") is None
+    assert refusal(b"+@all ~* db=0", row, b"index", b"*") == "NOPERM No permissions to access database"

@@ -2,7 +2,8 @@
 
 They are ordered by the numbers that they spell, or that other keys hold for them (BY), and by their bytes
 where those are equal. ALPHA orders by bytes, whatever the locale. BY a pattern without a star leaves them as
-they stand. In Valkey's cluster mode BY and GET are restricted; here they may name any keys.
+they stand. In Valkey's cluster mode BY and GET are restricted; here they may name any keys of the
+sorted key's database.
 """
 
 from collections.abc import Callable
@@ -10,6 +11,7 @@ from collections.abc import Callable
 from trio_dynomite.commands.keys.sort_options import SortOptions, patterns, sort_options
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.sorted_sets.scores import score_argument
+from trio_dynomite.data.databases import key_of, name_of, split
 from trio_dynomite.protocol.replies import NULL, array, bulk, integer
 
 _NO_NUMBER = "ERR One or more scores can't be converted into double"
@@ -49,7 +51,7 @@ def _values(ks: Keyspace, key: bytes, options: SortOptions) -> list[bytes | None
     elements = _chosen(ks, key, options)
     if not options.gets:
         return list(elements)
-    finders = [_finder(ks, pattern) for pattern in options.gets]
+    finders = [_finder(ks, key, pattern) for pattern in options.gets]
     return [find(element) for element in elements for find in finders]
 
 
@@ -59,7 +61,7 @@ def _chosen(ks: Keyspace, key: bytes, options: SortOptions) -> list[bytes]:
         return _slice(ks, key, kind, options)
     elements = _elements(ks, key, kind)
     if not options.keeps_order:
-        elements = _ordered(ks, elements, options)
+        elements = _ordered(ks, key, elements, options)
     elif options.store is not None or not ks.may_block:
         # Results that are stored or given to a script must not depend on how a node orders a set.
         elements.sort(reverse=options.descending)
@@ -90,14 +92,14 @@ def _elements(ks: Keyspace, key: bytes, kind: str | None) -> list[bytes]:
     return list(ks.list_at(key))
 
 
-def _ordered(ks: Keyspace, elements: list[bytes], options: SortOptions) -> list[bytes]:
+def _ordered(ks: Keyspace, key: bytes, elements: list[bytes], options: SortOptions) -> list[bytes]:
     backwards = options.descending
     if options.by is None and options.alpha:
         return sorted(elements, reverse=backwards)
     if options.by is None:
         numbers = [_number(element) for element in elements]
         return _by_number(numbers, elements, backwards)
-    find = _finder(ks, options.by)
+    find = _finder(ks, key, options.by)
     weights = [find(element) for element in elements]
     if options.alpha:
         # An element without a weight comes first, before one whose weight is empty.
@@ -121,28 +123,34 @@ def weight_keys(ks: Keyspace, args: list[bytes]) -> list[bytes]:
     found = patterns(args)
     if not found or (kind := ks.kind(args[1])) not in ("list", "set", "zset"):
         return []
-    elements, parts = _elements(ks, args[1], kind), [_parts(pattern) for _, pattern in found]
-    return [before + element + after for before, after, _ in parts for element in elements]
+    elements, parts = _elements(ks, args[1], kind), [_parts(args[1], pattern) for _, pattern in found]
+    return [name_for(element) for name_for, _ in parts for element in elements]
 
 
-def _parts(pattern: bytes) -> tuple[bytes, bytes, bytes]:
-    """Split a pattern at its star: the key before and after the element, and the field if there is one."""
-    before, _, after = pattern.partition(b"*")
-    name, _, field = after.partition(b"->")
-    return (before, name, field) if field else (before, after, b"")
+def _parts(key: bytes, pattern: bytes) -> tuple[Callable[[bytes], bytes], bytes]:
+    """Split a pattern for the elements of `key`: a function from an element to the name of its key, and the
+    field if there is one."""
+    database = split(key)[0]
+    before, _, rest = key_of(pattern).partition(b"*")
+    after, _, field = rest.partition(b"->")
+    if not field:
+        after = rest
+    # The whole key is named anew, because an element can complete the prefix of another database.
+    return lambda element: name_of(database, before + element + after), field
 
 
-def _finder(ks: Keyspace, pattern: bytes) -> Callable[[bytes], bytes | None]:
-    """A function from an element to what `pattern` leads to: `#` to itself, `a*b` to the string at the key
-    with the element in the star's place, `a*b->field` to that field of the hash there, no star nowhere."""
+def _finder(ks: Keyspace, key: bytes, pattern: bytes) -> Callable[[bytes], bytes | None]:
+    """A function from an element of `key` to what `pattern` leads to: `#` to itself, `a*b` to the string at
+    the key with the element in the star's place, `a*b->field` to that field of the hash there, no star
+    nowhere."""
     if pattern == b"#":
         return lambda element: element
     if b"*" not in pattern:
         return lambda element: None
-    before, after, field = _parts(pattern)
+    name_for, field = _parts(key, pattern)
     if field:
-        return lambda element: _field_at(ks, before + element + after, field)
-    return lambda element: _string_at(ks, before + element + after)
+        return lambda element: _field_at(ks, name_for(element), field)
+    return lambda element: _string_at(ks, name_for(element))
 
 
 def _string_at(ks: Keyspace, key: bytes) -> bytes | None:
