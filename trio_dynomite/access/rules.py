@@ -14,6 +14,7 @@ from attrs import evolve
 from trio_dynomite.access.selector import Selector
 from trio_dynomite.access.touched import READ, WRITE
 from trio_dynomite.access.words import has_spaces
+from trio_dynomite.commands.patterns import PATTERN_MAX
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import ROWS, SUBCOMMANDS, named
 
@@ -43,7 +44,7 @@ _NO_SUCH_DATABASE = "The provided database ID is out of range"
 _DATABASE_MAX = 2**31 - 1
 
 _RIGHTS = re.compile(rb"%(R|W|RW|WR)(?:~|\Z)", re.IGNORECASE)
-_NUMBER = re.compile(rb"[ \t\n\v\f\r]*[+-]?[0-9]+")
+_NUMBER = re.compile(rb"[ \t\n\v\f\r]*[+-]?[0-9]{1,100}")
 
 _ALL_COMMANDS: dict[str, Any] = {
     "allowed": frozenset(EVERY_ROW),
@@ -95,8 +96,7 @@ def _with_keys(selector: Selector, rule: bytes) -> Selector:
             (READ if b"R" in letters else 0) | (WRITE if b"W" in letters else 0),
             rule[mark.end() :],
         )
-    if has_spaces(pattern):
-        raise ValueError(SYNTAX)
+    _check(pattern)
     patterns = dict(selector.key_patterns)
     patterns[pattern] = patterns.get(pattern, 0) | rights
     return evolve(selector, key_patterns=patterns)
@@ -105,9 +105,15 @@ def _with_keys(selector: Selector, rule: bytes) -> Selector:
 def _with_channels(selector: Selector, rule: bytes) -> Selector:
     if selector.channels is None:
         raise ValueError(_AFTER_ALL_CHANNELS)
-    if has_spaces(rule):
-        raise ValueError(SYNTAX)
+    _check(rule[1:])
     return evolve(selector, channels=tuple(dict.fromkeys([*selector.channels, rule[1:]])))
+
+
+def _check(pattern: bytes) -> None:
+    if has_spaces(pattern):
+        raise ValueError(SYNTAX)
+    if len(pattern) > PATTERN_MAX:
+        raise ValueError(f"The pattern is longer than {PATTERN_MAX} bytes")
 
 
 def _databases(text: bytes) -> tuple[int, ...]:

@@ -6,6 +6,7 @@ Selectors are values: a rule makes a new one (`rules.apply`).
 
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import NamedTuple
 
 from attrs import field, frozen
@@ -46,12 +47,16 @@ class Selector:
     """Allowed patterns. None means all channels."""
     databases: tuple[int, ...] | None = None
     """None means all databases."""
-    _globs: tuple[tuple[int, re.Pattern[bytes]], ...] = field(init=False, repr=False)
 
-    @_globs.default
-    def _compiled(self) -> tuple[tuple[int, re.Pattern[bytes]], ...]:
+    # Compiled at their first use, because each rule makes a new selector.
+    @cached_property
+    def _globs(self) -> tuple[tuple[int, re.Pattern[bytes]], ...]:
         patterns = self.key_patterns or {}
         return tuple((rights, compile_glob(pattern)) for pattern, rights in patterns.items())
+
+    @cached_property
+    def _channel_globs(self) -> tuple[re.Pattern[bytes], ...]:
+        return tuple(map(compile_glob, self.channels or ()))
 
     def words(self) -> list[bytes]:
         """Return the rules that turn a new selector into this one, as in ACL LIST."""
@@ -141,7 +146,7 @@ class Selector:
             return True
         if is_pattern:
             return channel in self.channels
-        return any(compile_glob(pattern).fullmatch(channel) for pattern in self.channels)
+        return any(glob.fullmatch(channel) for glob in self._channel_globs)
 
     def lets_touch_every_key(self, needs: int) -> bool:
         """Whether every key may be accessed as `needs` says."""

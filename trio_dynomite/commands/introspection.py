@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any
 
 from trio_dynomite.commands.key_places import Access, has_keys, keys_with_flags
-from trio_dynomite.commands.patterns import compile_glob
+from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.commands.reference import docs, key_specs, tips
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.commands.row import Row
@@ -115,7 +115,7 @@ def _filter(kind: bytes, value: bytes) -> Callable[[Row], bool]:
             category = value.decode("utf-8", "replace").lower()
             return lambda row: category in row.categories
         case b"PATTERN":
-            glob = compile_glob(value, ignore_case=True)
+            glob = compile_glob(pattern_argument(value), ignore_case=True)
             return lambda row: glob.fullmatch(row.name.encode()) is not None
     raise CommandError(SYNTAX)
 

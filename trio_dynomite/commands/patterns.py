@@ -2,15 +2,27 @@
 
 `*` matches any bytes, `?` one byte, `[a-c]` and `[^abc]` one byte of a set; a backslash escapes the next
 byte. A pattern becomes one regular expression. Everything between two stars is an atomic group that takes the
-first match, so matching never backtracks over a star.
+first match, so matching never backtracks over a star. It still takes up to the length of the pattern for each
+byte of the text, as in Redis, so the length of patterns is limited.
 """
 
 import re
 from functools import lru_cache
 
+from trio_dynomite.errors import CommandError
+
+PATTERN_MAX = 8192
+"""The bytes of a client's pattern. To compile one takes some microseconds for each byte."""
 _NEVER = b"(?!)"
 _STARS_MAX = 1000
 """With more stars, Redis gives up and matches nothing."""
+
+
+def pattern_argument(text: bytes) -> bytes:
+    """Return a pattern that a client sent. Raises CommandError if it is too long."""
+    if len(text) > PATTERN_MAX:
+        raise CommandError(f"ERR pattern is longer than {PATTERN_MAX} bytes")
+    return text
 
 
 @lru_cache(maxsize=512)

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from attrs import define
 
 from trio_dynomite.commands.numeric import integer_argument
-from trio_dynomite.commands.patterns import compile_glob
+from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, bulk, bulk_array
@@ -71,7 +71,7 @@ def scan_options(args: Sequence[bytes], bare: bytes = b"") -> ScanOptions:
         elif word not in (b"COUNT", b"MATCH") or (value := next(rest, None)) is None:
             raise CommandError(SYNTAX)
         elif word == b"MATCH":
-            options.pattern = None if value == b"*" else compile_glob(value)
+            options.pattern = None if value == b"*" else compile_glob(pattern_argument(value))
         else:
             options.count = _count(value)
     return options

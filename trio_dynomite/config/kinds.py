@@ -172,7 +172,7 @@ def duration(value: object) -> float:
 
 def chance(value: object) -> float:
     """A number from 0 (never) to 1 (always)."""
-    if isinstance(value, Text) and re.fullmatch(r"\d*\.?\d+", value, re.ASCII):
+    if isinstance(value, Text) and re.fullmatch(r"(?:\d*\.)?\d+", value, re.ASCII):
         value = float(value)
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value <= 1:
         raise ValueError(f"must be a number from 0 to 1, not {_shown(value)}")

@@ -35,7 +35,7 @@ _LONGER: Mapping[str, str] = {
 }
 """Other names of the units."""
 
-_PART = r"(\d+(?:\.\d+)?)\s*([a-zA-Z]*)"
+_PART = r"(\d+(?:\.\d+)?)\s*+([a-zA-Z]*)"
 _QUANTITY = re.compile(rf"\s*{_PART}\s*", re.ASCII)
 _PARTS = re.compile(r"\s*(?:\d+\s*[a-zA-Z]+\s*){2,}", re.ASCII)
 

@@ -3,7 +3,7 @@
 Each subcommand is a function `(host, args, resp) → (reply, change)`, as for SCRIPT.
 """
 
-from trio_dynomite.commands.patterns import matches
+from trio_dynomite.commands.patterns import matches, pattern_argument
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, array, bulk, integer, mapping, set_of, simple
 from trio_dynomite.scripting import payload
@@ -159,6 +159,7 @@ def _list_options(words: list[bytes]) -> tuple[bytes | None, bool]:
             pattern = next(rest, None)
             if pattern is None:
                 raise CommandError("ERR library name argument was not given")
+            pattern = pattern_argument(pattern)
         else:
             raise CommandError(f"ERR Unknown argument {_shown(word)}")
     return pattern, with_code

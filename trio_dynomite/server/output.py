@@ -81,7 +81,7 @@ def _limit(hard: str, soft: str, seconds: str) -> OutputLimit:
 
 def parse_size(text: str) -> int | None:
     """Bytes as Redis's configuration writes them (64mb, 1k), or None."""
-    found = re.fullmatch(r"(\d+)([a-z]*)", text.lower())
+    found = re.fullmatch(r"(\d{1,20})([a-z]*)", text.lower())
     if found is None or found[2] not in _UNITS:
         return None
     return int(found[1]) * _UNITS[found[2]]

@@ -14,7 +14,8 @@ from trio_dynomite.commands.refusals import NOT_A_FLOAT
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, bulk
 
-_DECIMAL = re.compile(rb"[+-]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]+)?")
+_DECIMAL = re.compile(rb"[+-]?(?:[0-9]++\.?[0-9]*+|\.[0-9]++)(?:[eE][+-]?[0-9]++)?")
+"""Possessive, or a wrong last byte would make it try every way to divide the digits."""
 _INFINITE = re.compile(rb"[+-]?inf(?:inity)?", re.IGNORECASE)
 _SHORT = 16
 """Any number with this many digits is exact."""

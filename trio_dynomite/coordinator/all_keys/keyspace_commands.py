@@ -14,7 +14,11 @@ from typing import TYPE_CHECKING, Any
 from attrs import evolve
 
 from trio_dynomite.commands.dump.modules import may_be_module_type
+from trio_dynomite.commands.numeric import integer_argument
+from trio_dynomite.commands.patterns import pattern_argument
+from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.scan_options import cursor_argument
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.all_keys.walk import (
     SLOTS_A_SLICE,
@@ -24,6 +28,7 @@ from trio_dynomite.coordinator.all_keys.walk import (
     stretches_to_flush,
 )
 from trio_dynomite.coordinator.multi_key.scatter import shortfall_of
+from trio_dynomite.errors import CommandError
 from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.contract import SLOTS
@@ -33,7 +38,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
 
 _BAD_CURSOR = replies.error("ERR invalid cursor")
-_SYNTAX = replies.error("ERR syntax error")
+_SYNTAX = replies.error(SYNTAX)
 _COUNT_DEFAULT = 10
 _FLUSHES = frozenset(["flushall", "flushdb"])
 _NO_LIST = replies.error(
@@ -45,7 +50,10 @@ def submit(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes
     """Start the walk of a command."""
     if not engine.store.capabilities.can_list and row.name not in _FLUSHES:
         return _NO_LIST
-    return _COMMANDS[row.name](engine, args, caller)
+    try:
+        return _COMMANDS[row.name](engine, args, caller)
+    except CommandError as refusal:
+        return replies.error(str(refusal))
 
 
 def _keys(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
@@ -55,7 +63,7 @@ def _keys(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
         found.extend(keys)
         return True
 
-    asked = [args[1], *_database(caller)]
+    asked = [pattern_argument(args[1]), *_database(caller)]
     walk = _walk(engine, caller, survey.KEYS, asked, SLOTS_A_SLICE, fold, lambda: replies.bulk_array(found))
     return walk.start(caller.block)
 
@@ -131,13 +139,10 @@ def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
 
 
 def _scan(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
-    try:
-        cursor = int(args[1]) if args[1].isdigit() else -1
-        pattern, count, kind = _scan_options(args[2:])
-    except ValueError as error:
-        return replies.error(str(error))
+    cursor = cursor_argument(args[1])
+    pattern, count, kind = _scan_options(args[2:])
     partitioner = engine.table.view.partitioner
-    if not 0 <= cursor < _END:
+    if cursor >= _END:
         return _BAD_CURSOR
     cursor = _place_of(cursor)
     found: list[bytes] = []
@@ -199,26 +204,24 @@ _TYPES = frozenset([b"string", b"list", b"set", b"zset", b"hash", b"stream"])
 
 
 def _scan_options(options: list[bytes]) -> tuple[bytes | None, int, bytes | None]:
-    """Return the pattern, count and type. Raises ValueError with the error message."""
+    """Return the pattern, count and type. Raises CommandError."""
     pattern, count, kind = None, _COUNT_DEFAULT, None
     if len(options) % 2:
-        raise ValueError("ERR syntax error")
+        raise CommandError(SYNTAX)
     for name, value in zip(options[::2], options[1::2], strict=True):
         word = name.upper()
         if word == b"COUNT":
-            if not value.lstrip(b"-").isdigit():
-                raise ValueError("ERR value is not an integer or out of range")
-            count = int(value)
+            count = integer_argument(value)
             if count < 1:
-                raise ValueError("ERR syntax error")
+                raise CommandError(SYNTAX)
         elif word == b"MATCH":
-            pattern = value
+            pattern = pattern_argument(value)
         elif word == b"TYPE":
             kind = value.lower()
             if kind not in _TYPES and not may_be_module_type(kind):
-                raise ValueError(f"ERR unknown type name '{value.decode('latin-1')}'")
+                raise CommandError(f"ERR unknown type name '{value.decode('latin-1')}'")
         else:
-            raise ValueError("ERR syntax error")
+            raise CommandError(SYNTAX)
     return pattern, count, kind
 
 

@@ -118,7 +118,7 @@ local function number_text()
     if not find(digits, '%x') then
       return match(json, '^[+-]?0', at)
     end
-    return match(json, '^[+-]?0[xX]%x*%.?%x*[pP][+-]?%d+', at) or sub(json, at, stop)
+    return sub(json, at, stop) .. (match(json, '^[pP][+-]?%d+', stop + 1) or '')
   end
   local mantissa = match(json, '^[+-]?%d+%.?%d*', at) or match(json, '^[+-]?%.%d+', at)
   if mantissa then

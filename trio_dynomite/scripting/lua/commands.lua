@@ -104,7 +104,7 @@ function api.error_reply(...)
   if not code then
     return {err = 'ERR ' .. text}
   end
-  return {err = code .. ' ' .. match(rest, '^[\r\n]*(.-)[\r\n]*$')}
+  return {err = code .. ' ' .. box.chomp(match(rest, '^[\r\n]*(.*)'))}
 end
 
 function api.status_reply(...)

@@ -100,6 +100,11 @@ function box.check_text(value, i)
   return tostring(value)
 end
 
+-- Removes the line ends at the end of a text. A search for '[\r\n]+$' would take quadratic time.
+function box.chomp(text)
+  return match(text, '^.*[^\r\n]') or ''
+end
+
 -- Drops the intermediate results of converters that failed, because they may be large.
 local cleaners = {}
 

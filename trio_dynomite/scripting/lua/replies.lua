@@ -118,7 +118,7 @@ end
 
 -- Encodes an error.
 function box.error_reply(text)
-  text = gsub(match(text, '^[^%z]*'), '[\r\n]+$', '')
+  text = box.chomp(match(text, '^[^%z]*'))
   return '-' .. gsub(text, '[\r\n]', ' ') .. '\r\n'
 end
 

@@ -20,7 +20,8 @@ local strings = box.string
 
 -- Counts the choices in `pattern`: repetitions before other items, pairs, and repeated captures.
 local function choices(pattern)
-  local plain = gsub(gsub(pattern, '%%[^%wb]', 'x'), '[-*+?]?%)*$', '')
+  -- Without ')' at the end, and a repetition before them. A search for '%)*$' would take quadratic time.
+  local plain = gsub(match((gsub(pattern, '%%[^%wb]', 'x')), '^.*[^)]') or '', '[-*+?]$', '')
   local _, repeated = gsub(plain, '[-*+?]', '')
   local _, others = gsub(plain, '%%[b%d]', '')
   return repeated + others

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from typing import TYPE_CHECKING, Any
 
+from trio_dynomite.commands.patterns import pattern_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer
@@ -39,8 +40,9 @@ Change = Callable[[PubSub, "Session", bytes], int]
 
 def _subscribing(word: bytes, change: Change, own: Callable[[Session], dict[bytes, None]]) -> Answer:
     def answer(session: Session, args: list[bytes]) -> bytes:
-        refuse_too_many(session, dict.fromkeys(args[1:]).keys() - own(session).keys())
-        return _changes(session, word, change, args[1:])
+        names = [*map(pattern_argument, args[1:])] if word == b"psubscribe" else args[1:]
+        refuse_too_many(session, dict.fromkeys(names).keys() - own(session).keys())
+        return _changes(session, word, change, names)
 
     return answer
 
@@ -103,7 +105,8 @@ def _names(session: Session, args: list[bytes]) -> bytes | None:
         raise CommandError(
             f"ERR unknown subcommand or wrong number of arguments for '{quoted(args[1])}'. Try PUBSUB HELP."
         )
-    return _ask(session, [args[1].lower(), *args[2:]], lambda lists: bulk_array(_union(lists)))
+    question = [args[1].lower(), *map(pattern_argument, args[2:])]
+    return _ask(session, question, lambda lists: bulk_array(_union(lists)))
 
 
 def _counts(session: Session, args: list[bytes]) -> bytes | None:

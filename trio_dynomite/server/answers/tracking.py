@@ -86,19 +86,28 @@ def _check_modes(now: Tracking | None, wanted: Tracking, *, is_broadcast: bool) 
 
 
 def _check_overlaps(now: Tracking | None, prefixes: list[bytes]) -> None:
+    existing = (now.prefixes if now is not None else None) or ()
+    overlapping = _overlapping([*existing, *prefixes])
     for at, prefix in enumerate(prefixes):
-        for other in (now.prefixes if now is not None else None) or ():
-            if _overlap(prefix, other):
+        if prefix not in overlapping:
+            continue
+        for kind, others in (("an existing", existing), ("another provided", prefixes[at + 1 :])):
+            if (other := next((other for other in others if _overlap(prefix, other)), None)) is not None:
                 raise CommandError(
-                    f"ERR Prefix '{quoted(prefix)}' overlaps with an existing prefix '{quoted(other)}'."
-                    f" {_OVERLAP}"
+                    f"ERR Prefix '{quoted(prefix)}' overlaps with {kind} prefix '{quoted(other)}'. {_OVERLAP}"
                 )
-        for other in prefixes[at + 1 :]:
-            if _overlap(prefix, other):
-                raise CommandError(
-                    f"ERR Prefix '{quoted(prefix)}' overlaps with another provided prefix '{quoted(other)}'."
-                    f" {_OVERLAP}"
-                )
+
+
+def _overlapping(prefixes: list[bytes]) -> set[bytes]:
+    """Return the prefixes that overlap with another. In sorted order, each follows its shortest one."""
+    found: set[bytes] = set()
+    shortest: bytes | None = None
+    for prefix in sorted(prefixes):
+        if shortest is not None and prefix.startswith(shortest):
+            found.update((shortest, prefix))
+        else:
+            shortest = prefix
+    return found
 
 
 def _overlap(one: bytes, other: bytes) -> bool:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK
@@ -19,11 +20,10 @@ _FIXED = "ERR the members are fixed by the configuration; give it cluster.seeds 
 def meet(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER MEET host port [peer-port]: one more seed. The last port is the one for other nodes."""
     members = _open_members(session)
-    host, port = args[2].decode("utf-8", "replace"), args[-1]
-    if len(args) > 5 or not port.isdigit() or not 1 <= int(port) <= 65535 or not host or " " in host:
-        shown = f"{host}:{port.decode('utf-8', 'replace')}"
-        raise CommandError(f"ERR Invalid node address specified: {shown}")
-    members.meet((host, int(port)))
+    host, port = args[2].decode("utf-8", "replace"), parse_int64(args[-1]) or 0
+    if len(args) > 5 or not 1 <= port <= 65535 or not host or " " in host:
+        raise CommandError(f"ERR Invalid node address specified: {quoted(args[2])}:{quoted(args[-1])}")
+    members.meet((host, port))
     return OK
 
 

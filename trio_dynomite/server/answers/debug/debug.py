@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import integer_argument
-from trio_dynomite.commands.patterns import matches
+from trio_dynomite.commands.patterns import matches, pattern_argument
 from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
@@ -137,7 +137,7 @@ def _stringmatch(session: Session, args: list[bytes]) -> bytes:
     length = integer_argument(args[2])
     if not 0 <= length <= 1 << 24:
         raise CommandError(SYNTAX)
-    return integer(matches(args[3], b"a" * length))
+    return integer(matches(pattern_argument(args[3]), b"a" * length))
 
 
 def _structsize(session: Session, args: list[bytes]) -> bytes:
