@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 from redis.cluster import RedisCluster
+from redis.exceptions import ResponseError
 
 from tests.integration.cluster import QUORUM, Writers, client
 from tests.integration.seeded import SeededNodes, seed
@@ -41,6 +42,27 @@ def test_one_seed_is_enough_in_whatever_order_they_start(seeded: SeededNodes, or
     with client(seeded["node3"], QUORUM) as three, client(seeded["node2"], QUORUM) as two:
         assert three.set("greeting", "hello")
         assert two.get("greeting") == b"hello"
+
+
+def test_killed_nodes_remember_their_cluster_at_other_addresses(tmp_path: Path) -> None:
+    with SeededNodes(tmp_path, '[storage]\nsnapshot_every = "1h"') as seeded:
+        one, two = seeded.lay_out("node1", "rack1"), seeded.lay_out("node2", "rack2")
+        seeded.configure("node1", seed(one, two)).start()
+        seeded.configure("node2", seed(one, two)).start()
+        seeded.wait_joined()
+        one.kill()
+        two.kill()
+        one.peer_port, two.peer_port = two.peer_port, one.peer_port
+
+        seeded.configure("node1", seed(one, two)).start()
+        one.wait_ready()
+        with client(one, QUORUM) as alone, pytest.raises(ResponseError, match="NOREPLICAS"):
+            alone.set("greeting", "hello")
+        seeded.configure("node2", seed(one, two)).start()
+        seeded.wait_joined()
+
+        with client(one, QUORUM) as both:
+            assert both.set("greeting", "hello")
 
 
 def test_a_seeds_file_may_come_later(seeded: SeededNodes) -> None:

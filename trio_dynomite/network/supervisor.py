@@ -53,6 +53,10 @@ class Supervisor:
         self._whole.cancel()
 
     async def _once(self) -> None:
+        if self.roster.members.is_displaced(self.peer):  # a HELLO there would replace the other node's link
+            reason = "another node has its address"
+            self._turn(lambda: self.roster.connect_failed(self.peer, reason, refused=True))
+            return
         try:
             with trio.fail_after(self.connect_timeout_s):
                 node = self.peer.node

@@ -20,6 +20,8 @@ WARNINGS = {
     "client.tls_failed": "check the client's TLS version, its certificate, and that it trusts tls.ca",
     "clock.off": "set this machine's clock; until then, the node serves no reads",
     "collection.held": "start these nodes, or remove them with CLUSTER FORGET",
+    "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
+    "members.file_failed": _CHECK_DISK,
     "digest.drifted": "check this machine's memory, and report this line",
     "command.failed": _REPORT,
     "disk.full": _CHECK_DISK,

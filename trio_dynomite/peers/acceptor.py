@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.data.effect import FIELDS, RECORD
-from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.peers.frame_queue import FrameQueue, frame_queue_of
@@ -159,6 +159,8 @@ class Acceptor:
         if slots and not page[0]:  # other slots differ by now
             self._on_sync(number, slots, digests)
         else:
+            if self.peer is not None and self.peer.unknown_until:
+                page.append(pack(self.peer.unknown_until))
             self.pipe.write(encode(Kind.SLOTS, number, *page))
             if self.peer is not None:
                 self.peer.synced_view = self.roster.own.view_number

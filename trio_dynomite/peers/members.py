@@ -1,10 +1,10 @@
 """Membership of the cluster, as this node knows it.
 
-A node with seeds starts with the members from its own configuration. It asks its seeds, which answer with the
-members that they know. Later, nodes exchange their members whenever they connect and every few seconds with a
-random peer; changes are sent to all peers immediately. Of two versions of a member, the one with the higher
-precedence wins (`membership/member.py`), so all nodes converge. If a change affects the ring, the ring is
-rebuilt (`coordinator/routing/changes.py`).
+A node with seeds starts with the members from its configuration and those that it has stored with its data.
+It asks its seeds, which answer with the members that they know. Later, nodes exchange their members whenever
+they connect and every few seconds with a random peer; changes are sent to all peers immediately. Of two
+versions of a member, the one with the higher precedence wins (`membership/member.py`), so all nodes converge.
+If a change affects the ring, the ring is rebuilt (`coordinator/routing/changes.py`).
 """
 
 from __future__ import annotations
@@ -15,8 +15,10 @@ from typing import TYPE_CHECKING, Any
 import xxhash
 from attrs import define, evolve, field
 
+from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import is_on_ring, nodes_of, why_not_beside
+from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.peers.peer import Liveness
 from trio_dynomite.protocol.frames import PROTOCOL
@@ -30,6 +32,10 @@ EXCHANGE_S = 2.0
 FIRST_S = 2.5
 """How long a node without other seeds waits for connections from nodes that know it."""
 ALL, NEWS = b"members", b"members that changed"
+UNKNOWN_CLUSTER = (
+    "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
+    " start this node once without cluster.seeds if there are none"
+)
 Address = tuple[str, int]
 """Host and peer port."""
 
@@ -60,6 +66,9 @@ class Members:
     """All known addresses were connected at the last check."""
     silent: Collection[Address | str] = ()
     """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
+    _has_begun: bool = False
+    _lacks_members: bool = False
+    """The data is of an older version, which did not store the members."""
     _is_refused: bool = False
     """A seed refused this node's last question."""
     _ourselves: set[Address] = field(factory=set)
@@ -79,6 +88,56 @@ class Members:
     def own(self) -> Member:
         """This node's own entry."""
         return self.known[self.roster.node.name]
+
+    # Across restarts
+
+    def begin(self) -> None:
+        """Read the members from the open store. Without seeds, the configuration replaces them."""
+        if self._has_begun:
+            return
+        self._has_begun = True
+        store = self.roster.store
+        has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
+        self._lacks_members = self.is_open and has_run and not store.members
+        if self.is_open and store.members:
+            self._recall(*decode_members(store.members, self.roster.settings.cluster))
+        self._keep()
+
+    def _recall(self, owner: str, stored: list[Member]) -> None:
+        for member in stored:
+            is_renamed = member.name == owner and why_not_beside(member, [self.own], self._ring_size)
+            if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
+                self.known[member.name] = member
+        self._update_ring()
+
+    def _keep(self) -> None:
+        """Store the members. A cache stores none: it has nothing to lose by starting alone."""
+        roster = self.roster
+        if self._lacks_members and len(self.known) == 1:
+            return  # or the next start would be sure that there are no others
+        if self._has_begun and roster.store.capabilities.can_list:
+            members = encode_members(roster.settings.cluster, self.own.name, self.known.values())
+            roster.store.keep_members(members)
+
+    @property
+    def may_lack_others(self) -> bool:
+        """Whether this node knows only itself, although its seeds or its data suggest other nodes."""
+        if not self.is_open or len(self.known) > 1:
+            return False
+        return not self.has_nobody or (self._lacks_members and bool(self.roster.identity.founders))
+
+    def _check_quorums(self) -> None:
+        """Refuse quorum levels while this node has a cluster's data, and cannot count its replicas."""
+        reason = UNKNOWN_CLUSTER if self._lacks_members and self.may_lack_others else None
+        if reason != self.roster.own.no_quorum:
+            self.roster.own.no_quorum = reason
+            self.roster.coordinator.routes_changed()
+
+    def is_displaced(self, peer: Peer) -> bool:
+        """Whether another node has the peer's last known address now."""
+        present = [self.roster.node, *[other.node for other in self.roster.peers.values() if other.is_open]]
+        address = peer.node.host, peer.node.peer_port
+        return self.is_open and address in [(node.host, node.peer_port) for node in present]
 
     # Sending
 
@@ -146,9 +205,20 @@ class Members:
             return
         news = [member for member in members if self._is_news(member)]
         if news:
+            newcomers = [member.name for member in news if member.name not in self.known]
             self.known.update({member.name: member for member in news})
+            self._keep()
             self._update_ring()
+            self._note_newcomers(newcomers)
+            self._check_quorums()
             self._spread(news)
+
+    def _note_newcomers(self, names: list[str]) -> None:
+        """Note that the tombstones so far were collected without these nodes, which may bring data."""
+        roster = self.roster
+        for name in names:
+            if roster.has_served and name in roster.peers:
+                roster.peers[name].unknown_until = cutoff_at(roster.turn.now_ms)
 
     def _is_news(self, member: Member) -> bool:
         if member.name == self.own.name:
@@ -302,6 +372,8 @@ class Members:
         if not self.is_introduced:
             self.is_introduced = True
             self.roster.log("members.introduced", how=how, members=len(self.known))
+            if self.may_lack_others:
+                self.roster.log("members.alone")
 
     def refused(self) -> None:
         """Note a refusal: this node must not start a second cluster beside the seed's."""
@@ -313,6 +385,7 @@ class Members:
         if not self.is_open:
             return
         self._since_s = now if self._since_s is None else self._since_s
+        self._check_quorums()
         if not self.is_introduced:
             self._wait_for_seeds(now - self._since_s)
         if now - self._exchanged_s >= EXCHANGE_S:

@@ -21,6 +21,8 @@ class OwnState:
     """Wall-clock time at which the node entered `state`."""
     has_all_data: bool = False
     """Initial sync is complete for the slots that this node has in the current ring."""
+    no_quorum: str | None = None
+    """Why no quorum level can be reached, whatever the ring says."""
     view_number: int = 1
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)

@@ -362,6 +362,7 @@ class Roster:
     def state_changed(self) -> None:
         """Report this node's new state to all peers."""
         self.identity.begin()
+        self.members.begin()
         if self.own.state is NodeState.NORMAL:
             self.has_served = True
             self.advance_clock()

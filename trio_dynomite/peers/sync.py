@@ -46,6 +46,8 @@ class Sync:
     """The primary of each route in the peer's view."""
     ring: int = 0
     """The ring that those routes belong to."""
+    _unknown_until: int = 0
+    """The timestamp until which the peer served without knowing this node."""
     _at: int = 0
     _own_view: int = 0
 
@@ -75,6 +77,7 @@ class Sync:
             self.on_done(False)
             return
         self.token, self.primaries, self.ring = token, primaries, ring
+        self._unknown_until = unpack(answer[6]) if len(answer) > 6 else 0
         store = self.roster.store
         higher = [slot for slot, _, cutoff in floors if unpack(cutoff) > store.cutoffs[slot]]
         if not self.roster.store.when_open(higher, lambda: self._learn_bars(covered, floors, effects)):
@@ -101,10 +104,11 @@ class Sync:
         """Apply the peer's cutoff: it has collected the tombstones of this slot up to that time.
 
         If this store was restored, or the slot belonged to other nodes meanwhile, records that are as old may
-        be of deleted keys, so they are removed."""
+        be of deleted keys, so they are removed. A cutoff from before the peer knew this node proves nothing:
+        the peer may never have had these records."""
         store = self.roster.store
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
-        if is_old and cutoff > store.cutoffs[slot]:
+        if is_old and cutoff > max(store.cutoffs[slot], self._unknown_until):
             self.dropped += drop_until(store, slot, cutoff)
         self.roster.raise_cutoff(slot, cutoff)
 

@@ -90,6 +90,7 @@ class Kind(enum.IntEnum):
     # Opener: [id, [slot…], [digest…]]. Asks for the records of slots with other digests.
     SYNC = 16
     # Answer: [id, slots compared, [[slot, floor]…], [effect fields…], view number, [primary…], ring].
+    # For a node that joined while this one served, the timestamp of that follows; older nodes ignore it.
     SLOTS = 17
     # Either: [reason]. The node closes the connection in order.
     GOODBYE = 18

@@ -8,7 +8,7 @@ to all replicas, and each removes its tombstones up to it.
 
 If a replica is down, has lost its connection, or has missed more than its hints contain, its slots leave the
 round. So no tombstone is collected while a replica could still bring back the deleted value. The round ends
-after the remaining hints were delivered.
+after the remaining hints were delivered. A node that may not know its replicas yet begins no round.
 
 Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
 """
@@ -99,9 +99,7 @@ class Round:
                 for participant in participants:
                     participant.is_done = False
             return False
-        return now_s - self.began_s >= least_s and all(
-            participant.is_flushed for participant in participants
-        )
+        return now_s - self.began_s >= least_s and all(participant.is_flushed for participant in participants)
 
 
 @define(eq=False)
@@ -146,7 +144,7 @@ class TombstoneCollection:
         now_s = self.roster.turn.mono_s
         if self.round is None:
             is_calm = self.roster.own.state is NodeState.NORMAL and not self.roster.coordinator.is_changing
-            if self.grace_s and now_s >= self._next_s and is_calm:
+            if self.grace_s and now_s >= self._next_s and is_calm and not self.roster.members.may_lack_others:
                 self._next_s = now_s + self.pause_s
                 self.round = self._begin()
             return

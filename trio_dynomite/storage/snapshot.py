@@ -3,7 +3,7 @@
 A snapshot is a mark and frames behind it. A frame is a length (4 bytes), a checksum (CRC-32 of its body, 4
 bytes) and a body of MessagePack:
 
-    the first      {format, node, time_ms, partitioner, identity, …}
+    the first      {format, node, time_ms, partitioner, identity, members, …}
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
     the last       {records}
 
@@ -103,7 +103,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
             if body["records"] != count or read(1):
                 raise SnapshotError("it has more or fewer records than it says")
             store.is_restored = True
-            store.identity = facts.get("identity", b"")
+            store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
             return facts
         count += _merge(store, *body)
     raise SnapshotError("its end is missing")

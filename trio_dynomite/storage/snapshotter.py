@@ -2,6 +2,9 @@
 
 A snapshot is made in short slices between the hub's turns; threads write the bytes. It replaces the one
 before when it is complete. If it cannot be read, it is renamed and the node starts empty.
+
+The members of the cluster must not be as old as the last snapshot. So each change is also written to a file
+beside it: their checksum (CRC-32, 4 bytes), then the members.
 """
 
 from __future__ import annotations
@@ -9,19 +12,23 @@ from __future__ import annotations
 import gc
 import time
 from collections.abc import Callable, Iterator
+from contextlib import suppress
+from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar
+from zlib import crc32
 
 import trio
 from attrs import define
 
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.storage import snapshot
-from trio_dynomite.storage.files import WholeFile
+from trio_dynomite.storage.files import WholeFile, write_whole
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.store import Store
 
 FILE = "snapshot"
+MEMBERS = "members"
 DAMAGED = "snapshot.damaged"
 _SLICE_S = 0.002
 _LAST_SLICE_S = 0.1
@@ -52,6 +59,7 @@ class Snapshotter(Saver):
             "time_ms": time_ms,
             "partitioner": self.partitioner,
             "identity": self.store.identity,
+            "members": self.store.members,
         }
         file = WholeFile(self.folder / FILE)
         try:
@@ -89,7 +97,39 @@ def restored(
     folder: Path, make_store: Callable[[], Store], partitioner: str, log: Callable[..., None]
 ) -> Store:
     """Return a store with the records of the snapshot in `folder`, or an empty one if there is none that can
-    be read."""
+    be read. It has the last known members in both cases."""
+    store = _loaded(folder, make_store, partitioner, log)
+    store.members = _read_members(folder / MEMBERS, log) or store.members
+    store.on_members = partial(_write_members, folder / MEMBERS, log)
+    return store
+
+
+def _read_members(path: Path, log: Callable[..., None]) -> bytes:
+    try:
+        data = path.read_bytes()
+    except FileNotFoundError:
+        return b""
+    except OSError as why:
+        log("members.file_failed", reason=str(why))
+        return b""
+    if data[:4] != crc32(data[4:]).to_bytes(4):
+        log("members.file_failed", reason=f"{path} is damaged: its checksum is wrong")
+        return b""
+    return data[4:]
+
+
+def _write_members(path: Path, log: Callable[..., None], members: bytes) -> None:
+    try:
+        write_whole(path, [crc32(members).to_bytes(4), members])
+    except OSError as why:
+        log("members.file_failed", reason=str(why))
+        with suppress(OSError):  # the next snapshot has newer members than this file
+            path.unlink()
+
+
+def _loaded(
+    folder: Path, make_store: Callable[[], Store], partitioner: str, log: Callable[..., None]
+) -> Store:
     path, store = folder / FILE, make_store()
     began_s = time.monotonic()
     gc.disable()  # all that is made here stays

@@ -75,6 +75,10 @@ class Store(Listing):
     """Whether it was opened with records of an earlier run."""
     identity: bytes = b""
     """Identifies the owner of the records (`peers/identity.py`)."""
+    members: bytes = b""
+    """The members of the owner's cluster (`membership/stored.py`)."""
+    on_members: Callable[[bytes], None] = lambda members: None
+    """Called with new members, by a store that does not write them at the end of the turn."""
     was_flushed: bool = False
     """Whether slots were flushed since this was reset."""
     failure: str | None = None
@@ -108,6 +112,11 @@ class Store(Listing):
     def keep_identity(self, identity: bytes) -> None:
         """Store the owner's identity."""
         self.identity = identity
+
+    def keep_members(self, members: bytes) -> None:
+        """Store the members of the owner's cluster."""
+        self.members = members
+        self.on_members(members)
 
     def recover(self, now_s: float) -> None:
         """Check whether storage accepts writes again. Called a few times a second."""

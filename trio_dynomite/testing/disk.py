@@ -80,6 +80,7 @@ class SimDisk:
         store.written = store.on_new = store.usage = None
         stamps = [newest(record) for records in store.records for record in records.values()]
         store.newest = max([*store.absent_at, *stamps])
+        store.is_restored = bool(stamps)
         return store
 
     def attach(self, engine: Engine, log: Callable[..., None]) -> None:

@@ -94,6 +94,8 @@ class GrowingStorm(Storm):
         self._note(f"{name} joins {node.datacenter}/{node.rack} with {node.tokens}")
         seed = self.rng.choice(sorted(self.simulation.nodes))
         made = self.simulation.add(node, [seed])
+        if self.simulation.nodes[seed].disk is not None:
+            self.simulation.give_disks()
         made.skew_ms = self.rng.randint(-300, 300)
         made.start()
         self.joined.append(name)
@@ -131,3 +133,20 @@ class GrowingStorm(Storm):
             peer.has_same_ring and peer.has_all_data and peer.liveness is Liveness.UP for peer in peers
         )
         return rings_agree and super()._is_well()
+
+
+@define(eq=False)
+class RestartingStorm(GrowingStorm):
+    """Nodes know only seeds and have disks. Now and then all stop, and start in any order."""
+
+    kind: ClassVar[str] = "restarting"
+
+    def __attrs_post_init__(self) -> None:
+        GrowingStorm.__attrs_post_init__(self)
+        self.simulation.give_disks()
+
+    def _strike(self) -> None:
+        if self.rng.random() < 0.6:
+            self._blackout((0.0, 0.3, 5.0, 5.0))  # long enough to give up waiting for the seeds
+        else:
+            GrowingStorm._strike(self)

@@ -59,9 +59,9 @@ class Simulation:
         return made
 
     def give_disks(self) -> None:
-        """Give each node a disk. Call this before `start`."""
+        """Give each node a disk, if it has none. Call this before it starts."""
         for node in self.nodes.values():
-            node.disk = SimDisk(random.Random(f"disk of {node.name} {self.seed}"))
+            node.disk = node.disk or SimDisk(random.Random(f"disk of {node.name} {self.seed}"))
 
     def give_servers(self) -> None:
         """Give each node a storage server that survives it. Call this before `start`."""

@@ -127,6 +127,19 @@ class Storm:
         self._note(f"restart {victim}")
         self.simulation.restart(victim)
 
+    def _blackout(self, pauses_s: tuple[float, ...]) -> None:
+        """Crash all nodes, and start them in random order, with one of these pauses after each."""
+        names = sorted(self.simulation.nodes)
+        self._note("crash all")
+        for name in names:
+            self.simulation.crash(name, power=True)
+            self.simulation.run_for(self.rng.choice((0.0, 0.01, 0.3)))
+        self.rng.shuffle(names)
+        for name in names:
+            self.simulation.restart(name)
+            self.simulation.run_for(self.rng.choice(pauses_s))
+        self._recover()
+
     def _pause(self, victim: str) -> None:
         self._note(f"pause {victim}")
         self.simulation.nodes[victim].pause()
@@ -311,18 +324,6 @@ class LastingStorm(Storm):
 
     def _strike(self) -> None:
         if self.rng.random() < 0.2:
-            self._blackout()
+            self._blackout((0.0, 0.3, 1.5))
         else:
             super()._strike()
-
-    def _blackout(self) -> None:
-        names = sorted(self.simulation.nodes)
-        self._note("crash all")
-        for name in names:
-            self.simulation.crash(name, power=True)
-            self.simulation.run_for(self.rng.choice((0.0, 0.01, 0.3)))
-        self.rng.shuffle(names)
-        for name in names:
-            self.simulation.restart(name)
-            self.simulation.run_for(self.rng.choice((0.0, 0.3, 1.5)))
-        self._recover()

@@ -5,7 +5,7 @@ from types import MappingProxyType
 
 from trio_dynomite.testing.calling import CallingStorm
 from trio_dynomite.testing.collecting import CollectingStorm, ServedStorm
-from trio_dynomite.testing.growing import GrowingStorm
+from trio_dynomite.testing.growing import GrowingStorm, RestartingStorm
 from trio_dynomite.testing.storm import (
     FlushedStorm,
     LastingStorm,
@@ -24,6 +24,7 @@ _KINDS = (
     CollectingStorm,
     GrowingStorm,
     ServedStorm,
+    RestartingStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

@@ -11,7 +11,7 @@ import trio
 from tests.unit.storage.snapshot_subject import PARTITIONER, known, small
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.storage import files
-from trio_dynomite.storage.snapshotter import DAMAGED, FILE, Snapshotter, restored
+from trio_dynomite.storage.snapshotter import DAMAGED, FILE, MEMBERS, Snapshotter, restored
 from trio_dynomite.storage.store import Store
 
 
@@ -135,3 +135,14 @@ async def test_it_is_made_when_it_is_wanted(tmp_path: Path) -> None:
                 await told.wait()
             assert made.saves == count
         nursery.cancel_scope.cancel()
+
+
+def test_members_outlive_the_process_without_a_snapshot(tmp_path: Path) -> None:
+    again(tmp_path)[0].keep_members(b"three nodes")
+    store, events = again(tmp_path)
+    assert (store.members, events) == (b"three nodes", [])
+
+    path = tmp_path / MEMBERS
+    path.write_bytes(path.read_bytes()[:-1])
+    store, events = again(tmp_path)
+    assert (store.members, events) == (b"", ["members.file_failed"])

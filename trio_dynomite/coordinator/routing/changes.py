@@ -21,9 +21,7 @@ if TYPE_CHECKING:
 def routes_changed(engine: Engine) -> None:
     """Update all routes after a peer connected, disconnected or changed its state."""
     table = engine.table
-    table.refresh(
-        engine.node.name, is_normal=engine.own.state is NodeState.NORMAL, has_all_data=engine.own.has_all_data
-    )
+    table.refresh(engine.node.name, engine.own)
     primaries = [engine.node.name if route.is_primary else route.primary_name for route in table.routes]
     if primaries != engine.own.primaries:
         _primaries_changed(engine, primaries)

@@ -15,8 +15,9 @@ from attrs import define, field
 from trio_dynomite.coordinator.routing.levels import needed, quorum, shortfall
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.data.effect import FIELDS, Flat
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.peers.batch import Batch
+from trio_dynomite.peers.own_state import OwnState
 from trio_dynomite.peers.peer import Peer
 from trio_dynomite.topology.view import Placement
 
@@ -119,8 +120,9 @@ class Route:
         for peers in self.remote.values():
             yield from peers
 
-    def refresh(self, me: str, *, is_normal: bool, has_all_data: bool) -> None:
-        """Update the route. `is_normal`: this node, `me`, is in state NORMAL."""
+    def refresh(self, me: str, own: OwnState) -> None:
+        """Update the route. `me` and `own` are this node's name and state."""
+        is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
         self._choose_primary(is_normal)
         if self.formers or self.unsynced:
             self._look_back(me, has_all_data)
@@ -130,8 +132,8 @@ class Route:
         writable = {dc: len(open_) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
         readable = {dc: sum(map(self.knows, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
-        self.write_shortfall = [self._shortfall(level, writable) for level in Level]
-        self.read_shortfall = [self._shortfall(level, readable) for level in Level]
+        self.write_shortfall = [self._shortfall(level, writable, own) for level in Level]
+        self.read_shortfall = [self._shortfall(level, readable, own) for level in Level]
         self.acks = [self._acks(level) for level in Level]
         self.check_ready()
 
@@ -219,7 +221,9 @@ class Route:
             peer.is_serving and peer.has_same_ring and (peer.has_all_data or peer.name not in self.unsynced)
         )
 
-    def _shortfall(self, level: Level, alive: Mapping[str, int]) -> str | None:
+    def _shortfall(self, level: Level, alive: Mapping[str, int], own: OwnState) -> str | None:
+        if own.no_quorum and level != Level.DC_ONE:
+            return f"{level.name} {own.no_quorum}"
         if self.formers and level != Level.DC_ONE and not self.has_left:
             return f"{level.name} needs a majority of the replicas that were before the ring changed"
         return shortfall(level, self.racks, self.local, alive)

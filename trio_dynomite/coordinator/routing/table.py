@@ -12,6 +12,7 @@ from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.transition import Formers, unsynced
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
+from trio_dynomite.peers.own_state import OwnState
 from trio_dynomite.peers.peer import Peer
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -36,10 +37,10 @@ class RouteTable:
         """Whether any part of the ring is still changing."""
         return any([route.formers or route.unsynced for route in self.routes])
 
-    def refresh(self, me: str, *, is_normal: bool, has_all_data: bool) -> None:
+    def refresh(self, me: str, own: OwnState) -> None:
         """Update all routes."""
         for route in self.routes:
-            route.refresh(me, is_normal=is_normal, has_all_data=has_all_data)
+            route.refresh(me, own)
 
     def become(self, other: RouteTable) -> None:
         """Take over the routes of another table."""

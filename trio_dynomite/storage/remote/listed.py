@@ -25,7 +25,7 @@ from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.pipe import LOST
 from trio_dynomite.storage.store import Store
 
-_FLOOR, _CUTOFF, _IDENTITY = b"F", b"C", b"I"
+_FLOOR, _CUTOFF, _IDENTITY, _MEMBERS = b"F", b"C", b"I", b"N"
 _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
 
@@ -62,7 +62,7 @@ class ListedStore(RemoteStore):
         self._ask(self.driver.notes(), self.driver.noted, partial(self._begin, then))
 
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
-        self.identity = notes.get(_IDENTITY, b"")
+        self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")
         for name, value in notes.items():
             if name[:1] == _CUTOFF:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))
@@ -305,6 +305,10 @@ class ListedStore(RemoteStore):
         """As in `Store`; the server keeps it, too."""
         super().keep_identity(identity)
         self._notes[_IDENTITY] = identity
+
+    def keep_members(self, members: bytes) -> None:
+        """As in `Store`; the server keeps them, too."""
+        self.members = self._notes[_MEMBERS] = members
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`; the server keeps it, too."""

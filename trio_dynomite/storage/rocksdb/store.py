@@ -7,6 +7,7 @@ Besides the records, the bodies, the journal and the calendar, the database has 
     "D" → empty; present if any name contains a database
     "I" → the identity of the node that owns the data
     "M" → the data format and the partitioner
+    "P" → the members of its cluster
 
 A start reads the journal, the floors and the cutoffs, whatever the number of records. The data survives the
 end of the process in every case. `syncing.py` describes which writes survive a loss of power.
@@ -33,7 +34,7 @@ from trio_dynomite.storage.rocksdb.shelf import bodies_of
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
 
-_FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, _ORIGIN = b"F", b"C", b"D", b"I", b"M"
+_FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, _ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
 _FORMAT = 3
 _LOOK_EVERY_S = 0.5
 _REOPENING_TAKES = 80 << 20
@@ -82,6 +83,7 @@ class RocksStore(Store):
         self.is_restored = any(records.size for records in self.records)
         self.newest = max(*self.absent_at, *self._journal.newests)
         self.identity = self.disk.area(_IDENTITY).get(_IDENTITY) or b""
+        self.members = self.disk.area(_MEMBERS).get(_MEMBERS) or b""
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
@@ -126,6 +128,11 @@ class RocksStore(Store):
         """As in `Store`. The turn's commit writes it."""
         super().keep_identity(identity)
         self.disk.area(_IDENTITY).put(_IDENTITY, identity)
+
+    def keep_members(self, members: bytes) -> None:
+        """As in `Store`. The turn's commit writes them."""
+        self.members = members
+        self.disk.area(_MEMBERS).put(_MEMBERS, members)
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""

@@ -1,0 +1,168 @@
+"""Nodes whose files name only seeds remember their cluster when all of them have stopped."""
+
+from collections.abc import Iterable
+from itertools import permutations
+
+import pytest
+from attrs import evolve
+
+from tests.sim.joining import a_node, nobody_yet, wait_serving
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.model import Level, NodeState
+from trio_dynomite.testing.simulation import Simulation
+
+KEYS = [b"{user%d}:orders" % number for number in range(30)]
+OK, PAID = b"+OK\r\n", b"$4\r\npaid\r\n"
+
+
+def on_disks(seeds: str = "abc", names: str = "abc") -> Simulation:
+    simulation = nobody_yet()
+    simulation.settings = evolve(simulation.settings, repair=Repair(interval=0.2, tombstone_grace=1.0))
+    for name in names:
+        simulation.add(a_node(name, f"rack-{name}"), seeds=list(seeds))
+    simulation.give_disks()
+    start(simulation, names)
+    wait_serving(simulation)
+    return simulation
+
+
+def start(simulation: Simulation, names: Iterable[str], then_s: float = 0.0) -> None:
+    for name in names:
+        simulation.restart(name)
+    simulation.run_for(then_s)
+
+
+def stop_around_writes(simulation: Simulation) -> None:
+    """Stop a, let the others acknowledge the keys, and stop them, too."""
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"first", b"v") == OK
+    simulation.crash("a")
+    simulation.run_for(1.5)
+    for key in KEYS:
+        assert simulation.ask("b", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    simulation.crash("b")
+    simulation.crash("c")
+
+
+def make_tombstones(simulation: Simulation, name: str) -> None:
+    """Write and delete other keys in the same slots, and leave time to collect them."""
+    for key in KEYS:
+        assert simulation.ask(name, Level.DC_ONE, b"SET", key + b":session", b"v") == OK
+        simulation.ask(name, Level.DC_ONE, b"DEL", key + b":session")
+    simulation.run_for(5.0)
+
+
+def assert_whole(simulation: Simulation) -> None:
+    wait_serving(simulation)
+    simulation.run_for(1.0)
+    for name in simulation.nodes:
+        assert [simulation.ask(name, Level.DC_QUORUM, b"GET", key) for key in KEYS] == [PAID] * len(KEYS)
+
+
+def members(simulation: Simulation, name: str) -> str:
+    return "".join(simulation.nodes[name].engine.table.view.nodes)
+
+
+@pytest.mark.parametrize("order", ["".join(order) for order in permutations("abc")])
+def test_first_node_is_no_quorum_and_two_are(order: str) -> None:
+    simulation = on_disks(seeds="a")
+    stop_around_writes(simulation)
+    first, second, third = order
+
+    start(simulation, first, 5.0)
+    assert simulation.nodes[first].engine.own.state is NodeState.NORMAL
+    assert members(simulation, first) == "abc"
+    for request in ([b"GET", KEYS[0]], [b"SET", KEYS[0], b"alone"]):
+        assert simulation.ask(first, Level.DC_QUORUM, *request).startswith(b"-NOREPLICAS")
+
+    start(simulation, second, 2.0)
+    assert simulation.ask(second, Level.DC_QUORUM, b"GET", KEYS[0]) == PAID
+    start(simulation, third)
+    assert_whole(simulation)
+
+
+@pytest.mark.parametrize("seeds", ["abc", "a"])
+@pytest.mark.parametrize("disk", ["kept", "of an older version", "lost"])
+def test_node_that_runs_alone_deletes_no_keys_of_others(disk: str, seeds: str) -> None:
+    simulation = on_disks(seeds)
+    stop_around_writes(simulation)
+    if disk == "lost":
+        simulation.nodes["a"].disk = None
+    elif disk != "kept":
+        for node in simulation.nodes.values():
+            node.engine.store.members = b""
+
+    start(simulation, "a", 5.0)
+    make_tombstones(simulation, "a")
+    start(simulation, "bc")
+
+    assert_whole(simulation)
+    assert not [note for note in simulation.notes if "sync.dropped" in note]
+
+
+def test_data_without_members_is_no_quorum_until_another_node_is_met() -> None:
+    simulation = on_disks()
+    stop_around_writes(simulation)
+    for node in simulation.nodes.values():
+        node.engine.store.members = b""
+
+    for _ in range(2):
+        start(simulation, "a", 5.0)
+        assert simulation.ask("a", Level.DC_ONE, b"GET", b"first") == b"$1\r\nv\r\n"
+        for request in ([b"GET", KEYS[0]], [b"SET", KEYS[0], b"alone"]):
+            assert b"of an older version" in simulation.ask("a", Level.DC_QUORUM, *request)
+        simulation.crash("a")
+
+    start(simulation, "abc")
+    assert_whole(simulation)
+
+
+@pytest.mark.parametrize("has_members", [True, False])
+def test_single_node_serves_quorums_after_a_restart(has_members: bool) -> None:
+    simulation = on_disks(seeds="a", names="a")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"paid") == OK
+    simulation.crash("a")
+    if not has_members:
+        simulation.nodes["a"].engine.store.members = b""
+
+    start(simulation, "a", 3.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"k") == PAID
+
+
+def test_forgotten_node_stays_forgotten() -> None:
+    simulation = on_disks()
+    simulation.crash("c")
+    simulation.run_for(2.0)
+    node = simulation.nodes["a"]
+    node.turn(lambda: node.engine.roster.members.forget("c"))
+    simulation.run_for(1.0)
+    for name in "ab":
+        simulation.crash(name)
+
+    start(simulation, "b", 1.0)
+    assert members(simulation, "b") == "ab"
+    start(simulation, "a")
+    wait_serving(simulation, "a", "b")
+
+
+def test_copy_under_another_cluster_name_knows_no_members() -> None:
+    simulation = on_disks()
+    stop_around_writes(simulation)
+    node = simulation.nodes["b"]
+    node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, name="copy"))
+
+    start(simulation, "b", 5.0)
+
+    assert members(simulation, "b") == "b"
+    assert simulation.ask("b", Level.DC_QUORUM, b"GET", KEYS[0]) == PAID
+
+
+def test_renamed_node_replaces_its_former_name() -> None:
+    simulation = on_disks(seeds="a", names="a")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"paid") == OK
+    simulation.crash("a")
+    simulation.add(a_node("z", "rack-a"), seeds=["z"]).disk = simulation.nodes.pop("a").disk
+
+    start(simulation, "z", 3.0)
+
+    assert simulation.ask("z", Level.DC_QUORUM, b"GET", b"k") == PAID

@@ -1,0 +1,34 @@
+"""The members as a node stores them with its data, so that it knows its cluster after a restart."""
+
+from collections.abc import Iterable
+
+import msgspec
+from attrs import evolve
+
+from trio_dynomite.membership.member import Member, decode_member, encode_member
+from trio_dynomite.model import NodeState
+
+
+class _Stored(msgspec.Struct, frozen=True):
+    """The stored form. Unknown fields are ignored."""
+
+    cluster: str
+    node: str
+    members: list[bytes]
+
+
+_decoder = msgspec.msgpack.Decoder(_Stored)
+
+
+def encode_members(cluster: str, node: str, members: Iterable[Member]) -> bytes:
+    """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
+    packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
+    return msgspec.msgpack.encode(_Stored(cluster, node, packed))
+
+
+def decode_members(data: bytes, cluster: str) -> tuple[str, list[Member]]:
+    """Return the node that stored the members, and the members.
+
+    There are none if the data was copied to begin a cluster with another name."""
+    stored = _decoder.decode(data)
+    return stored.node, [decode_member(packed) for packed in stored.members if stored.cluster == cluster]
