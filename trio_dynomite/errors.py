@@ -53,3 +53,16 @@ class CommandError(DynomiteError):
 
 class SnapshotError(DynomiteError):
     """A snapshot cannot be read; the text says why."""
+
+
+class MigrationError(DynomiteError):
+    """The migration cannot continue. The text has the cause, and what to do."""
+
+
+class DamagedFile(MigrationError):  # noqa: N818 - names the problem
+    """A file is damaged at `offset`."""
+
+    def __init__(self, what: str, offset: int, name: str = "") -> None:
+        super().__init__(f"{name}{', ' if name else ''}byte {offset:,}: {what}")
+        self.what = what
+        self.offset = offset

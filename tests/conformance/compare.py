@@ -12,8 +12,8 @@ from tests.conformance.oracle import Connection, answers, assert_equal
 from tests.conformance.shape import PAIRED, SCANS, UNORDERED, Tree, in_order
 from tests.conformance.subjects import Subject
 from trio_dynomite.commands.keyspace import BLOCKED
+from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import NULL_ARRAY
-from trio_dynomite.server.transaction import elements
 
 FIELD_TIMES = {b"HTTL": 2, b"HEXPIRETIME": 2, b"HPTTL": 2000, b"HPEXPIRETIME": 2000}
 """How far apart the answers about fields may be."""

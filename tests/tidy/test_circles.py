@@ -8,7 +8,7 @@ Graph = Mapping[str, set[str]]
 
 TANGLES = {
     "cli._nodes": 2,
-    "client.client": 7,
+    "client.client": 6,
     "client.core": 10,
     "coordinator.engine": 26,
     "coordinator.remote.fetching": 2,

@@ -2,20 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Sequence
 from hashlib import sha1
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
 from trio_dynomite.client.errors import NoScriptError
 
-if TYPE_CHECKING:
-    from trio_dynomite.client.client import AsyncClient
+
+class Evaluator(Protocol):
+    """The commands of a client that run scripts."""
+
+    def eval(self, script: str, numkeys: int, /, *words: Any) -> Awaitable[Any]:
+        """Run a script by its source."""
+
+    def evalsha(self, sha: str, numkeys: int, /, *words: Any) -> Awaitable[Any]:
+        """Run a script by its hash."""
 
 
 class AsyncScript:
     """A script that is called with keys and arguments."""
 
-    def __init__(self, client: AsyncClient[Any], script: str) -> None:
+    def __init__(self, client: Evaluator, script: str) -> None:
         self._client = client
         self.script = script
         self.sha = sha1(script.encode(), usedforsecurity=False).hexdigest()

@@ -20,8 +20,8 @@ from trio_dynomite.config.rocksdb import RocksDB
 from trio_dynomite.config.security import NONE, Peers, Tls
 from trio_dynomite.config.servers import Memcached, Redis
 from trio_dynomite.model import ENGINES, Level, Node
+from trio_dynomite.topology.partitioner import SLOT_COUNT
 
-SLOTS = 16384
 HASH_SPACE = 2**32
 _ALONE_MAX, _REPLICATED_MAX = 512 * 2**20, 100 * 2**20
 """Bytes of a string on one node, which are Redis's, and of one that others have to get."""
@@ -54,7 +54,7 @@ class Cluster:
     @property
     def token_max(self) -> int:
         """The largest token on this ring."""
-        return (SLOTS if self.partitioner == kinds.SLOTS else HASH_SPACE) - 1
+        return (SLOT_COUNT if self.partitioner == kinds.SLOTS else HASH_SPACE) - 1
 
 
 @frozen(kw_only=True)
@@ -363,5 +363,5 @@ def even_token(cluster: Cluster, index: int, count: int) -> int:
     `generate_yamls.py`.
     """
     if cluster.partitioner == kinds.SLOTS:
-        return SLOTS * (index + 1) // count - 1
+        return SLOT_COUNT * (index + 1) // count - 1
     return HASH_SPACE // count * index

@@ -65,7 +65,6 @@ class Prober:
     table: Table
     outbox: Outbox
     rng: "random.Random"
-    relays_refused: int = 0
     probe: Probe | None = None
     urgent: dict[str, None] = field(factory=dict)
     """Members to probe before all others."""
@@ -228,7 +227,6 @@ class Prober:
         """Ping a member on behalf of another one."""
         member = self.table.get(message.name)
         if member is None or len(self._relays) >= RELAYS_MAX:
-            self.relays_refused += 1
             return
         timeout_s = self.table.settings.probe_timeout_s
         self._relays[self.ping(member)] = Relay(

@@ -13,11 +13,11 @@ from mmap import mmap
 from attrs import define, field
 
 from trio_dynomite.commands.table import find
-from trio_dynomite.errors import CommandError
-from trio_dynomite.migration.entries import DamagedFile, Entry, Item
+from trio_dynomite.errors import CommandError, DamagedFile
+from trio_dynomite.migration.entries import Entry, Item
 from trio_dynomite.migration.rdb_file import RdbFile, is_rdb
 from trio_dynomite.migration.replay import Replay
-from trio_dynomite.migration.requests import read_request
+from trio_dynomite.protocol.stored_requests import read_request
 
 _EVERYTHING = frozenset([b"FLUSHALL", b"FLUSHDB", b"SWAPDB", b"MOVE"])
 """Commands that change keys without naming them, or keys in another database than the selected one."""

@@ -10,7 +10,7 @@ from trio_dynomite.client.options import PORT, Options, make_options, parse_url
 from trio_dynomite.config import load
 from trio_dynomite.config.reaching import client_ports, client_tls
 from trio_dynomite.config.secrets import secret_in
-from trio_dynomite.migration.entries import MigrationError
+from trio_dynomite.errors import MigrationError
 
 _REDIS_PORT = 6379
 SOURCE_PASSWORD, TARGET_PASSWORD = "SOURCE_PASSWORD", "TARGET_PASSWORD"

@@ -12,12 +12,11 @@ from pathlib import Path
 import trio
 from attrs import asdict, define, evolve, field
 
-from trio_dynomite.errors import ConfigError
+from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 from trio_dynomite.migration import target
 from trio_dynomite.migration.arguments import file_of, source_options, target_options
 from trio_dynomite.migration.comparison import Sample
 from trio_dynomite.migration.copying import Copy, in_pieces, now_ms
-from trio_dynomite.migration.entries import DamagedFile, MigrationError
 from trio_dynomite.migration.files import mapped, opened
 from trio_dynomite.migration.following import Follower
 from trio_dynomite.migration.nursery import open_nursery

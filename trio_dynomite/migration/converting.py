@@ -10,9 +10,9 @@ from trio_dynomite.config.load import settings_of
 from trio_dynomite.config.security import SECRET_LEAST
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.config.text import read_text
+from trio_dynomite.errors import MigrationError
 from trio_dynomite.migration import dynomite_yml, redis_conf
 from trio_dynomite.migration.draft import Draft
-from trio_dynomite.migration.entries import MigrationError
 
 
 def converted(path: Path, host: str) -> Draft:

@@ -14,8 +14,8 @@ from attrs import define
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.security import ALL, DATACENTERS, NONE, RACKS
 from trio_dynomite.config.units import written_ms
+from trio_dynomite.errors import MigrationError
 from trio_dynomite.migration.draft import Draft, Setting
-from trio_dynomite.migration.entries import MigrationError
 
 _UNUSED = "Dynomite reads it but does not use it"
 _REASONS: Mapping[str, str] = {

@@ -1,10 +1,8 @@
-"""The items that are copied, keys and function libraries, and errors of sources."""
+"""The items that are copied: keys and function libraries."""
 
 from typing import TypeAlias
 
 from attrs import field, frozen
-
-from trio_dynomite.errors import DynomiteError
 
 
 @frozen
@@ -27,16 +25,3 @@ class Library:
 
 
 Item: TypeAlias = Entry | Library
-
-
-class MigrationError(DynomiteError):
-    """The migration cannot continue. The text has the cause, and what to do."""
-
-
-class DamagedFile(MigrationError):  # noqa: N818 - names the problem
-    """A file is damaged at `offset`."""
-
-    def __init__(self, what: str, offset: int, name: str = "") -> None:
-        super().__init__(f"{name}{', ' if name else ''}byte {offset:,}: {what}")
-        self.what = what
-        self.offset = offset

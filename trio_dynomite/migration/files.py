@@ -5,8 +5,9 @@ from contextlib import ExitStack, contextmanager
 from mmap import ACCESS_READ, mmap
 from pathlib import Path
 
+from trio_dynomite.errors import MigrationError
 from trio_dynomite.migration.aof_file import AppendOnly, parts_of
-from trio_dynomite.migration.entries import Item, MigrationError
+from trio_dynomite.migration.entries import Item
 from trio_dynomite.migration.rdb_file import RdbFile, has_checksum, is_rdb, verify
 
 

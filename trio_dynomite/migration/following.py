@@ -17,12 +17,12 @@ from trio_dynomite.client.errors import ClientError
 from trio_dynomite.client.options import Options
 from trio_dynomite.commands.row import Gather
 from trio_dynomite.commands.table import find
-from trio_dynomite.errors import CommandError
-from trio_dynomite.migration.entries import Entry, MigrationError
+from trio_dynomite.errors import CommandError, MigrationError
+from trio_dynomite.migration.entries import Entry
 from trio_dynomite.migration.replica import Replica
-from trio_dynomite.migration.requests import read_request
 from trio_dynomite.migration.server import Server, connected, offset_in
 from trio_dynomite.migration.target import Target
+from trio_dynomite.protocol.stored_requests import read_request
 from trio_dynomite.topology.partitioner import make
 
 _AT_ONCE = 500

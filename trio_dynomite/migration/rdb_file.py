@@ -14,8 +14,8 @@ from attrs import define, field
 from trio_dynomite.commands.dump.dump import crc64, load_one, sealed
 from trio_dynomite.commands.dump.modules import MODULE, skip_module
 from trio_dynomite.commands.dump.rdb import Reader, require
-from trio_dynomite.errors import CommandError
-from trio_dynomite.migration.entries import DamagedFile, Entry, Item, Library
+from trio_dynomite.errors import CommandError, DamagedFile
+from trio_dynomite.migration.entries import Entry, Item, Library
 
 MAGICS = (b"REDIS", b"VALKEY")
 _HEADER_SIZE = 9

@@ -8,9 +8,8 @@ from attrs import define, field
 
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.security import ALL, NONE, OPTIONAL, REQUIRED
-from trio_dynomite.errors import ProtocolError
+from trio_dynomite.errors import MigrationError, ProtocolError
 from trio_dynomite.migration.draft import Draft, Setting
-from trio_dynomite.migration.entries import MigrationError
 from trio_dynomite.protocol.inline import split_arguments
 from trio_dynomite.server.answers.config.inert_parameters import INERT
 from trio_dynomite.server.output import parse_size

@@ -15,7 +15,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.client.options import Options
-from trio_dynomite.migration.entries import MigrationError
+from trio_dynomite.errors import MigrationError
 from trio_dynomite.migration.nursery import open_nursery
 from trio_dynomite.migration.server import Server, address_text, connected, offset_in
 

@@ -14,8 +14,9 @@ from attrs import define, evolve, field, frozen
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.topology import Address
 from trio_dynomite.client.transport import tls_context
+from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.seeds import joined
-from trio_dynomite.migration.entries import Entry, MigrationError
+from trio_dynomite.migration.entries import Entry
 from trio_dynomite.migration.nursery import open_nursery
 
 _RECEIVE = 1 << 18

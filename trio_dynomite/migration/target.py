@@ -24,7 +24,8 @@ from trio_dynomite.client.errors import (
     TimeoutError,
 )
 from trio_dynomite.client.options import Options
-from trio_dynomite.migration.entries import Entry, Library, MigrationError
+from trio_dynomite.errors import MigrationError
+from trio_dynomite.migration.entries import Entry, Library
 from trio_dynomite.migration.large import Steps, steps_of
 from trio_dynomite.migration.nursery import open_nursery
 from trio_dynomite.migration.server import address_text

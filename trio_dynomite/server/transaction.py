@@ -21,6 +21,7 @@ from trio_dynomite.access import gate
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import array, error, is_error
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server import permission
@@ -271,41 +272,3 @@ def _both(together: list[int], after: list[int]) -> Iterator[list[int]]:
         yield together
     for at in after:
         yield [at]
-
-
-_LENGTHS = b"$=!"
-"""The types whose first line has their length in bytes."""
-_COUNTS = {b"*": 1, b"~": 1, b">": 1, b"%": 2, b"|": 2}
-"""The types that contain others, and how many for each that the first line counts."""
-
-
-def elements(reply: bytes) -> list[bytes]:
-    """Return the elements of the encoded array `reply`, each as it is encoded.
-
-    EXEC inserts them into its own array. Source:
-    https://redis.io/docs/latest/develop/reference/protocol-spec/
-    """
-    at = reply.index(b"\n") + 1
-    found: list[bytes] = []
-    for _ in range(int(reply[1 : at - 2])):
-        end = _end(reply, at)
-        found.append(reply[at:end])
-        at = end
-    return found
-
-
-def _end(reply: bytes, at: int) -> int:
-    """Return the end of the value that begins at `at`."""
-    missing = 1
-    while missing:
-        missing -= 1
-        mark, line_end = reply[at : at + 1], reply.index(b"\n", at) + 1
-        if mark in _LENGTHS:
-            size = int(reply[at + 1 : line_end])
-            line_end += size + 2 if size >= 0 else 0
-        elif mark in _COUNTS:
-            missing += max(0, int(reply[at + 1 : line_end])) * _COUNTS[mark]
-            # An attribute precedes the value that it belongs to.
-            missing += mark == b"|"
-        at = line_end
-    return at

@@ -7,8 +7,9 @@ from typing import Protocol, overload
 import xxhash
 
 from trio_dynomite.data.record import Record
+from trio_dynomite.topology.partitioner import SLOT_COUNT
 
-SLOTS = 16384
+SLOTS = SLOT_COUNT
 SLOTS_OPEN = 16
 """How many slots are loaded together, if they must be loaded."""
 hash_of = xxhash.xxh3_64_intdigest

@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from trio_dynomite.native.records import Table
 
 
-_NATIVE_SLOTS = 1 << 14
+_NATIVE_SLOTS = SLOTS
 
 
 @define(repr=False)

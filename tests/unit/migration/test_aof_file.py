@@ -10,9 +10,10 @@ import redis
 
 from tests.servers import KINDS, connected, started
 from trio_dynomite.commands.dump.dump import decode
+from trio_dynomite.errors import DamagedFile, MigrationError
 from trio_dynomite.migration.aof_file import AppendOnly, parts_of
 from trio_dynomite.migration.comparison import digest
-from trio_dynomite.migration.entries import DamagedFile, Entry, MigrationError
+from trio_dynomite.migration.entries import Entry
 from trio_dynomite.migration.files import opened
 
 NOW_MS = 1_900_000_000_000

@@ -9,9 +9,9 @@ from tests.servers import KINDS, connected, shared
 from tests.unit.migration.samples import RACK, REDIS, REDIS_TLS
 from trio_dynomite.cli import command
 from trio_dynomite.config import Settings, load
+from trio_dynomite.errors import MigrationError
 from trio_dynomite.launch import command_line
 from trio_dynomite.migration.converting import converted
-from trio_dynomite.migration.entries import MigrationError
 from trio_dynomite.model import Level
 
 

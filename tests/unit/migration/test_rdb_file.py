@@ -10,7 +10,8 @@ import pytest
 
 from tests.servers import KINDS, connected, started
 from trio_dynomite.commands.dump.dump import decode
-from trio_dynomite.migration.entries import DamagedFile, Entry, Library
+from trio_dynomite.errors import DamagedFile
+from trio_dynomite.migration.entries import Entry, Library
 from trio_dynomite.migration.rdb_file import RdbFile, verify
 
 LIBRARY = b"#!lua name=counting\nredis.register_function('one', function() return 1 end)"

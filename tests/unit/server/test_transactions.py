@@ -14,7 +14,6 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.protocol.replies import NULL_ARRAY, array, error, integer
-from trio_dynomite.server.transaction import elements
 
 
 @define(eq=False)
@@ -228,17 +227,3 @@ def test_client_list_tells_of_a_transaction(subject: Subject, client: Client, bo
     line = subject.client().text("CLIENT", "LIST", "ID", str(client.session.id))
     assert " multi=1 watch=2 " in line
     assert " flags=x " in line
-
-
-@pytest.mark.parametrize(
-    "parts",
-    [
-        [],
-        [b"+OK\r\n", b":1\r\n", b"$-1\r\n", b"*-1\r\n", b"_\r\n", b"#t\r\n", b",1.5\r\n", b"(12\r\n"],
-        [b"$4\r\n\r\n\r\n\r\n", b"$0\r\n\r\n", b"=6\r\ntxt:\r\n\r\n", b"!5\r\nERR x\r\n", b"-ERR x\r\n"],
-        [b"*2\r\n*1\r\n:1\r\n$1\r\na\r\n", b"*0\r\n", b"%1\r\n+a\r\n*1\r\n:2\r\n", b"~2\r\n:1\r\n:2\r\n"],
-        [b"|1\r\n+ttl\r\n:3\r\n*1\r\n:1\r\n", b":2\r\n"],
-    ],
-)
-def test_the_elements_of_an_array_are_its_bytes(parts: list[bytes]) -> None:
-    assert elements(b"*%d\r\n" % len(parts) + b"".join(parts)) == parts

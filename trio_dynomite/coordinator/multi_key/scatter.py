@@ -16,6 +16,7 @@ from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.model import Level
 from trio_dynomite.peers.batch import Waiter, is_undone, nothing_done, partly_done
+from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, integer, is_error
 
 if TYPE_CHECKING:
@@ -88,7 +89,7 @@ class Scatter:
     def _gathered(self) -> bytes:
         placed: dict[int, bytes] = {}
         for part in self.parts:
-            placed.update(zip(part.keys_at, split_array(part.reply or b""), strict=True))
+            placed.update(zip(part.keys_at, elements(part.reply or b""), strict=True))
         return array([placed[at] for at in sorted(placed)])
 
 
@@ -141,16 +142,3 @@ def _part_args(row: Row, args: list[bytes], keys_at: list[int]) -> list[bytes]:
         start = row.first + at * row.step
         part += args[start : start + row.step]
     return part
-
-
-def split_array(reply: bytes) -> list[bytes]:
-    """Return the elements of an encoded array of bulk strings and nulls."""
-    elements: list[bytes] = []
-    at = reply.index(b"\n") + 1
-    while at < len(reply):
-        end = reply.index(b"\n", at) + 1
-        if reply[at : at + 1] == b"$" and reply[at + 1 : at + 2] != b"-":
-            end += int(reply[at + 1 : end]) + 2
-        elements.append(reply[at:end])
-        at = end
-    return elements

@@ -9,13 +9,13 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, is_error
 from trio_dynomite.server import transaction
 from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.server.deferred import intercept
 from trio_dynomite.server.modes import MONITORED
 from trio_dynomite.server.names import refuse_too_many, weight
-from trio_dynomite.server.transaction import elements
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session

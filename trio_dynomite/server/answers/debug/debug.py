@@ -17,6 +17,7 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, integer, is_error, simple
 from trio_dynomite.server.answers.answer import Answer, help_answer
 from trio_dynomite.server.answers.debug.digest import canonical, digest
@@ -24,7 +25,6 @@ from trio_dynomite.server.answers.debug.populate import Population
 from trio_dynomite.server.answers.debug.protocol import example
 from trio_dynomite.server.deferred import intercept
 from trio_dynomite.server.lua import for_nodes
-from trio_dynomite.server.transaction import elements
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session

@@ -5,8 +5,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from trio_dynomite.migration.entries import DamagedFile
-from trio_dynomite.migration.requests import read_request
+from trio_dynomite.errors import DamagedFile
+from trio_dynomite.protocol.stored_requests import read_request
 
 
 @given(st.lists(st.binary(max_size=50), min_size=1, max_size=9), st.integers(0, 9))

@@ -2,7 +2,7 @@
 
 from mmap import mmap
 
-from trio_dynomite.migration.entries import DamagedFile
+from trio_dynomite.errors import DamagedFile
 
 _HEAD_MAX = 32
 """The longest line with a number, in bytes."""
