@@ -173,7 +173,8 @@ def verify(data: bytes | mmap) -> None:
         DamagedFile: with the first invalid position.
     """
     file = RdbFile(data)
-    if not has_checksum(data):
+    # A file that was cut within its checksum can seem to have a correct one, which includes the end mark.
+    if not has_checksum(data) or Code.END in data[-_CHECKSUM_SIZE:]:
         for _ in file:
             pass
         if file.at != len(data):

@@ -12,7 +12,7 @@ from tests.servers import KINDS, connected, started
 from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.errors import DamagedFile
 from trio_dynomite.migration.entries import Entry, Library
-from trio_dynomite.migration.rdb_file import RdbFile, verify
+from trio_dynomite.migration.rdb_file import RdbFile, checksum, has_checksum, verify
 
 LIBRARY = b"#!lua name=counting\nredis.register_function('one', function() return 1 end)"
 DEADLINE_MS = 4_102_444_800_000
@@ -72,6 +72,14 @@ def test_a_file_that_was_cut_is_refused_wherever_that_was(saved: bytes) -> None:
         with pytest.raises(DamagedFile) as caught:
             verify(saved[:size])
         assert caught.value.offset <= size
+
+
+def test_cut_checksum_that_seems_correct_is_refused() -> None:
+    bodies = (b"REDIS0011\xfa\x01a\x01%c\xff" % byte for byte in range(256))
+    files = (body + checksum(body, 0, len(body)).to_bytes(8, "little") for body in bodies)
+    cut = next(file[:-1] for file in files if has_checksum(file[:-1]))
+    with pytest.raises(DamagedFile, match="ends within its checksum"):
+        verify(cut)
 
 
 def test_a_changed_byte_is_noticed(saved: bytes) -> None:
