@@ -75,7 +75,7 @@ def test_a_file_that_was_cut_is_refused_wherever_that_was(saved: bytes) -> None:
 
 
 def test_cut_checksum_that_seems_correct_is_refused() -> None:
-    bodies = (b"REDIS0011\xfa\x01a\x01%c\xff" % byte for byte in range(256))
+    bodies = (b"REDIS0011\xfa\x01a\x04%04d\xff" % number for number in range(10_000))
     files = (body + checksum(body, 0, len(body)).to_bytes(8, "little") for body in bodies)
     cut = next(file[:-1] for file in files if has_checksum(file[:-1]))
     with pytest.raises(DamagedFile, match="ends within its checksum"):
