@@ -97,7 +97,7 @@ def test_nonsense_from_a_stranger_ends_its_connection_at_most() -> None:
     pair, there, back = acquainted()
     engine, known = pair.engines[B], there.acceptor
     members = [encode_member(engine.roster.members.own)]
-    question = encode(Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, *engine.roster.identity.claim())
+    question = encode(Kind.MEMBERS, PROTOCOL, "demo", "slots/{}", members, engine.roster.identity.claim())
     frames = [bodies(there.near.said)[0], bodies(back.near.said)[0], question[HEAD:]]
 
     for what, frame in spoilt(frames, spoil_frame):

@@ -10,6 +10,7 @@ from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import Level
 from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.protocol.calls import RaiseCutoff
 from trio_dynomite.repair.tombstones import TombstoneCollection
 from trio_dynomite.storage.snapshot import load, pieces
 from trio_dynomite.storage.store import Store
@@ -114,7 +115,7 @@ def test_a_replica_that_was_told_nothing_adopts_the_cutoff_when_it_is_compared_w
     do(simulation, *[[b"SET", key, b"v"] for key in KEYS])
     do(simulation, *[[b"DEL", key] for key in KEYS])
     deaf = simulation.nodes[AWAY].engine
-    deaf.broadcasts.listeners[b"cutoff"] = lambda values: True
+    deaf.broadcasts.listen(RaiseCutoff, lambda call: True)
 
     simulation.run_for(20.0)
 

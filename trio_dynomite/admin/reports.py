@@ -14,7 +14,8 @@ import trio
 from attrs import define, field, frozen
 
 from trio_dynomite.peers.link import LOST
-from trio_dynomite.server.report.report import REPORT, Report, read_report, report_of
+from trio_dynomite.protocol.calls import AskReport
+from trio_dynomite.server.report.report import Report, read_report, report_of
 
 if TYPE_CHECKING:
     from trio_dynomite.peers.peer import Peer
@@ -89,7 +90,7 @@ class Reports:
         self._asked_s = engine.turn.mono_s
         speakers = self._speakers(peers, silent)
         for peer in peers:
-            engine.broadcasts.send(peer, REPORT, [peer in speakers], partial(self._answered, peer.name))
+            engine.broadcasts.send(peer, AskReport(peer in speakers), partial(self._answered, peer.name))
 
     def _speakers(self, peers: list[Peer], silent: set[str]) -> list[Peer]:
         """Choose a node in each other datacenter to report on its replicas; the same one if possible."""

@@ -9,7 +9,7 @@ compares digests first.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
@@ -54,6 +54,7 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.own_state import OwnState
     from trio_dynomite.peers.peer import Peer
     from trio_dynomite.peers.roster import Roster
+    from trio_dynomite.protocol.messages import GroupEntry, RunEntry
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -327,11 +328,11 @@ class Engine:
         """Check which routes are ready, after this node has learned all that a peer knows."""
         changes.synced(self)
 
-    def serve(self, acceptor: Acceptor, asked: list[Any]) -> None:
+    def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
         """Serve the requests of a peer."""
         peer_requests.serve(self, acceptor, asked)
 
-    def serve_groups(self, acceptor: Acceptor, groups: list[Any]) -> None:
+    def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve groups of requests that a peer forwards for its clients."""
         peer_requests.serve_groups(self, acceptor, groups)
 

@@ -9,7 +9,6 @@ from attrs import define
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.all_keys.survey import perform
-from trio_dynomite.coordinator.all_keys.walk import SURVEY_HOPS
 from trio_dynomite.coordinator.forwarding.parts import Replies, undone
 from trio_dynomite.coordinator.forwarding.parts import serve as run_group
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
@@ -17,12 +16,13 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.model import Level
 from trio_dynomite.peers.acceptor import Answer
-from trio_dynomite.peers.broadcast import MESSAGE_HOPS
+from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.peers.acceptor import Acceptor
+    from trio_dynomite.protocol.messages import GroupEntry, RunEntry
 
 _REFUSED_MAX = 100_000
 """Lanes that one connection remembers: many more than are in use at one time."""
@@ -34,17 +34,20 @@ _OVERLOADED = error(
 )
 
 
-def serve(engine: Engine, acceptor: Acceptor, asked: list[Any]) -> None:
+def serve(engine: Engine, acceptor: Acceptor, asked: list[RunEntry]) -> None:
     """Serve the requests of one RUN frame."""
     engine.look_at_clock()
-    for number, read, write, resp, hops, args in asked:
-        answer = Answer(acceptor, number)
-        if hops == SURVEY_HOPS:
-            perform(engine, args, answer.done)
-        elif hops == MESSAGE_HOPS:
-            _hear(engine, answer, args)
-        else:
-            _run(engine, answer, (Level(read), Level(write), resp, None), args)
+    for entry in asked:
+        answer = Answer(acceptor, entry.number)
+        match read_call(entry):
+            case NodeCall() as call:
+                _hear(engine, answer, call)
+            case Survey() as survey:
+                perform(engine, survey, answer.done)
+            case Command(read_level, write_level, resp, args):
+                _run(engine, answer, (read_level, write_level, resp, None), args)
+            case None:
+                answer.done(None)
 
 
 def _run(
@@ -99,12 +102,14 @@ class Served(Answer):
         self.acceptor.answer(self.number, None, 0)
 
 
-def serve_groups(engine: Engine, acceptor: Acceptor, groups: list[Any]) -> None:
+def serve_groups(engine: Engine, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
     """Serve the groups of one GROUPS frame, if this node can do so alone now."""
     engine.look_at_clock()
     refused = acceptor.refused
-    for number, until_ms, read, write, resp, _, requests, lane, again, may_wait, *_ in groups:
-        answer = Served(acceptor, number, lane=lane, again=again)
+    for group in groups:
+        requests, lane, again, until_ms = group.requests, group.lane, group.again, group.until_ms
+        terms = (group.read_level, group.write_level, group.resp)
+        answer = Served(acceptor, group.number, lane=lane, again=again)
         late_ms = engine.turn.steady_ms - until_ms
         if 0 <= late_ms < _JUST_MS:
             # An answer, and no refusal, which would hold up those behind it until they are late as well.
@@ -117,13 +122,12 @@ def serve_groups(engine: Engine, acceptor: Acceptor, groups: list[Any]) -> None:
         if lane in refused:
             del refused[lane]
         if len(requests) > 1:
-            terms = (Level(read), Level(write), resp)
             if acceptor.is_full or not run_group(engine, answer, terms, requests):
                 answer.refuse()
             continue
-        lanes = _lanes_of(acceptor, lane) if may_wait else None
+        lanes = _lanes_of(acceptor, lane) if group.may_wait else None
         until_s = engine.turn.mono_s + (until_ms - engine.turn.steady_ms) / 1000
-        _run(engine, answer, (Level(read), Level(write), resp, lanes), requests[0], until_s)
+        _run(engine, answer, (*terms, lanes), requests[0], until_s)
 
 
 def _lanes_of(acceptor: Acceptor, lane: int) -> Lanes:
@@ -137,7 +141,7 @@ def _lanes_of(acceptor: Acceptor, lane: int) -> Lanes:
     return lanes
 
 
-def _hear(engine: Engine, call: Answer, message: list[Any]) -> None:
+def _hear(engine: Engine, call: Answer, message: NodeCall) -> None:
     """Pass on a message from a peer. It may make effects, and its answer may come later, like a command's."""
     before, is_now = engine.keyspace.clock.last, True
 

@@ -19,7 +19,7 @@ from trio_dynomite.hub.tls import TlsPipe
 from trio_dynomite.peers.identity import UNPROVEN
 from trio_dynomite.peers.proof import MAGIC, Proof, ProofError
 from trio_dynomite.peers.security import Security, why_not
-from trio_dynomite.protocol.frames import Kind, encode
+from trio_dynomite.protocol.messages import Refuse
 
 if TYPE_CHECKING:
     from trio_dynomite.hub.handshakes import Handshakes
@@ -117,7 +117,7 @@ class Visitor:
 
     def _refuse(self, reason: str) -> None:
         self._log(reason)
-        self.pipe.write(encode(Kind.REFUSE, reason, UNPROVEN))
+        self.pipe.write(Refuse(reason, UNPROVEN).encoded())
         self.pipe.close_when_sent()
 
     def _log(self, reason: str) -> None:

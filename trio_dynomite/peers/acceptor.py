@@ -6,23 +6,48 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
+from msgspec.structs import asdict
 
 from trio_dynomite.data.effect import FIELDS, RECORD
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.peers.frame_queue import FrameQueue, frame_queue_of
-from trio_dynomite.peers.identity import REPORT_FIELDS, Claim, Refusal, claim_in
 from trio_dynomite.peers.packed import entries_reader, raw, size_of
-from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, FrameReader, Kind, encode
+from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, FrameReader, Kind
+from trio_dynomite.protocol.messages import (
+    Ack,
+    AnswerEntry,
+    Answers,
+    AskMembers,
+    Claim,
+    Digest,
+    Digests,
+    Effects,
+    Fetch,
+    Fields,
+    Gap,
+    Goodbye,
+    Groups,
+    Hello,
+    MemberList,
+    Ping,
+    Pong,
+    Records,
+    Refuse,
+    Result,
+    Results,
+    Run,
+    SyncSlots,
+    Welcome,
+    read_request,
+    report_in,
+)
 
 if TYPE_CHECKING:
     from trio_dynomite.peers.peer import Peer
     from trio_dynomite.peers.roster import Roster
     from trio_dynomite.protocol.pipe import Pipe
-
-
-_EFFECTS, _RELAY = int(Kind.EFFECTS), int(Kind.RELAY)
 
 
 @define(eq=False)
@@ -74,8 +99,8 @@ class Acceptor:
     """Lane → its number of retries when a request of it was last refused here."""
     passed_on: dict[int, Any] = field(factory=dict)
     """Lane → what of it this node holds, or passes on (`coordinator.requests.lanes.Lanes`)."""
-    _results: list[Any] = field(factory=list)
-    _answers: list[Any] = field(factory=list)
+    _results: list[Result] = field(factory=list)
+    _answers: list[AnswerEntry] = field(factory=list)
     _line: FrameQueue | None = field(init=False)
     """Waiting frames, if storage is on a server."""
     _result_bytes: int = 0
@@ -88,7 +113,7 @@ class Acceptor:
     def received(self, data: bytes) -> None:
         """Process bytes from the peer."""
         if self.roster.store.is_behind and not self.roster.coordinator.takes(len(data)):
-            self._end(Kind.GOODBYE, "my disk is full, and I hold all that I may until there is room")
+            self._end(Goodbye("my disk is full, and I hold all that I may until there is room"))
             return
         try:
             for kind, fields in self._reader.feed(data):
@@ -96,144 +121,134 @@ class Acceptor:
                     raise ProtocolError("the first frame must be HELLO")
                 if self.is_closed:
                     return
+                message = read_request(kind, fields)
+                if message is None:
+                    continue
                 if self._line is None:
-                    self._handle(kind, fields)
+                    _HANDLERS[type(message)](self, message)
                 else:
-                    self._line.take(kind, fields)
+                    self._line.take(message)
         except MISTAKES as mistake:
             self._broke(mistake)
 
-    def _handle_late(self, kind: int, fields: list[Any]) -> None:
+    def _handle_late(self, message: Fields) -> None:
         """Process a frame that had to wait."""
         try:
             if not self.is_closed:
-                self._handle(kind, fields)
+                _HANDLERS[type(message)](self, message)
         except MISTAKES as mistake:
             self._broke(mistake)
 
     def _broke(self, mistake: Exception) -> None:
         refusals = self.roster.strangers.refusals
         refusals.log("peer.protocol_error", peer=self.name, address=self.caller, error=repr(mistake))
-        self._end(Kind.GOODBYE, f"you broke the peer protocol: {mistake!r}")
+        self._end(Goodbye(f"you broke the peer protocol: {mistake!r}"))
 
     @property
     def name(self) -> str:
         """The peer's name, or a question mark before its HELLO."""
         return self.peer.name if self.peer else "?"
 
-    def _handle(self, kind: int, fields: list[Any]) -> None:
-        if kind == _EFFECTS or kind == _RELAY:  # noqa: SIM109 - on the hot path
-            self._on_effects(fields[0], fields[1], fields[-1], relay=kind == _RELAY)
-        elif kind == Kind.GROUPS:
-            self._result_bytes += self.pipe.unsent
-            self.roster.coordinator.serve_groups(self, fields[0])
-        elif kind == Kind.RUN:
-            self._result_bytes += self.pipe.unsent
-            self.roster.coordinator.serve(self, fields[0])
-        elif kind == Kind.DIGEST:
-            self.pipe.write(encode(Kind.DIGESTS, [self.roster.replica.digest_of(keys) for keys in fields[0]]))
-        elif kind == Kind.FETCH:
-            self.pipe.write(encode(Kind.RECORDS, fields[0], self.roster.replica.records_of(fields[1])))
-        elif kind == Kind.SYNC:
-            self._on_sync(*fields)
-        elif kind == Kind.PING:
-            self._on_ping(fields)
-        elif kind == Kind.HELLO:
-            self._on_hello(fields)
-        elif kind == Kind.MEMBERS:
-            self._on_members(fields)
-        elif kind == Kind.GOODBYE:
-            self.pipe.close(f"{self.name} said: {fields[0]}")
+    def _on_groups(self, groups: Groups) -> None:
+        self._result_bytes += self.pipe.unsent
+        self.roster.coordinator.serve_groups(self, groups.entries)
 
-    def _on_sync(self, number: int, slots: list[int], digests: list[int]) -> None:
-        replica = self.roster.replica
-        differ = replica.first_that_differ(slots, digests)
-        if not self.roster.store.when_open(differ, lambda: self._send_slots(number, slots, digests)):
-            return
-        self._send_slots(number, slots, digests)
+    def _on_run(self, run: Run) -> None:
+        self._result_bytes += self.pipe.unsent
+        self.roster.coordinator.serve(self, run.entries)
 
-    def _send_slots(self, number: int, slots: list[int], digests: list[int]) -> None:
-        page = self.roster.replica.slots_that_differ(slots, digests)
+    def _on_digest(self, asked: Digest) -> None:
+        self.pipe.write(Digests(list(map(self.roster.replica.digest_of, asked.keys))).encoded())
+
+    def _on_fetch(self, fetch: Fetch) -> None:
+        self.pipe.write(Records(fetch.number, self.roster.replica.records_of(fetch.keys)).encoded())
+
+    def _on_goodbye(self, goodbye: Goodbye) -> None:
+        self.pipe.close(f"{self.name} said: {goodbye.reason}")
+
+    def _on_sync(self, asked: SyncSlots) -> None:
+        differ = self.roster.replica.first_that_differ(asked.slots, asked.digests)
+        if self.roster.store.when_open(differ, lambda: self._send_slots(asked)):
+            self._send_slots(asked)
+
+    def _send_slots(self, asked: SyncSlots) -> None:
+        page = self.roster.replica.slots_that_differ(asked)
         if self.is_closed:
             return
-        if slots and not page[0]:  # other slots differ by now
-            self._on_sync(number, slots, digests)
+        if asked.slots and not page.compared:  # other slots differ by now
+            self._on_sync(asked)
         else:
             if self.peer is not None and self.peer.unknown_until:
-                page.append(pack(self.peer.unknown_until))
-            self.pipe.write(encode(Kind.SLOTS, number, *page))
+                page.unknown_until = pack(self.peer.unknown_until)
+            self.pipe.write(page.encoded())
             if self.peer is not None:
                 self.peer.synced_view = self.roster.own.view_number
 
-    def _on_effects(self, origin: int, effects: list[Any], token: int, *, relay: bool) -> None:
+    def _on_effects(self, sent: Effects) -> None:
         self._frames += 1
-        roster = self.roster
+        roster, origin, effects, token = self.roster, sent.origin, sent.effects, sent.token
         if token and token != roster.own.view_number and not roster.coordinator.counts(token, effects):
             self._rejected.append(self._frames)
         gaps = roster.replica.merge_effects(origin, effects)
-        roster.coordinator.merged(origin, effects, token, relay=relay)
+        roster.coordinator.merged(origin, effects, token, relay=sent.relay)
         if self._gaps:
             self._gaps.difference_update(_keys_of_records(effects))
         if gaps:
             missing = list(dict.fromkeys(gaps))
             self._gaps.update(missing)
-            self.pipe.write(encode(Kind.GAP, missing))
+            self.pipe.write(Gap(missing).encoded())
         self.roster.unflushed_acceptors.append(self)
 
-    def _on_ping(self, fields: list[Any]) -> None:
+    def _on_ping(self, ping: Ping) -> None:
         assert self.peer is not None
         self.pinged_s = self.roster.turn.mono_s
-        self.roster.peer_reported(self.peer, *fields[:REPORT_FIELDS])
-        if len(fields) > REPORT_FIELDS:
-            self.roster.identity.hear(self, claim_in(fields[REPORT_FIELDS:]))
-        self.pipe.write(encode(Kind.PONG, *self.roster.report()))
+        self.roster.peer_reported(self.peer, ping)
+        if ping.identity is not None:
+            self.roster.identity.hear(self, Claim.read(ping.identity))
+        self.pipe.write(Pong.of(self.roster.report()).encoded())
 
-    def _on_hello(self, fields: list[Any]) -> None:
-        protocol, cluster, fingerprint, name, datacenter, rack, *theirs = fields[:11]
-        roster = self.roster
-        members, claim = fields[11:12], claim_in(fields[14:15])
-        refusal = self._why_stranger((protocol, cluster, fingerprint), members, claim)
+    def _on_hello(self, hello: Hello) -> None:
+        roster, name, datacenter, rack = self.roster, hello.name, hello.datacenter, hello.rack
+        members, claim = [] if hello.member is None else [hello.member], Claim.read(hello.identity)
+        refusal = self._why_stranger(hello, members, claim)
         if refusal is None and (lie := self._why_not_it(name, (datacenter, rack), members)) is not None:
-            refusal = (lie,)
+            refusal = Refuse(lie)
         if refusal is None:
             reason = roster.members.introduce(members) or roster.members.why_refuse(name, datacenter, rack)
-            refusal = (reason,) if reason else None
+            refusal = Refuse(reason) if reason else None
         if refusal is not None:
-            self._refuse(name, *refusal)
+            self._refuse(name, refusal)
             return
         self.peer, self.run = roster.peers[name], claim.run
         self.peer.called_from = self.caller
         roster.introduced(self)
         roster.identity.join(claim.founders)
         self._reader.frame_max = FRAME_MAX
-        report = self.roster.report()
-        self.pipe.write(encode(Kind.WELCOME, self.roster.node.name, *report, *roster.identity.claim()))
-        roster.peer_reported(self.peer, *theirs, *fields[12:14])
+        welcome = Welcome(roster.node.name, identity=roster.identity.claim(), **asdict(roster.report()))
+        self.pipe.write(welcome.encoded())
+        roster.peer_reported(self.peer, report_in(hello))
         roster.peer_called(self.peer)
 
-    def _on_members(self, fields: list[Any]) -> None:
+    def _on_members(self, asked: AskMembers) -> None:
         """Answer a node that asks for the members."""
-        protocol, cluster, fingerprint, members = fields[:4]
-        roster = self.roster
-        refusal = self._why_stranger((protocol, cluster, fingerprint), members, claim_in(fields[4:5]))
+        roster, members = self.roster, asked.members
+        refusal = self._why_stranger(asked, members, Claim.read(asked.identity))
         if refusal is None and (lie := self._why_not_it(None, ("", ""), members)) is not None:
-            refusal = (lie,)
+            refusal = Refuse(lie)
         if refusal is None and (reason := roster.members.introduce(members, asks=True)) is not None:
-            refusal = (reason,)
+            refusal = Refuse(reason)
         if refusal is not None:
-            self._refuse("?", *refusal)
+            self._refuse("?", refusal)
             return
         packed, identity = roster.members.packed(), roster.identity.claim()
-        self.pipe.write(encode(Kind.MEMBERS, self.roster.node.name, packed, *identity))
+        self.pipe.write(MemberList(roster.node.name, packed, identity).encoded())
         self.pipe.close_when_sent()
 
-    def _why_stranger(
-        self, cluster: tuple[int, str, str], members: list[bytes], claim: Claim
-    ) -> Refusal | None:
+    def _why_stranger(self, caller: Hello | AskMembers, members: list[bytes], claim: Claim) -> Refuse | None:
         """Why a caller belongs to another cluster, or is not the node of that name; None if it is fine."""
         roster = self.roster
-        reason = roster.members.why_foreign(*cluster)
-        return (reason,) if reason else roster.identity.why_refuse(members, claim)
+        reason = roster.members.why_foreign(caller.protocol, caller.cluster, caller.fingerprint)
+        return Refuse(reason) if reason else roster.identity.why_refuse(members, claim)
 
     def _why_not_it(self, name: str | None, place: tuple[str, str], members: list[bytes]) -> str | None:
         """Why the caller's data does not match its certificate; None if it does."""
@@ -251,15 +266,15 @@ class Acceptor:
         )
         return next((reason for reason in reasons if reason is not None), None)
 
-    def _refuse(self, name: str, reason: str, *code: int) -> None:
+    def _refuse(self, name: str, refusal: Refuse) -> None:
         refusals = self.roster.strangers.refusals
-        refusals.log("peer.refused", peer=str(name), address=self.caller, reason=reason)
-        self._end(Kind.REFUSE, reason, *code)
+        refusals.log("peer.refused", peer=name, address=self.caller, reason=refusal.reason)
+        self._end(refusal)
 
     def send_report(self) -> None:
         """Report the new ring; later answers are based on it."""
         if self.peer is not None and not self.is_closed:
-            self.pipe.write(encode(Kind.REPORT, *self.roster.report()))
+            self.pipe.write(self.roster.report().encoded())
 
     @property
     def is_full(self) -> bool:
@@ -269,14 +284,14 @@ class Acceptor:
     def result(self, number: int, reply: Any, clock: int) -> None:
         """Queue the reply to a command."""
         if not self.is_closed:
-            self._results.append((number, reply, clock))
+            self._results.append(Result(number, reply, clock))
             self._result_bytes += len(reply) if reply.__class__ is bytes else 0
             self.roster.unflushed_acceptors.append(self)
 
     def answer(self, number: int, replies: Sequence[bytes] | None, clock: int) -> None:
         """Queue the replies to a group of requests; None: they were not executed here."""
         if not self.is_closed:
-            self._answers.append((number, clock, None if replies is None else raw(replies)))
+            self._answers.append(AnswerEntry(number, clock, None if replies is None else raw(replies)))
             self._result_bytes += 0 if replies is None else size_of(replies)
             self.roster.unflushed_acceptors.append(self)
 
@@ -285,20 +300,20 @@ class Acceptor:
         if self.is_closed:
             return
         if self._answers:
-            self.pipe.write(encode(Kind.ANSWERS, self._answers))
+            self.pipe.write(Answers(self._answers).encoded())
             self._answers = []
             self._result_bytes = 0
         if not self._gaps and self._acked < self._frames and not self.roster.store.is_behind:
             self._acked = self._frames
-            self.pipe.write(encode(Kind.ACK, self._acked, self._rejected))
+            self.pipe.write(Ack(self._acked, self._rejected).encoded())
             self._rejected = []
         if self._results:
-            self.pipe.write(encode(Kind.RESULTS, self._results))
+            self.pipe.write(Results(self._results).encoded())
             self._results = []
             self._result_bytes = 0
 
-    def _end(self, kind: Kind, reason: str, *code: int) -> None:
-        self.pipe.write(encode(kind, reason, *code))
+    def _end(self, last: Refuse | Goodbye) -> None:
+        self.pipe.write(last.encoded())
         self.pipe.close_when_sent()
 
     def drained(self) -> None:
@@ -309,6 +324,20 @@ class Acceptor:
         self.is_closed = True
         self.roster.acceptor_closed(self)
         self.roster.coordinator.caller_gone(self)
+
+
+_HANDLERS: dict[type[Fields], Callable[[Acceptor, Any], None]] = {
+    Effects: Acceptor._on_effects,
+    Groups: Acceptor._on_groups,
+    Run: Acceptor._on_run,
+    Digest: Acceptor._on_digest,
+    Fetch: Acceptor._on_fetch,
+    SyncSlots: Acceptor._on_sync,
+    Ping: Acceptor._on_ping,
+    Hello: Acceptor._on_hello,
+    AskMembers: Acceptor._on_members,
+    Goodbye: Acceptor._on_goodbye,
+}
 
 
 def _keys_of_records(effects: list[Any]) -> set[bytes]:

@@ -1,52 +1,56 @@
-"""Messages between nodes that are not about one key, and the data that all nodes share.
+"""Calls between nodes that are not about one key (`protocol/calls.py`), and the data that all nodes share.
 
-A message has a name and values. The listener of that name returns the answer; a `late` listener gets an
-`answer` function and calls it later. Messages travel as RUN frames, so they keep their order with other
-requests to the same peer. If the connection ends, the answer is LOST.
+The listener of a call returns the answer; a late listener gets an `answer` function and calls it later. Calls
+travel in RUN frames, so they keep their order with each other. If the connection ends, the answer is LOST.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define, field, frozen
 
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.peers.link import LOST
+from trio_dynomite.protocol.calls import AllShared, NodeCall, Share
 
 if TYPE_CHECKING:
     from trio_dynomite.peers.acceptor import Acceptor
     from trio_dynomite.peers.peer import Peer
 
 
-MESSAGE_HOPS = -2
-"""Marks a message in a RUN frame, in the field that has the hops of a command."""
+Reply = Callable[[Any], None]
+C = TypeVar("C", bound=NodeCall)
 
-Answers = Callable[[list[Any]], None]
-Listener = Callable[[list[Any]], Any]
-LateListener = Callable[["Acceptor", list[Any], Callable[[Any], None]], None]
-"""Called also with the connection on which the message came."""
+
+def _ignore(answer: Any) -> None:
+    """Ignore the answer."""
 
 
 @define(eq=False)
 class Broadcasts:
-    """Sends and receives the messages of one node."""
+    """Sends and receives the calls of one node."""
 
     peers: Mapping[str, Peer]
     """The roster's."""
-    listeners: dict[bytes, Listener] = field(factory=dict)
-    """By name, the functions that return the answer."""
-    late: dict[bytes, LateListener] = field(factory=dict)
-    """By name, the functions that answer later."""
+    _listeners: dict[type[NodeCall], Callable[[Acceptor, Any, Reply], None]] = field(factory=dict)
 
-    def send(self, peer: Peer, what: bytes, values: list[Any], answer: Callable[[Any], None]) -> None:
-        """Send a message to a connected peer. `answer` is called with its answer, or with LOST."""
+    def listen(self, form: type[C], listener: Callable[[C], Any]) -> None:
+        """Answer the calls of this class with what `listener` returns."""
+        self._listeners[form] = lambda acceptor, call, answer: answer(listener(call))
+
+    def listen_late(self, form: type[C], listener: Callable[[Acceptor, C, Reply], None]) -> None:
+        """Pass the calls of this class to `listener`, with their connection and the function that answers."""
+        self._listeners[form] = listener
+
+    def send(self, peer: Peer, call: NodeCall, answer: Reply = _ignore) -> None:
+        """Send a call to a connected peer. `answer` is called with its answer, or with LOST."""
         assert peer.link is not None
-        peer.link.run([0, 0, 2, MESSAGE_HOPS, [what, values]], lambda value, clock=0: answer(value))
+        peer.link.ask(call, lambda value, clock=0: answer(value))
 
-    def send_all(self, what: bytes, values: list[Any], answer: Answers) -> None:
-        """Send a message to all connected peers. `answer` is called with the list of their answers."""
+    def send_all(self, call: NodeCall, answer: Callable[[list[Any]], None] = _ignore) -> None:
+        """Send a call to all connected peers. `answer` is called with the list of their answers."""
         peers = [peer for peer in self.peers.values() if peer.is_open]
         answers: list[Any] = []
         waiting = len(peers)
@@ -60,23 +64,19 @@ class Broadcasts:
                 answer(answers)
 
         for peer in peers:
-            self.send(peer, what, values, answered)
+            self.send(peer, call, answered)
         if not peers:
             answer(answers)
 
-    def hear(self, acceptor: Acceptor, message: list[Any], answer: Callable[[Any], None]) -> None:
-        """Pass a peer's message to its listener. Unknown names, from newer versions, are answered with
-        None."""
-        what, values = message[0], message[1]
-        if what in self.late:
-            self.late[what](acceptor, values, answer)
-        elif what in self.listeners:
-            answer(self.listeners[what](values))
-        else:
+    def hear(self, acceptor: Acceptor, call: NodeCall, answer: Reply) -> None:
+        """Pass a peer's call to its listener. Without one, the answer is None."""
+        listener = self._listeners.get(type(call))
+        if listener is None:
             answer(None)
+        else:
+            listener(acceptor, call, lambda value: answer(call.write_answer(value)))
 
 
-COMMON, ALL_SENT = b"common", b"all told"
 Entries = list[Any]
 """Entries of a topic, as they are packed in a frame."""
 
@@ -104,27 +104,27 @@ class Common:
     topics: dict[bytes, Topic] = field(factory=dict)
 
     def __attrs_post_init__(self) -> None:
-        self.broadcasts.late[COMMON] = self._heard
-        self.broadcasts.late[ALL_SENT] = self._heard_all
+        self.broadcasts.listen(Share, self._heard)
+        self.broadcasts.listen_late(AllShared, self._heard_all)
 
     def send(self, topic: bytes, message: Entries, then: Callable[[], None] = lambda: None) -> None:
         """Send a change to all connected peers. `then` is called when all of them have it."""
-        self.broadcasts.send_all(COMMON, [topic, message], lambda answers: then())
+        self.broadcasts.send_all(Share(topic, message), lambda answers: then())
 
     def peer_opened(self, peer: Peer) -> None:
         """Send everything to a peer that has connected."""
         send = self.broadcasts.send
         for name, topic in self.topics.items():
-            send(peer, COMMON, [name, topic.everything()], lambda answer: None)
-        send(peer, ALL_SENT, [], lambda answer: None)
+            send(peer, Share(name, topic.everything()))
+        send(peer, AllShared())
 
-    def _heard(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
-        topic = self.topics.get(values[0])
+    def _heard(self, shared: Share) -> int:
+        topic = self.topics.get(shared.topic)
         if topic is not None:
-            self.clock.hear(topic.merge(values[1]))
-        answer(1)
+            self.clock.hear(topic.merge(shared.entries))
+        return 1
 
-    def _heard_all(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
+    def _heard_all(self, acceptor: Acceptor, call: AllShared, answer: Reply) -> None:
         assert acceptor.peer is not None
         acceptor.peer.has_sent_common = True
         answer(1)

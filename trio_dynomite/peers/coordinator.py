@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
     from collections.abc import Iterable
@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from trio_dynomite.model import NodeState
     from trio_dynomite.peers.acceptor import Acceptor
     from trio_dynomite.peers.peer import Peer
+    from trio_dynomite.protocol.messages import GroupEntry, RunEntry
 
 
 class Coordinator(Protocol):
@@ -59,8 +60,8 @@ class Coordinator(Protocol):
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
 
-    def serve(self, acceptor: Acceptor, asked: list[Any]) -> None:
+    def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
         """Serve the requests of a peer."""
 
-    def serve_groups(self, acceptor: Acceptor, groups: list[Any]) -> None:
+    def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve groups of requests that a peer forwards for its clients."""

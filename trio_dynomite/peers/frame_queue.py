@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, cast
+from typing import TYPE_CHECKING, cast
 
 from attrs import define, field
 
 from trio_dynomite.data.effect import FIELDS, Flat
-from trio_dynomite.protocol.frames import Kind
+from trio_dynomite.protocol.messages import Digest, Effects, Fetch, Fields, Gap, Records, Slots
 
 if TYPE_CHECKING:
     from trio_dynomite.protocol.pipe import Pipe
@@ -29,16 +29,16 @@ class FrameQueue:
 
     store: RemoteStore
     pipe: Pipe
-    handle: Callable[[int, list[Any]], None]
-    _frames: deque[tuple[int, list[Any]]] = field(factory=deque)
+    handle: Callable[[Fields], None]
+    _frames: deque[Fields] = field(factory=deque)
 
-    def take(self, kind: int, fields: list[Any]) -> None:
+    def take(self, message: Fields) -> None:
         """Handle a frame, now or after the ones before it."""
-        missing = self.store.missing(keys_of(kind, fields))
+        missing = self.store.missing(keys_of(message))
         if not missing and not self._frames:
-            self.handle(kind, fields)
+            self.handle(message)
             return
-        self._frames.append((kind, fields))
+        self._frames.append(message)
         if missing:
             self.store.fetch(missing, self._go_on)
         if len(self._frames) > _LINE_MAX:
@@ -46,16 +46,16 @@ class FrameQueue:
 
     def _go_on(self) -> None:
         while self._frames:
-            missing = self.store.missing(keys_of(*self._frames[0]))
+            missing = self.store.missing(keys_of(self._frames[0]))
             if missing:
                 # They are being fetched, or were evicted again.
                 self.store.fetch(missing, self._go_on)
                 return
-            self.handle(*self._frames.popleft())
+            self.handle(self._frames.popleft())
         self.pipe.hold(False)
 
 
-def frame_queue_of(store: Store, pipe: Pipe, handle: Callable[[int, list[Any]], None]) -> FrameQueue | None:
+def frame_queue_of(store: Store, pipe: Pipe, handle: Callable[[Fields], None]) -> FrameQueue | None:
     """The queue for a connection; None if all records are in the node."""
     able = store.capabilities
     if not (able.is_remote and able.has_stamps):
@@ -63,18 +63,14 @@ def frame_queue_of(store: Store, pipe: Pipe, handle: Callable[[int, list[Any]], 
     return FrameQueue(cast("RemoteStore", store), pipe, handle)
 
 
-def keys_of(kind: int, fields: list[Any]) -> list[bytes]:
+def keys_of(message: Fields) -> list[bytes]:
     """The keys whose records are needed to handle a frame."""
-    if kind in (Kind.EFFECTS, Kind.RELAY, Kind.RECORDS):
-        return _keys_of_records(fields[1])
-    if kind == Kind.SLOTS:
-        return _keys_of_records(fields[3])
-    if kind == Kind.FETCH:
-        return list(fields[1])
-    if kind == Kind.GAP:
-        return list(fields[0])
-    if kind == Kind.DIGEST:
-        return [key for asked in fields[0] for key in ([asked] if isinstance(asked, bytes) else asked)]
+    if isinstance(message, Effects | Records | Slots):
+        return _keys_of_records(message.effects)
+    if isinstance(message, Fetch | Gap):
+        return message.keys
+    if isinstance(message, Digest):
+        return [key for asked in message.keys for key in ([asked] if isinstance(asked, bytes) else asked)]
     return []
 
 

@@ -19,10 +19,11 @@ from collections.abc import Callable, Collection, Sequence
 from typing import TYPE_CHECKING, Any
 
 import msgspec
-from attrs import define, frozen
+from attrs import define
 
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.messages import Claim, Refuse
 
 if TYPE_CHECKING:
     from trio_dynomite.peers.acceptor import Acceptor
@@ -34,34 +35,10 @@ TAKEN = 1
 """Code of a REFUSE frame: another node with your name is running, so stop."""
 UNPROVEN = 2
 """Code of a REFUSE frame: you must prove the secret, or use TLS."""
-REPORT_FIELDS = 7
-"""Number of fields of a report, which an identity may follow."""
 LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
-Refusal = tuple[str] | tuple[str, int]
-"""The fields of a REFUSE frame."""
-
-
-@frozen
-class Claim:
-    """The identity that a node has sent; the defaults mean an older version."""
-
-    run: int = 0
-    data: int = 0
-    founders: Founders = frozenset()
-
-
-def claim_in(fields: Sequence[Any]) -> Claim:
-    """Read the identity from the last fields of a frame."""
-    claim = fields[0] if fields else None
-    if not isinstance(claim, list) or len(claim) < 3:
-        return Claim()
-    run, data, founders = claim[:3]
-    if not all(isinstance(number, int) for number in (run, data, *founders)):
-        raise ValueError("an identity that is no numbers")
-    return Claim(run, data, frozenset(founders))
 
 
 @define(eq=False)
@@ -115,14 +92,14 @@ class Identity:
         """The id of this node's cluster; 0 before it has founders."""
         return min(self.founders, default=0)
 
-    def claim(self) -> list[list[Any]]:
-        """The identity as the last field of a frame."""
+    def claim(self) -> list[Any] | None:
+        """The identity as the last field of a message; None if none is sent."""
         is_sent = self.run and self.roster.own.abilities
-        return [[self.run, self.data, sorted(self.founders)]] if is_sent else []
+        return Claim(self.run, self.data, self.founders).packed() if is_sent else None
 
     # Incoming connections
 
-    def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refusal | None:
+    def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""
         if not members:
             return None
@@ -132,9 +109,11 @@ class Identity:
         is_expected = peer is not None and (peer.node.host, peer.node.peer_port) == address
         foreign = self.why_foreign(claim, is_expected=is_expected)
         if foreign is not None:
-            return (foreign,)
+            return Refuse(foreign)
         if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
-            return (f"this node has yet to meet its own cluster, in which {name!r} is at another address",)
+            return Refuse(
+                f"this node has yet to meet its own cluster, in which {name!r} is at another address"
+            )
         return self._why_second(name, peer, claim.run)
 
     def why_foreign(self, claim: Claim, *, is_expected: bool) -> str | None:
@@ -153,7 +132,7 @@ class Identity:
         members = self.roster.members
         return (peer is not None and peer.is_open) or (members.is_open and members.has_nobody)
 
-    def _why_second(self, name: str, peer: Peer | None, run: int) -> Refusal | None:
+    def _why_second(self, name: str, peer: Peer | None, run: int) -> Refuse | None:
         """Why another process is the node `name`; None if this one can be."""
         if not run or not self.run:
             return None
@@ -181,15 +160,16 @@ class Identity:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
         self.join(claim.founders)
 
-    def refused(self, peer: Peer | None, reason: str, code: int = 0, *_: Any) -> None:
+    def refused(self, peer: Peer | None, refusal: Refuse) -> None:
         """Handle a refusal by a peer or a seed."""
+        reason = refusal.reason
         if peer is not None:
             peer.was_refused = False  # something listens there
             if peer.refusal != reason:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason
         is_welcome = any(other.is_open for other in self.roster.peers.values())
-        if code == TAKEN and not is_welcome and not self.is_taken:
+        if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True
             self.on_taken(reason)
 
@@ -214,10 +194,10 @@ class Identity:
             self._keep()
             self.roster.log("cluster.identified", cluster=f"{self.cluster:016x}")
 
-    def news(self, link: Link) -> list[list[Any]]:
+    def news(self, link: Link) -> list[Any] | None:
         """The identity for the next ping, if the founders have changed since the last one."""
         if link.founders == self.founders:
-            return []
+            return None
         link.founders = self.founders
         return self.claim()
 
@@ -258,8 +238,8 @@ class Identity:
         return voices if 2 * len(voices) > len(electors) else []
 
 
-def _taken(name: str, host: str, port: int, *, is_sure: bool) -> Refusal:
+def _taken(name: str, host: str, port: int, *, is_sure: bool) -> Refuse:
     where = f"another node {name!r} is connected, from {host} port {port}"
     if not is_sure:
-        return (f"{where}; call again when it has ended",)
-    return f"{where}, and runs: stop it first, or give this one a name of its own", TAKEN
+        return Refuse(f"{where}; call again when it has ended")
+    return Refuse(f"{where}, and runs: stop it first, or give this one a name of its own", TAKEN)

@@ -14,21 +14,49 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 from msgspec import Raw
+from msgspec.structs import asdict
 
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
 from trio_dynomite.peers.clocks import Offset
 from trio_dynomite.peers.frame_queue import FrameQueue, frame_queue_of
-from trio_dynomite.peers.identity import REPORT_FIELDS, claim_in
 from trio_dynomite.peers.packed import entries_reader, raw
+from trio_dynomite.protocol.calls import Call
 from trio_dynomite.protocol.frames import (
     MISTAKES,
     PROTOCOL,
     FrameReader,
     Kind,
     effects_head,
-    encode,
+)
+from trio_dynomite.protocol.messages import (
+    Ack,
+    AnswerEntry,
+    Answers,
+    Claim,
+    Digest,
+    Digests,
+    Fetch,
+    Fields,
+    Gap,
+    Goodbye,
+    GroupEntry,
+    Groups,
+    Hello,
+    Ping,
+    Pong,
+    Records,
+    Refuse,
+    Report,
+    Results,
+    Run,
+    RunEntry,
+    Slots,
+    SyncSlots,
+    Welcome,
+    read_answer,
+    report_in,
 )
 
 if TYPE_CHECKING:
@@ -41,14 +69,15 @@ _LONG_BYTES = 1 << 20
 LATE_S = 0.1
 """If a digest takes longer, other replicas are asked instead."""
 LATE = -1
-_REPORT = 5
-"""Fields of a report that all versions of the protocol have."""
 LOST = object()
 """The answer to a request whose link has ended."""
 Answer = Callable[..., None]
 """Called with the answer to a request or LOST; for a command also with the clock of its effects."""
-Group = tuple[Level, Level, int, Any, int, int, bool]
-"""Requests of one client on one route: read level, write level, protocol, requests, lane, again, may wait."""
+Terms = tuple[Level, Level, int]
+"""The read level, the write level and the protocol of a client's requests."""
+LanePlace = tuple[int, int, bool]
+"""The fields `lane`, `again` and `may_wait` of a group."""
+NO_LANE: LanePlace = (0, 0, False)
 
 
 @define
@@ -59,6 +88,8 @@ class Asked:
     until_s: float = 0.0
     """The monotonic time until which the peer may execute it; 0 for requests that change nothing."""
     may_be_passed_on: bool = False
+    call: type[Call] = Call
+    """Reads the answer, if it is a call."""
 
 
 DigestAnswer = Callable[[int | None, int], None]
@@ -108,8 +139,8 @@ class Link:
     _acked: int = 0
     _asked: dict[int, Asked] = field(factory=dict)
     _next_id: int = 1
-    _runs: list[Any] = field(factory=list)
-    _groups: list[Any] = field(factory=list)
+    _runs: list[RunEntry] = field(factory=list)
+    _groups: list[GroupEntry] = field(factory=list)
     _questions: list[tuple[Any, DigestAnswer, int | None]] = field(factory=list)
     """This turn's questions for digests: keys, callback, and this node's digest if known."""
     _digests: deque[Questions] = field(factory=deque)
@@ -121,24 +152,21 @@ class Link:
 
     def start(self) -> None:
         """Send HELLO."""
-        roster, node, report = self.roster, self.roster.node, self.roster.report()
+        roster, node = self.roster, self.roster.node
         self.heard_s, self.founders = roster.turn.mono_s, roster.identity.founders
         self._asked_s.append(roster.turn.mono_s)
-        self.pipe.write(
-            encode(
-                Kind.HELLO,
-                PROTOCOL,
-                roster.settings.cluster,
-                roster.settings.fingerprint,
-                node.name,
-                node.datacenter,
-                node.rack,
-                *report[:_REPORT],
-                encode_member(roster.members.own),
-                *report[_REPORT:],
-                *roster.identity.claim(),
-            )
+        hello = Hello(
+            PROTOCOL,
+            roster.settings.cluster,
+            roster.settings.fingerprint,
+            node.name,
+            node.datacenter,
+            node.rack,
+            member=encode_member(roster.members.own),
+            identity=roster.identity.claim(),
+            **asdict(roster.report()),
         )
+        self.pipe.write(hello.encoded())
 
     # Requests
 
@@ -172,21 +200,27 @@ class Link:
             self._room_made = self.pipe.room_made
             self.heard_s = self.roster.turn.mono_s
 
-    def serve(self, group: Group, answer: Answer, until_s: float, *, writes: bool) -> None:
+    def serve(
+        self, terms: Terms, requests: Any, place: LanePlace, answer: Answer, until_s: float, *, writes: bool
+    ) -> None:
         """Have the peer serve requests until a monotonic time of this node; `answer` gets their replies.
 
         `writes`: one of them is a write."""
-        read_level, write_level, resp, requests, lane, again, may_wait = group
-        number = self._ask(answer, until_s if writes else 0.0, may_be_passed_on=may_wait)
-        until_ms, levels = self.peer.clock.at(until_s), (int(read_level), int(write_level))
-        self._groups.append([number, until_ms, *levels, resp, 0, raw(requests), lane, again, may_wait])
+        (read_level, write_level, resp), (lane, again, may_wait) = terms, place
+        number = self._ask(Asked(answer, until_s if writes else 0.0, may_wait))
+        until_ms = self.peer.clock.at(until_s)
+        self._groups.append(
+            GroupEntry(
+                number, until_ms, read_level, write_level, resp, 0, raw(requests), lane, again, may_wait
+            )
+        )
         self.roster.unflushed_links.append(self)
 
-    def run(self, fields: list[Any], answer: Answer, until_s: float = 0.0) -> None:
-        """Have the peer serve a command: [read level, write level, protocol, scope, args].
+    def ask(self, call: Call, answer: Answer, until_s: float = 0.0) -> None:
+        """Have the peer serve a call.
 
         `until_s` is the monotonic time until which it may be executed; 0: no limit."""
-        self._runs.append([self._ask(answer, until_s), *fields])
+        self._runs.append(call.entry(self._ask(Asked(answer, until_s, call=type(call)))))
         self.roster.unflushed_links.append(self)
 
     def ask_digest(
@@ -203,29 +237,29 @@ class Link:
 
     def fetch(self, keys: list[bytes], answer: Answer) -> None:
         """Ask for the peer's records of some keys."""
-        self.pipe.write(encode(Kind.FETCH, self._ask(answer), keys))
+        self.pipe.write(Fetch(self._ask(Asked(answer)), keys).encoded())
 
     def sync(self, slots: list[int], digests: list[int], answer: Answer) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
-        self.pipe.write(encode(Kind.SYNC, self._ask(answer), slots, digests))
+        self.pipe.write(SyncSlots(self._ask(Asked(answer)), slots, digests).encoded())
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
         self._asked_s.append(self.roster.turn.mono_s)
         news = self.roster.identity.news(self)
-        self.pipe.write(encode(Kind.PING, *self.roster.report(), *news))
+        self.pipe.write(Ping.of(self.roster.report(), news).encoded())
 
     def flush(self) -> None:
         """Send what the turn collected."""
         if self._groups:
-            self.pipe.write(encode(Kind.GROUPS, self._groups))
+            self.pipe.write(Groups(self._groups).encoded())
             self._groups = []
         if self._runs:
-            self.pipe.write(encode(Kind.RUN, self._runs))
+            self.pipe.write(Run(self._runs).encoded())
             self._runs = []
         if self._questions:
             questions, self._questions = self._questions, []
-            self.pipe.write(encode(Kind.DIGEST, [keys for keys, _, _ in questions]))
+            self.pipe.write(Digest([keys for keys, _, _ in questions]).encoded())
             # This turn's effects were sent before, so the peer's digests will include them, too.
             digest_of = self.roster.replica.digest_of
             ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
@@ -233,13 +267,13 @@ class Link:
                 Questions([answer for _, answer, _ in questions], ours, self.roster.turn.mono_s)
             )
 
-    def _ask(self, answer: Answer, until_s: float = 0.0, *, may_be_passed_on: bool = False) -> int:
+    def _ask(self, asked: Asked) -> int:
         number = self._next_id
         self._next_id = number + 1
         if self.is_closed:  # it has ended since the last answer
-            self.roster.turn.soon(lambda: answer(LOST))
+            self.roster.turn.soon(lambda: asked.answer(LOST))
         else:
-            self._asked[number] = Asked(answer, until_s, may_be_passed_on)
+            self._asked[number] = asked
         return number
 
     # Answers
@@ -251,56 +285,64 @@ class Link:
         handle = self._handle if self._line is None else self._line.take
         try:
             for kind, fields in self._reader.feed(data):
-                handle(kind, fields)
+                message = read_answer(kind, fields)
+                if message is not None:
+                    handle(message)
         except MISTAKES as error:
             self.close(f"{self.peer.name} broke the peer protocol: {error!r}")
 
-    def _handle_late(self, kind: int, fields: list[Any]) -> None:
+    def _handle_late(self, message: Fields) -> None:
         """Process a frame that had to wait."""
         try:
-            self._handle(kind, fields)
+            self._handle(message)
         except MISTAKES as error:
             self.close(f"{self.peer.name} broke the peer protocol: {error!r}")
 
-    def _handle(self, kind: int, fields: list[Any]) -> None:
-        if self.is_closed:
-            return
-        if kind == Kind.ACK:
-            self._on_ack(fields[0], fields[1])
-        elif kind == Kind.ANSWERS:
-            # Requests that were not executed come first: later ones on the same lane must not overtake them.
-            for number, clock, replies in sorted(fields[0], key=_is_done):
-                self._asked.pop(number, _NOBODY).answer(replies, clock)
-        elif kind == Kind.RESULTS:
-            for number, reply, clock in fields[0]:
-                self._asked.pop(number, _NOBODY).answer(reply, clock)
-        elif kind == Kind.DIGESTS:
-            asked = self._digests.popleft()
-            for answer, ours, theirs in zip(asked.answers, asked.ours, fields[0], strict=True):
-                answer(theirs, ours)
-        elif kind in (Kind.RECORDS, Kind.SLOTS):
-            self._answer(fields[0], fields[1:])
-        elif kind == Kind.GAP:
-            self.roster.replica.fill_gaps(self, fields[0])
-        elif kind == Kind.PONG:
-            self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()
-            self.roster.renew_lease(self.peer, asked_s)
-            self.roster.peer_reported(self.peer, *fields, asked_s=asked_s)
-        elif kind == Kind.REPORT:
-            self.roster.peer_reported(self.peer, *fields)
-        elif kind == Kind.WELCOME:
-            self._on_welcome(fields)
-        elif kind in (Kind.REFUSE, Kind.GOODBYE):
-            if kind == Kind.REFUSE:
-                self.roster.identity.refused(self.peer, *fields)
-            self.close(f"{self.peer.name} said: {fields[0]}")
+    def _handle(self, message: Fields) -> None:
+        handle = _HANDLERS.get(type(message))
+        if handle is not None and not self.is_closed:
+            handle(self, message)
 
-    def _on_welcome(self, fields: list[Any]) -> None:
-        name, *report = fields
-        if name != self.peer.name:
-            self.close(f"expected {self.peer.name} there, found {name}")
+    def _on_answers(self, answers: Answers) -> None:
+        # Requests that were not executed come first: later ones on the same lane must not overtake them.
+        for entry in sorted(answers.entries, key=_is_done):
+            self._asked.pop(entry.number, _NOBODY).answer(entry.replies, entry.clock)
+
+    def _on_results(self, results: Results) -> None:
+        for result in results.entries:
+            # Read before it is removed: after a malformed answer, the end of the link fails the call.
+            value = self._asked.get(result.number, _NOBODY).call.read_answer(result.value)
+            self._asked.pop(result.number, _NOBODY).answer(value, result.clock)
+
+    def _on_digests(self, answered: Digests) -> None:
+        asked = self._digests.popleft()
+        for answer, ours, theirs in zip(asked.answers, asked.ours, answered.digests, strict=True):
+            answer(theirs, ours)
+
+    def _on_records(self, answered: Records | Slots) -> None:
+        self._asked.pop(answered.number, _NOBODY).answer(answered)
+
+    def _on_gap(self, gap: Gap) -> None:
+        self.roster.replica.fill_gaps(self, gap.keys)
+
+    def _on_pong(self, pong: Pong) -> None:
+        self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()
+        self.roster.renew_lease(self.peer, asked_s)
+        self.roster.peer_reported(self.peer, pong, asked_s=asked_s)
+
+    def _on_report(self, report: Report) -> None:
+        self.roster.peer_reported(self.peer, report)
+
+    def _on_end(self, end: Refuse | Goodbye) -> None:
+        if isinstance(end, Refuse):
+            self.roster.identity.refused(self.peer, end)
+        self.close(f"{self.peer.name} said: {end.reason}")
+
+    def _on_welcome(self, welcome: Welcome) -> None:
+        if welcome.name != self.peer.name:
+            self.close(f"expected {self.peer.name} there, found {welcome.name}")
             return
-        roster, claim = self.roster, claim_in(report[REPORT_FIELDS:])
+        roster, claim = self.roster, Claim.read(welcome.identity)
         if (foreign := roster.identity.why_foreign(claim, is_expected=True)) is not None:
             self.close(foreign)
             return
@@ -308,24 +350,21 @@ class Link:
         self.peer.clock = Offset()  # it may be another process
         asked_s = self._asked_s.popleft()
         roster.renew_lease(self.peer, asked_s)
-        roster.peer_reported(self.peer, *report[:REPORT_FIELDS], asked_s=asked_s)
+        roster.peer_reported(self.peer, report_in(welcome), asked_s=asked_s)
         roster.link_opened(self.peer)
         roster.identity.met(self.peer, claim)
 
-    def _on_ack(self, frames: int, rejected: list[int]) -> None:
-        while self._acked < frames:
+    def _on_ack(self, ack: Ack) -> None:
+        while self._acked < ack.frames:
             self._acked += 1
             batch, _, _, size = self._unacked.popleft()
             self.unacked_bytes -= size
-            if rejected and self._acked in rejected:
+            if self._acked in ack.rejected:
                 # It merged them, but may have followed another primary that did not have them.
                 self.roster.disagree(self.peer)
                 batch.lost()
             else:
                 batch.acked()
-
-    def _answer(self, number: int, value: Any) -> None:
-        self._asked.pop(number, _NOBODY).answer(value)
 
     def give_up_waiting(self) -> None:
         """Report an unknown outcome to all requests that wait for this peer's acknowledgement."""
@@ -383,6 +422,22 @@ class Link:
             digest_answer(None, 0)
 
 
+_HANDLERS: dict[type[Fields], Callable[[Link, Any], None]] = {
+    Ack: Link._on_ack,
+    Answers: Link._on_answers,
+    Results: Link._on_results,
+    Digests: Link._on_digests,
+    Records: Link._on_records,
+    Slots: Link._on_records,
+    Gap: Link._on_gap,
+    Pong: Link._on_pong,
+    Report: Link._on_report,
+    Welcome: Link._on_welcome,
+    Refuse: Link._on_end,
+    Goodbye: Link._on_end,
+}
+
+
 def _nobody(*answer: Any) -> None:
     """Ignore the answer."""
 
@@ -390,9 +445,9 @@ def _nobody(*answer: Any) -> None:
 _NOBODY = Asked(_nobody)
 
 
-def _is_done(answer: list[Any]) -> bool:
+def _is_done(entry: AnswerEntry) -> bool:
     """Whether the requests of an ANSWERS entry were executed."""
-    return answer[2] is not None
+    return entry.replies is not None
 
 
 def _unheard(theirs: int | None, ours: int) -> None:

@@ -21,6 +21,7 @@ from trio_dynomite.membership.ring import is_on_ring, nodes_of, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.peers.peer import Liveness
+from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged
 from trio_dynomite.protocol.frames import PROTOCOL
 
 if TYPE_CHECKING:
@@ -31,7 +32,6 @@ EXCHANGE_S = 2.0
 """Between two exchanges with a random peer."""
 FIRST_S = 2.5
 """How long a node without other seeds waits for connections from nodes that know it."""
-ALL, NEWS = b"members", b"members that changed"
 UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
     " start this node once without cluster.seeds if there are none"
@@ -77,8 +77,8 @@ class Members:
     _exchanged_s: float = 0.0
 
     def __attrs_post_init__(self) -> None:
-        listeners = self.roster.broadcasts.listeners
-        listeners[ALL], listeners[NEWS] = self._on_all, self._on_news
+        self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
+        self.roster.broadcasts.listen(MembersChanged, self._on_news)
 
     def open(self, wait_s: float) -> None:
         """Allow nodes to join. This node asks its seeds first, and waits up to `wait_s` for an answer."""
@@ -169,28 +169,27 @@ class Members:
 
     def _send(self, peer: Peer, members: list[bytes]) -> None:
         def answered(answer: Any) -> None:
-            if not isinstance(answer, list):
+            if not isinstance(answer, KnownMembers):
                 return  # the link has ended
-            self.hear(map(decode_member, answer[1]))
-            if not members and answer[0] != self.digest and peer.is_open:
+            self.hear(map(decode_member, answer.members))
+            if not members and answer.digest != self.digest and peer.is_open:
                 self._send(peer, self.packed())
 
-        self.roster.broadcasts.send(peer, ALL, [self.digest, members], answered)
+        self.roster.broadcasts.send(peer, ExchangeMembers(self.digest, members), answered)
 
-    def _on_all(self, values: list[Any]) -> list[Any]:
-        digest, members = values
-        self.hear(map(decode_member, members))
-        return [self.digest, [] if digest == self.digest else self.packed()]
+    def _on_all(self, theirs: ExchangeMembers) -> KnownMembers:
+        self.hear(map(decode_member, theirs.members))
+        return KnownMembers(self.digest, [] if theirs.digest == self.digest else self.packed())
 
-    def _on_news(self, values: list[Any]) -> int:
-        self.hear(map(decode_member, values))
+    def _on_news(self, news: MembersChanged) -> int:
+        self.hear(map(decode_member, news.members))
         return 1
 
     def _spread(self, news: Iterable[Member]) -> None:
         members = [encode_member(self._now(member)) for member in news]
         for peer in list(self.roster.peers.values()):
             if peer.is_open:
-                self.roster.broadcasts.send(peer, NEWS, members, lambda answer: None)
+                self.roster.broadcasts.send(peer, MembersChanged(members))
 
     def ring_differs(self, peer: Peer) -> None:
         """Exchange members with a peer whose ring has changed and differs from this node's."""
@@ -240,7 +239,7 @@ class Members:
         peer = self.roster.peers.get(member.name)
         if peer is None or not peer.is_open:
             return False
-        self.roster.broadcasts.send(peer, NEWS, [encode_member(member)], lambda answer: None)
+        self.roster.broadcasts.send(peer, MembersChanged([encode_member(member)]))
         return True
 
     def _hear_of_us(self, member: Member) -> None:

@@ -6,6 +6,7 @@ from attrs import define, field
 
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.messages import Report
 from trio_dynomite.topology.view import View
 from trio_dynomite.turn import Turn
 
@@ -30,13 +31,9 @@ class OwnState:
     abilities: int = int(Ability.GROUPS | Ability.DATABASES)
     """The protocol features that this node announces."""
 
-    def report(self, turn: Turn) -> tuple[int, ...]:
-        """Return what every heartbeat has: state, clock, view number, ring, and whether initial sync is
-        complete; for newer nodes also abilities and the steady clock."""
-        newer = (self.abilities, int(turn.steady_ms)) if self.abilities else ()
-        return int(self.state), turn.now_ms, self.view_number, self.view.ring, self.has_all_data, *newer
-
-    def report_primaries(self) -> tuple[int, list[str], int]:
-        """Return the view number, each route's primary in that view, and the ring that the routes
-        belong to."""
-        return self.view_number, self.primaries, self.view.ring
+    def report(self, turn: Turn) -> Report:
+        """Return what every heartbeat has."""
+        report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
+        if self.abilities:
+            report.abilities, report.steady_ms = self.abilities, int(turn.steady_ms)
+        return report

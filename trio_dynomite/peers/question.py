@@ -2,15 +2,23 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import encode_member
-from trio_dynomite.peers.identity import claim_in
 from trio_dynomite.peers.security import why_not
-from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
+from trio_dynomite.protocol.frames import PROTOCOL, FrameReader
+from trio_dynomite.protocol.messages import (
+    AskMembers,
+    Claim,
+    Fields,
+    Goodbye,
+    MemberList,
+    Refuse,
+    read_answer,
+)
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -44,33 +52,33 @@ class Question:
         roster = self.roster
         cluster = roster.settings.cluster, roster.settings.fingerprint
         who = [encode_member(roster.members.own)]
-        self.pipe.write(encode(Kind.MEMBERS, PROTOCOL, *cluster, who, *roster.identity.claim()))
+        self.pipe.write(AskMembers(PROTOCOL, *cluster, who, roster.identity.claim()).encoded())
 
     def received(self, data: bytes) -> None:
         """Bytes from the seed."""
         try:
             for kind, fields in self._reader.feed(data):
-                self._handle(kind, fields)
+                self._handle(read_answer(kind, fields))
         except (ProtocolError, LookupError, TypeError, ValueError) as mistake:
             self.failure = f"it does not speak the peer protocol: {mistake!r}"
             self.pipe.close(self.failure)
 
-    def _handle(self, kind: int, fields: list[Any]) -> None:
+    def _handle(self, answer: Fields | None) -> None:
         roster, self.is_answered = self.roster, True
-        if kind == Kind.MEMBERS:
-            claim = claim_in(fields[2:3])
+        if isinstance(answer, MemberList):
+            claim = Claim.read(answer.identity)
             self.failure = roster.identity.why_foreign(claim, is_expected=True)
             if self.failure is None and self.certificate is not None:
-                others = roster.members.known.keys() - {fields[0]}
-                self.failure = why_not(self.certificate, (fields[0], self.address[0]), others)
+                others = roster.members.known.keys() - {answer.name}
+                self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
             if self.failure is None:
                 roster.identity.join(claim.founders)
-                roster.members.answered(self.address, fields[0], fields[1])
-        elif kind in (Kind.REFUSE, Kind.GOODBYE):
-            self.failure = f"it refused: {fields[0]}"
+                roster.members.answered(self.address, answer.name, answer.members)
+        elif isinstance(answer, Refuse | Goodbye):
+            self.failure = f"it refused: {answer.reason}"
             roster.members.refused()
-            if kind == Kind.REFUSE:
-                roster.identity.refused(None, *fields)
+            if isinstance(answer, Refuse):
+                roster.identity.refused(None, answer)
 
     def drained(self) -> None:
         """Nothing waits for room here."""

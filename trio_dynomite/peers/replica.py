@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping
 from itertools import islice
 from types import MappingProxyType
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
@@ -23,6 +23,7 @@ from trio_dynomite.peers.batch import Batch
 from trio_dynomite.peers.link import Link
 from trio_dynomite.peers.packed import encode_effects
 from trio_dynomite.protocol.frames import PAGE_BYTES
+from trio_dynomite.protocol.messages import SlotLimits, Slots, SyncSlots
 from trio_dynomite.storage.contract import SLOTS_OPEN
 from trio_dynomite.storage.sizes import weight_of_any
 
@@ -119,29 +120,29 @@ class Replica:
         differ = (slot for slot, ours, theirs in zip(slots, known, digests, strict=True) if ours != theirs)
         return list(islice(differ, SLOTS_OPEN))
 
-    def slots_that_differ(self, slots: list[int], digests: list[int]) -> list[Any]:
-        """Return a SLOTS frame: records of the slots that differ, and this node's view of the primaries."""
-        store = self.store
-        floors: list[Any] = []
-        effects: Flat = []
+    def slots_that_differ(self, asked: SyncSlots) -> Slots:
+        """Return the records of the slots that differ, and this node's view of the primaries."""
+        store, own, slots, digests = self.store, self.own, asked.slots, asked.digests
+        page = Slots(asked.number, 0, [], [], own.view_number, own.primaries, own.view.ring)
         known = store.slot_digests(slots)
         if known == digests:
-            return [len(slots), floors, effects, *self.own.report_primaries()]
-        looked = weight = 0
+            page.compared = len(slots)
+            return page
+        weight = 0
         for slot, ours, theirs in zip(slots, known, digests, strict=True):
             if ours != theirs and not self.store.is_open([slot]):
                 break
-            looked += 1
+            page.compared += 1
             if ours == theirs:
                 continue
             if store.absent_at[slot]:
-                floors.append([slot, pack(store.floors[slot]), pack(store.cutoffs[slot])])
+                page.limits.append(SlotLimits(slot, pack(store.floors[slot]), pack(store.cutoffs[slot])))
             for key, record in store.scan(slot):
-                effects += record_effect(slot, key, record)
+                page.effects += record_effect(slot, key, record)
                 weight += weight_of_any(key, record)
-            if len(effects) > SYNC_PAGE_EFFECTS * FIELDS or weight > PAGE_BYTES:
+            if len(page.effects) > SYNC_PAGE_EFFECTS * FIELDS or weight > PAGE_BYTES:
                 break
-        return [looked, floors, effects, *self.own.report_primaries()]
+        return page
 
     def slots_shared_with(self, peer: Peer) -> list[int]:
         """Return the slots of which both this node and `peer` have copies."""

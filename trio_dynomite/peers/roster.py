@@ -38,6 +38,7 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.coordinator import Coordinator
     from trio_dynomite.peers.own_state import OwnState
     from trio_dynomite.peers.replica import Replica
+    from trio_dynomite.protocol.messages import Report
     from trio_dynomite.protocol.pipe import LinkPipe, Pipe
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
@@ -108,7 +109,7 @@ class Roster:
         """The node's store."""
         return self.keyspace.store
 
-    def report(self) -> tuple[int, ...]:
+    def report(self) -> Report:
         """Return this node's report to its peers."""
         return self.own.report(self.turn)
 
@@ -182,27 +183,18 @@ class Roster:
         if refused and peer.liveness is Liveness.LIMBO:
             self._declare_down(peer, reason)
 
-    def peer_reported(
-        self,
-        peer: Peer,
-        state: int,
-        now_ms: int,
-        view_number: int,
-        ring: int,
-        has_all_data: bool,
-        *newer: int,
-        asked_s: float = -inf,
-    ) -> None:
+    def peer_reported(self, peer: Peer, report: Report, *, asked_s: float = -inf) -> None:
         """Process a peer's report: its state, clock, view number, ring, and whether it is synced.
 
         `asked_s` is when this node asked for the report, if it did."""
+        state, now_ms, ring, has_all_data = report.state, report.now_ms, report.ring, report.has_all_data
         is_prompt = self.turn.mono_s - asked_s <= PROMPT_S
         self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
-        peer.abilities = int(newer[0]) if newer else 0
-        if len(newer) > 1:
-            self.clocks.add_reading(peer.clock, int(newer[1]), self.turn.mono_s, is_prompt=is_prompt)
-        if peer.synced and peer.token != view_number:
+        peer.abilities = report.abilities
+        if report.steady_ms is not None:
+            self.clocks.add_reading(peer.clock, report.steady_ms, self.turn.mono_s, is_prompt=is_prompt)
+        if peer.synced and peer.token != report.view_number:
             self.disagree(peer)
         has_moved = peer.ring != ring
         if has_moved:
@@ -212,8 +204,8 @@ class Roster:
         if peer.state != state or peer.has_all_data is not has_all_data:
             if peer.state != state:
                 peer.changed_ms = self.turn.now_ms
-                self.log("peer.state", peer=peer.name, state=NodeState(state).name)
-            peer.state, peer.has_all_data = NodeState(state), has_all_data
+                self.log("peer.state", peer=peer.name, state=state.name)
+            peer.state, peer.has_all_data = state, has_all_data
             has_moved = True
         if has_moved:
             self.coordinator.routes_changed()

@@ -16,6 +16,7 @@ from trio_dynomite.data.effect import FIELDS, Flat
 from trio_dynomite.data.stamp import unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.peers.link import LOST, Link
+from trio_dynomite.protocol.messages import Slots
 from trio_dynomite.storage.tombstones import drop_until
 
 if TYPE_CHECKING:
@@ -72,25 +73,24 @@ class Sync:
         if answer is LOST:
             self.on_done(False)
             return
-        covered, floors, effects, token, primaries, ring = answer[:6]
-        if self.token not in (None, token):
+        page: Slots = answer
+        if self.token not in (None, page.view_number):
             self.on_done(False)
             return
-        self.token, self.primaries, self.ring = token, primaries, ring
-        self._unknown_until = unpack(answer[6]) if len(answer) > 6 else 0
+        self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
+        self._unknown_until = unpack(page.unknown_until)
         store = self.roster.store
-        higher = [slot for slot, _, cutoff in floors if unpack(cutoff) > store.cutoffs[slot]]
-        if not self.roster.store.when_open(higher, lambda: self._learn_bars(covered, floors, effects)):
-            return
-        self._learn_bars(covered, floors, effects)
+        higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
+        if store.when_open(higher, lambda: self._learn_limits(page)):
+            self._learn_limits(page)
 
-    def _learn_bars(self, covered: int, floors: list[Any], effects: Flat) -> None:
+    def _learn_limits(self, page: Slots) -> None:
         cutoffs: dict[int, int] = {}
-        for slot, floor, cutoff in floors:
-            self.roster.replica.merge_floor(slot, unpack(floor))
-            cutoffs[slot] = unpack(cutoff)
-            self._raise_cutoff(slot, unpack(cutoff))
-        self._learn(covered, effects, cutoffs)
+        for one in page.limits:
+            self.roster.replica.merge_floor(one.slot, unpack(one.floor))
+            cutoffs[one.slot] = unpack(one.cutoff)
+            self._raise_cutoff(one.slot, cutoffs[one.slot])
+        self._learn(page.compared, page.effects, cutoffs)
 
     def _learn(self, covered: int, effects: Flat, cutoffs: dict[int, int]) -> None:
         keys = effects[2::FIELDS]

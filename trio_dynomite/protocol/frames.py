@@ -3,8 +3,7 @@
     4 bytes length (of everything after it) | 1 byte kind | MessagePack body
 
 A connection carries the requests and effects of the node that opened it, and the answers of the other node.
-The comments of `Kind` say who sends each frame. Bodies are MessagePack arrays. Unknown trailing fields are
-ignored, so that newer nodes can add fields. The first frame of the opener must be HELLO.
+`messages.py` has the bodies. The first frame of the opener must be HELLO.
 """
 
 import enum
@@ -52,65 +51,29 @@ class Ability(enum.IntFlag):
 
 
 class Kind(enum.IntEnum):
-    """The kinds of frames. "Opener" is the node that opened the connection, "answer" comes from the other."""
+    """The kinds of frames; `messages.py` describes each."""
 
-    # Opener: [protocol, cluster, partitioner, name, datacenter, rack, report…, member, abilities, steady_ms,
-    # identity]. Only here, abilities and steady_ms come after the report.
     HELLO = 1
-    # Answer: [name, report…, identity]. The identity is [run, data, [founder…]] (`peers/identity.py`).
     WELCOME = 2
-    # Answer: [reason, code], then the connection ends. Some reasons have no code.
     REFUSE = 3
-    # Opener: a report, which is [state, now_ms, view number, ring, is warm, abilities, steady_ms], and the
-    # identity if the founders have changed.
     PING = 4
-    # Answer: a report.
     PONG = 5
-    # Opener: token, then [origin, [effect fields…]]. The receiver merges the effects.
     EFFECTS = 6
-    # Opener: as EFFECTS, to the gateway of another datacenter, which also sends them to its other racks.
     RELAY = 7
-    # Answer: [frames merged since the connection began, [rejected frame…]].
     ACK = 8
-    # Answer: [[key…]]. Effects of these keys had a gap, and the node needs the whole records.
     GAP = 9
-    # Opener: [[id, read level, write level, protocol, scope, args]…]. Commands to execute.
     RUN = 10
-    # Answer: [[id, reply or nil, clock]…]. nil means that the command was not executed. The clock is the
-    # timestamp of its effects, or 0.
     RESULTS = 11
-    # Opener: [[key or [key…]]…]. Keys whose digests are needed.
     DIGEST = 12
-    # Answer: [digest…], in the order of the request.
     DIGESTS = 13
-    # Opener: [id, [key…]]. Keys whose records are needed.
     FETCH = 14
-    # Answer: [id, [effect fields…]].
     RECORDS = 15
-    # Opener: [id, [slot…], [digest…]]. Asks for the records of slots with other digests.
     SYNC = 16
-    # Answer: [id, slots compared, [[slot, floor]…], [effect fields…], view number, [primary…], ring].
-    # For a node that joined while this one served, the timestamp of that follows; older nodes ignore it.
     SLOTS = 17
-    # Either: [reason]. The node closes the connection in order.
     GOODBYE = 18
-    # Answer: a report, sent when the ring has changed. All later answers are based on the new ring.
     REPORT = 19
-    # Instead of HELLO: [protocol, cluster, partitioner, [member…], identity]. Asks for the members.
-    # Answer: [name, [member…], identity], then the connection ends.
     MEMBERS = 20
-    # Opener: [[id, deadline_ms, read level, write level, protocol, database, [[arg…]…], lane, again,
-    # may wait]…]. Requests to execute. Those of one entry have the same client and the same route, and are
-    # answered together.
-    # * deadline_ms is a time of the receiver's steady clock. A request must not be executed after it.
-    # * The database is always 0.
-    # * The requests of a lane belong to one client and must stay in order; 0 means no lane.
-    # * `again` counts how often requests of the lane came back unexecuted. After a refusal, the receiver also
-    #   refuses all later requests of the lane until this number has grown.
-    # * A request that may wait is held until it can be executed or forwarded to the primary. Later requests
-    #   of its lane wait, too.
     GROUPS = 21
-    # Answer: [[id, clock, [reply…] or nil]…]. nil means that nothing was executed. Clock as in RESULTS.
     ANSWERS = 22
 
 

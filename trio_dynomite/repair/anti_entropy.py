@@ -19,8 +19,16 @@ from attrs import define, field, frozen
 from trio_dynomite.data.effect import Flat, record_effect
 from trio_dynomite.data.record import DIGEST_MASK, digest
 from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.protocol.calls import (
+    AskSlotDigests,
+    Branch,
+    CompareBranches,
+    CompareKeys,
+    Repair,
+    SlotDifference,
+)
 from trio_dynomite.protocol.frames import PAGE_BYTES
-from trio_dynomite.repair.comparison import BRANCHES, KEYS, SLOTS, SLOTS_A_BRANCH, Branches, Comparison
+from trio_dynomite.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison
 from trio_dynomite.repair.handoff import Handoff
 from trio_dynomite.repair.tombstones import TombstoneCollection
 from trio_dynomite.storage.contract import hash_of
@@ -31,9 +39,6 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.acceptor import Acceptor
     from trio_dynomite.peers.peer import Peer
     from trio_dynomite.peers.roster import Roster
-
-
-REPAIR = b"repair"
 
 
 @frozen
@@ -79,9 +84,11 @@ class AntiEntropy:
         self.tombstones = TombstoneCollection(self.roster)
         self.handoff = Handoff(self)
         self.roster.compare, self.roster.raise_cutoff = self.hurry, self.tombstones.adopt
-        late = self.roster.broadcasts.late
-        self.roster.broadcasts.listeners[REPAIR] = self._on_repair
-        late[BRANCHES], late[SLOTS], late[KEYS] = self._on_branches, self._on_slots, self._on_keys
+        broadcasts = self.roster.broadcasts
+        broadcasts.listen(Repair, self._on_repair)
+        broadcasts.listen_late(CompareBranches, self._on_branches)
+        broadcasts.listen(AskSlotDigests, lambda asked: self.roster.store.slot_digests(asked.slots))
+        broadcasts.listen_late(CompareKeys, self._on_keys)
 
     @property
     def is_under_way(self) -> bool:
@@ -185,11 +192,12 @@ class AntiEntropy:
 
     # Answers
 
-    def _on_repair(self, values: list[Any]) -> int:
-        """Compare with all peers, as `CLUSTER REPAIR` asks: [first slot, last slot], or [] for all."""
-        return self.repair(range(values[0], values[1] + 1) if values else None)
+    def _on_repair(self, asked: Repair) -> int:
+        """Compare with all peers, as `CLUSTER REPAIR` asks."""
+        first, last = asked.first_slot, asked.last_slot
+        return self.repair(None if first is None or last is None else range(first, last + 1))
 
-    def _on_branches(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
+    def _on_branches(self, acceptor: Acceptor, call: CompareBranches, answer: Callable[[Any], None]) -> None:
         """Return the number of each group that differs, with the digests of its slots."""
         assert acceptor.peer is not None
         if not acceptor.peer.has_same_ring:
@@ -197,43 +205,38 @@ class AntiEntropy:
             return
         slots = self.roster.replica.slots_shared_with(acceptor.peer)
         ours, digests = self.branches.of(slots), self.roster.store.slot_digests
-        differing = [at for at, one in enumerate(values) if at < len(ours) and one != ours[at]]
-        answer([[at, digests(slots[at * SLOTS_A_BRANCH : (at + 1) * SLOTS_A_BRANCH])] for at in differing])
+        differing = [at for at, one in enumerate(call.digests) if at < len(ours) and one != ours[at]]
+        size = SLOTS_A_BRANCH
+        answer([Branch(at, digests(slots[at * size : (at + 1) * size])) for at in differing])
 
-    def _on_slots(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
-        """Return the digests of some slots."""
-        answer(self.roster.store.slot_digests(values))
-
-    def _on_keys(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
+    def _on_keys(self, acceptor: Acceptor, call: CompareKeys, answer: Callable[[Any], None]) -> None:
         """Return, for each slot, the records that differ, and the hashes of the keys that the peer should
         send.
 
-        [slot, floor, cutoff, [hash, digest, …]] → [slot, floor, cutoff, effects, their weight, hashes, all?].
         The node with the lower cutoff raises it first. The answer is None while this node collects
         tombstones, or has not yet read the peer's records."""
-        slots = [value[0] for value in values]
-        values = values[: self.roster.store.slots_at_once(len(slots))]
-        if not self.roster.store.when_open(
-            slots[: len(values)], lambda: self._on_keys(acceptor, values, answer)
-        ):
+        page = call.slots[: self.roster.store.slots_at_once(len(call.slots))]
+        slots = [one.slot for one in page]
+        if not self.roster.store.when_open(slots, lambda: self._on_keys(acceptor, call, answer)):
             return
-        answers: list[Any] = []
+        answers: list[SlotDifference] = []
         room = PAGE_BYTES
         store, replica = self.roster.store, self.roster.replica
         if self.tombstones.is_busy or not (acceptor.peer and acceptor.peer.synced):
             answer(None)
             return
-        for slot, floor, cutoff, remote in values:
-            replica.merge_floor(slot, unpack(floor))
-            self.tombstones.adopt(slot, unpack(cutoff))
-            heights = [slot, pack(store.floors[slot]), pack(store.cutoffs[slot])]
-            if store.cutoffs[slot] > unpack(cutoff):
-                answers.append([*heights, [], 0, [], False])
+        for one in page:
+            slot, cutoff = one.slot, unpack(one.cutoff)
+            replica.merge_floor(slot, unpack(one.floor))
+            self.tombstones.adopt(slot, cutoff)
+            limits = (slot, pack(store.floors[slot]), pack(store.cutoffs[slot]))
+            if store.cutoffs[slot] > cutoff:
+                answers.append(SlotDifference(*limits, [], 0, [], is_complete=False))
                 continue
-            theirs = dict(zip(remote[::2], remote[1::2], strict=True))
+            theirs = dict(zip(one.digests[::2], one.digests[1::2], strict=True))
             effects, wanted, weight = differing(self.roster, slot, theirs, room)
             room -= weight
-            answers.append([*heights, effects, weight, wanted, room > 0])
+            answers.append(SlotDifference(*limits, effects, weight, wanted, is_complete=room > 0))
             if room <= 0:
                 break
         answer(answers)

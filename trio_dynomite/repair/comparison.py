@@ -16,6 +16,15 @@ from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.peers.link import LOST
+from trio_dynomite.protocol.calls import (
+    AskSlotDigests,
+    Branch,
+    CompareBranches,
+    CompareKeys,
+    NodeCall,
+    SlotDifference,
+    SlotKeys,
+)
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import weight_of_any
 from trio_dynomite.storage.store import Store
@@ -63,8 +72,6 @@ class Branches:
         return digests
 
 
-BRANCHES, SLOTS, KEYS = b"branches", b"slots", b"keys"
-"""The names of the messages, with SLOTS and KEYS."""
 RECHECK_S = 1.0
 """A slot that still differs after this time differs for another reason than a write under way."""
 _SLOTS_A_PAGE, _KEYS_A_PAGE = 512, 2000
@@ -107,7 +114,7 @@ class Comparison:
             self._suspects = self.slots
             self.go_on()
             return
-        self._ask(BRANCHES, list(branches), self._branches)
+        self._ask(CompareBranches(list(branches)), self._branches)
 
     @property
     def slots_left(self) -> int:
@@ -123,7 +130,7 @@ class Comparison:
             return
         if self._suspects:
             suspects, self._suspects = self._suspects, []
-            self._ask(SLOTS, suspects, lambda answer: self._slots(suspects, answer))
+            self._ask(AskSlotDigests(suspects), lambda answer: self._slots(suspects, answer))
         elif self.left:
             self._compare_keys()
         else:
@@ -137,7 +144,7 @@ class Comparison:
     def _digests(self, slots: list[int]) -> list[int]:
         return self.whole.roster.store.slot_digests(slots)
 
-    def _ask(self, what: bytes, values: list[Any], then: Callable[[Any], None]) -> None:
+    def _ask(self, call: NodeCall, then: Callable[[Any], None]) -> None:
         self._is_waiting = True
 
         def answered(answer: Any) -> None:
@@ -149,14 +156,14 @@ class Comparison:
                 self.whole.roster.turn.soon(self.go_on)
 
         if self.peer.link is self.link and self.peer.is_open:
-            self.whole.roster.broadcasts.send(self.peer, what, values, answered)
+            self.whole.roster.broadcasts.send(self.peer, call, answered)
         else:
             self._end()
 
-    def _branches(self, answer: list[Any]) -> None:
-        for branch, theirs in answer:
-            slots = self.slots[branch * SLOTS_A_BRANCH : (branch + 1) * SLOTS_A_BRANCH]
-            self._suspects += _unequal(slots, self._digests(slots), theirs)
+    def _branches(self, answer: list[Branch]) -> None:
+        for branch in answer:
+            slots = self.slots[branch.number * SLOTS_A_BRANCH : (branch.number + 1) * SLOTS_A_BRANCH]
+            self._suspects += _unequal(slots, self._digests(slots), branch.digests)
         if self._suspects:
             self._next_s = self.whole.roster.turn.mono_s + RECHECK_S
 
@@ -178,24 +185,24 @@ class Comparison:
         store, page, size = self.whole.roster.store, [], 0
         for slot in reversed(slots):
             known = self.whole.known(slot)
-            page.append([slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known])
+            page.append(SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known))
             size += len(known) // 2
             if size > _KEYS_A_PAGE:
                 break
         self._pace(size * _KEY_BYTES)
-        self._ask(KEYS, page, self._keys)
+        self._ask(CompareKeys(page), self._keys)
 
-    def _keys(self, answer: list[Any]) -> None:
+    def _keys(self, answer: list[SlotDifference]) -> None:
         roster = self.whole.roster
-        keys = [key for part in answer for key in part[3][2::FIELDS]]
+        keys = [key for part in answer for key in part.effects[2::FIELDS]]
         self._is_waiting = True
         if not roster.store.when_here(keys, lambda: self._keys(answer)):
             return
         roster.store.pin(keys)
-        if roster.store.when_open([part[0] for part in answer], lambda: self._learn(answer, keys)):
+        if roster.store.when_open([part.slot for part in answer], lambda: self._learn(answer, keys)):
             self._learn(answer, keys)
 
-    def _learn(self, answer: list[Any], keys: list[bytes]) -> None:
+    def _learn(self, answer: list[SlotDifference], keys: list[bytes]) -> None:
         """Merge the answer: all records that it is about are in memory."""
         if not self.is_over:
             self._merge(answer)
@@ -203,16 +210,17 @@ class Comparison:
         self._is_waiting = False
         self.whole.roster.turn.soon(self.go_on)
 
-    def _merge(self, answer: list[Any]) -> None:
+    def _merge(self, answer: list[SlotDifference]) -> None:
         replica = self.whole.roster.replica
-        for slot, floor, cutoff, effects, weight, wanted, is_all in answer:
-            replica.merge_floor(slot, unpack(floor))
-            self.whole.tombstones.adopt(slot, unpack(cutoff))
-            self.records += replica.merge_records(effects, {slot: unpack(cutoff)})
-            self._pace(weight)
-            if wanted:
-                self._send_records(slot, set(wanted))
-            if is_all:
+        for part in answer:
+            slot, cutoff = part.slot, unpack(part.cutoff)
+            replica.merge_floor(slot, unpack(part.floor))
+            self.whole.tombstones.adopt(slot, cutoff)
+            self.records += replica.merge_records(part.effects, {slot: cutoff})
+            self._pace(part.weight)
+            if part.wanted:
+                self._send_records(slot, set(part.wanted))
+            if part.is_complete:
                 self.left.remove(slot)
 
     def _send_records(self, slot: int, wanted: set[int]) -> None:

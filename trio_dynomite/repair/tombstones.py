@@ -16,12 +16,13 @@ Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
 from __future__ import annotations
 
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.data.stamp import cutoff_at, pack, unpack
 from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.calls import RaiseCutoff
 from trio_dynomite.storage.tombstones import Page, has_garbage, purge, raise_cutoff, slots_with_garbage
 
 if TYPE_CHECKING:
@@ -30,7 +31,6 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.roster import Roster
     from trio_dynomite.repair.comparison import Comparison
 
-CUTOFF = b"cutoff"
 _RECORDS_A_TICK, _CELLS_A_TICK = 20_000, 10_000
 """The most records and elements that are checked in one turn."""
 _SPACING, _PAUSE = 0.5, 0.25
@@ -125,7 +125,7 @@ class TombstoneCollection:
     """Large collections that are processed step by step."""
 
     def __attrs_post_init__(self) -> None:
-        self.roster.broadcasts.listeners[CUTOFF] = self._on_cutoff
+        self.roster.broadcasts.listen(RaiseCutoff, self._on_cutoff)
 
     @property
     def pause_s(self) -> float:
@@ -194,18 +194,18 @@ class TombstoneCollection:
         self.round = None
         self.rounds += 1
         for participant in ended.participants.values():
-            message = [pack(ended.cutoff), sorted(ended.slots & participant.slots)]
-            self.roster.broadcasts.send(participant.peer, CUTOFF, message, lambda answer: None)
+            call = RaiseCutoff(pack(ended.cutoff), sorted(ended.slots & participant.slots))
+            self.roster.broadcasts.send(participant.peer, call)
         self._slots.extend([(slot, ended.cutoff) for slot in sorted(ended.slots)])
 
-    def _on_cutoff(self, values: list[Any]) -> bool:
+    def _on_cutoff(self, call: RaiseCutoff) -> bool:
         """Apply the cutoff that a peer has found for some slots.
 
         It comes on the connection on which the peer compared itself with this run of the node, so it is valid
         for it."""
-        cutoff = unpack(values[0])
+        cutoff = unpack(call.cutoff)
         self.roster.keyspace.clock.hear(cutoff)
-        self._slots.extend([(slot, cutoff) for slot in values[1]])
+        self._slots.extend([(slot, cutoff) for slot in call.slots])
         return True
 
     def adopt(self, slot: int, cutoff: int) -> None:

@@ -6,17 +6,16 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 if TYPE_CHECKING:
+    from trio_dynomite.protocol.calls import NodeCall
     from trio_dynomite.server.outbox import Outbox, Place
     from trio_dynomite.server.session import Session
 
 
-def ask_everybody(
-    session: Session, what: bytes, values: list[Any], finish: Callable[[list[Any]], bytes]
-) -> bytes | None:
-    """Ask every peer `what`. Return the reply that `finish` makes of their answers, or None if it comes
+def ask_everybody(session: Session, call: NodeCall, finish: Callable[[list[Any]], bytes]) -> bytes | None:
+    """Send `call` to every peer. Return the reply that `finish` makes of their answers, or None if it comes
     later."""
     send_all = session.server.engine.broadcasts.send_all
-    return reply_of(session, lambda done: send_all(what, values, lambda answers: done(finish(answers))))
+    return reply_of(session, lambda done: send_all(call, lambda answers: done(finish(answers))))
 
 
 def reply_of(session: Session, ask: Callable[[Callable[[bytes], None]], None]) -> bytes | None:

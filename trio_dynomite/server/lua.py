@@ -21,6 +21,7 @@ from trio_dynomite.coordinator.requests.internal_commands import AS, IN
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.peers.broadcast import Entries, Topic
+from trio_dynomite.protocol.calls import Publish, PublishToShard
 from trio_dynomite.protocol.replies import OK, PONG, array, bulk, integer
 from trio_dynomite.scripting.calls import NOT_ALLOWED, Calls
 from trio_dynomite.scripting.host import ScriptHost
@@ -127,9 +128,9 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK
         case "publish":
-            server.engine.broadcasts.send_all(b"publish", args[1:], lambda answers: None)
+            server.engine.broadcasts.send_all(Publish(args[1], args[2]))
             return integer(server.pubsub.publish(args[1], args[2]))
         case "spublish":
-            server.engine.broadcasts.send_all(b"spublish", args[1:], lambda answers: None)
+            server.engine.broadcasts.send_all(PublishToShard(args[1], args[2]))
             return integer(server.pubsub.publish_to_shard(args[1], args[2]))
     raise CommandError(NOT_ALLOWED)

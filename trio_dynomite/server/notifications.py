@@ -7,22 +7,21 @@ immediately, and the peers get all events of a turn together. Source: https://va
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.data.databases import split
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.peers.broadcast import Entries, Topic
+from trio_dynomite.protocol.calls import KeyEvents, NotifyClasses
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.pubsub import PubSub
 
-EVENTS = b"events"
 NOTIFY = b"notify"
-"""The topic for peers: events, and the classes that CONFIG SET enables. All nodes share the latter
-(`peers/broadcast.py`); nodes of a released version know them as a broadcast only."""
+"""The topic under which all nodes share the classes that CONFIG SET enables (`peers/broadcast.py`)."""
 
 _CLASSES = "g$lshzxetdn"
 _ALL = frozenset("g$lshzxetd")
@@ -76,8 +75,8 @@ class Notifications:
 
     def listen(self) -> None:
         """Receive the events of peers from now on."""
-        self.engine.broadcasts.listeners[EVENTS] = self._heard
-        self.engine.broadcasts.listeners[NOTIFY] = lambda values: self.want(parse_classes(values[0]))
+        self.engine.broadcasts.listen(KeyEvents, self._heard)
+        self.engine.broadcasts.listen(NotifyClasses, lambda call: self.want(parse_classes(call.letters)))
         self.engine.common.topics[NOTIFY] = Topic(self._entries, self._merge)
 
     def want(self, letters: frozenset[str], since: int = 0) -> None:
@@ -95,7 +94,7 @@ class Notifications:
         """
         for peer in self.engine.roster.peers.values():
             if peer.is_open and not peer.takes_groups:
-                self.engine.broadcasts.send(peer, NOTIFY, [self._word], lambda answer: None)
+                self.engine.broadcasts.send(peer, NotifyClasses(self._word))
         self.engine.common.send(NOTIFY, self._entries(), then)
 
     @property
@@ -136,9 +135,9 @@ class Notifications:
     def _send_events(self) -> None:
         unsent, self._unsent = self._unsent, []
         ways = b"".join([letter.encode() for letter in "KE" if letter in self.letters])
-        self.engine.broadcasts.send_all(EVENTS, [ways, *unsent], lambda answers: None)
+        self.engine.broadcasts.send_all(KeyEvents(ways, unsent))
 
-    def _heard(self, values: list[Any]) -> None:
-        letters = frozenset(values[0].decode())
-        for name, key in zip(values[1::2], values[2::2], strict=True):
+    def _heard(self, call: KeyEvents) -> None:
+        letters = frozenset(call.letters.decode())
+        for name, key in zip(call.events[::2], call.events[1::2], strict=True):
             self._publish(name, key, letters)

@@ -15,6 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.access.gate import acting
 from trio_dynomite.commands.patterns import compile_glob
+from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import bulk
 from trio_dynomite.server.modes import GATED, SUBSCRIBED
 from trio_dynomite.server.names import weight
@@ -22,11 +23,6 @@ from trio_dynomite.server.names import weight
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.session import Session
-
-PUBLISH = b"publish"
-SPUBLISH = b"spublish"
-PUBSUB = b"pubsub"
-"""The topic of messages and questions between peers."""
 
 Listeners = dict["Session", None]
 
@@ -67,9 +63,10 @@ class PubSub:
 
     def listen(self, engine: Engine) -> None:
         """Handle messages and questions of peers."""
-        engine.broadcasts.listeners[PUBLISH] = lambda values: self.publish(*values)
-        engine.broadcasts.listeners[SPUBLISH] = lambda values: self.publish_to_shard(*values)
-        engine.broadcasts.listeners[PUBSUB] = lambda values: self.ask(*values)
+        listen = engine.broadcasts.listen
+        listen(Publish, lambda call: self.publish(call.channel, call.message))
+        listen(PublishToShard, lambda call: self.publish_to_shard(call.channel, call.message))
+        listen(AskPubSub, lambda call: self.ask(call.subcommand, *call.names))
 
     # Subscribing
 

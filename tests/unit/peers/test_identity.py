@@ -6,8 +6,9 @@ import pytest
 from tests.unit.peers.peer_subject import EPOCH_MS, A, B, Pair, make_pair
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import NodeState
-from trio_dynomite.peers.identity import TAKEN, Claim, Identity, claim_in
+from trio_dynomite.peers.identity import TAKEN, Identity
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
+from trio_dynomite.protocol.messages import Claim
 
 RUNS = {A: 10, B: 20}
 
@@ -119,8 +120,8 @@ def test_a_second_run_is_told_to_end_once_the_first_has_answered() -> None:
 
 @pytest.mark.parametrize("told", [7, "more", [], [1, 2]])
 def test_what_is_no_identity_is_ignored(told: object) -> None:
-    assert claim_in([told]) == Claim()
-    assert claim_in([]) == Claim()
+    assert Claim.read(told) == Claim()
+    assert Claim.read(None) == Claim()
 
 
 def test_an_identity_that_is_no_numbers_ends_the_connection() -> None:

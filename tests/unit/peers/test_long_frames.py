@@ -7,6 +7,7 @@ from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.model import Level
 from trio_dynomite.peers import delivery, replica
 from trio_dynomite.peers.link import Link
+from trio_dynomite.protocol.messages import SyncSlots
 
 LIMIT = 1000
 HEARTBEAT_S, DOWN_AFTER_S = 0.3, 2.0
@@ -64,7 +65,8 @@ def test_a_page_of_a_sync_ends_behind_a_long_record(monkeypatch: pytest.MonkeyPa
     for at in range(5):
         pair.turn(A, lambda at=at: engine.keyspace.put(b"%d" % at, b"v" * LIMIT))  # type: ignore[misc]
     slots = engine.replica.slots_shared_with(engine.roster.peers[B])
-    looked, _, effects, *_ = engine.replica.slots_that_differ(slots, [0] * len(slots))
+    page = engine.replica.slots_that_differ(SyncSlots(1, slots, [0] * len(slots)))
+    looked, effects = page.compared, page.effects
 
     assert len(effects) == FIELDS
     assert 0 < looked < len(slots)

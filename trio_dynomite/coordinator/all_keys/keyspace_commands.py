@@ -7,7 +7,8 @@ follows DBSIZE must not be counted.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import partial
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
@@ -31,6 +32,7 @@ from trio_dynomite.coordinator.multi_key.scatter import shortfall_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.protocol import replies
+from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, ScanPage, Survey
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
@@ -63,8 +65,10 @@ def _keys(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
         found.extend(keys)
         return True
 
-    asked = [pattern_argument(args[1]), *_database(caller)]
-    walk = _walk(engine, caller, survey.KEYS, asked, SLOTS_A_SLICE, fold, lambda: replies.bulk_array(found))
+    asked = partial(
+        ListKeys, level=caller.write_level, pattern=pattern_argument(args[1]), database=caller.database
+    )
+    walk = _walk(engine, caller, asked, SLOTS_A_SLICE, fold, lambda: replies.bulk_array(found))
     return walk.start(caller.block)
 
 
@@ -77,7 +81,8 @@ def _dbsize(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
         return True
 
     size = SLOTS_A_SLICE if engine.store.is_numbered or caller.database else SLOTS
-    walk = _walk(engine, caller, survey.COUNT, _database(caller), size, fold, lambda: replies.integer(total))
+    asked = partial(CountKeys, level=caller.write_level, database=caller.database)
+    walk = _walk(engine, caller, asked, size, fold, lambda: replies.integer(total))
     return walk.start(caller.block)
 
 
@@ -91,7 +96,8 @@ def _randomkey(engine: Engine, args: list[bytes], caller: Caller) -> bytes | Non
     def finish() -> bytes:
         return replies.bulk(chosen[0]) if chosen else replies.NULL[caller.resp]
 
-    walk = _walk(engine, caller, survey.RANDOM, _database(caller), SLOTS_A_SLICE, fold, finish)
+    asked = partial(RandomKey, level=caller.write_level, database=caller.database)
+    walk = _walk(engine, caller, asked, SLOTS_A_SLICE, fold, finish)
     everything = list(walk.stretches)
     everything.sort(key=lambda stretch: engine.keyspace.rng.random())
     walk.stretches = iter(everything)
@@ -104,9 +110,9 @@ def _flush(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
     routes = [route for route in engine.table.routes if caller.share is None or caller.share(route)]
     if (reason := shortfall_of(routes, caller.write_level)) is not None:
         return nothing_done(reason)
-    what, asked = survey.FLUSH, list[Any]()
+    asked: Callable[[int, int], Survey] = partial(Flush, level=caller.write_level)
     if args[0].lower() == b"flushdb" and not any(peer.is_outdated for peer in engine.roster.peers.values()):
-        what, asked = survey.EMPTY, [caller.database]
+        asked = partial(Empty, level=caller.write_level, database=caller.database)
 
     def fold(value: Any) -> bool:
         if isinstance(value, int):  # there are many keys, and this is the first slot that has them yet
@@ -117,20 +123,20 @@ def _flush(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
         return True
 
     ring = _shared(stretches_to_flush(engine), caller)
-    walk = Walk(engine, what, asked, caller.write_level, ring, fold, lambda: replies.OK)
+    walk = Walk(engine, asked, ring, fold, lambda: replies.OK, is_flush=True)
     return walk.start(caller.block)
 
 
-def _database(caller: Caller) -> list[Any]:
-    """Return the last argument of a survey. Older nodes know only database 0, and do not expect it."""
-    return [caller.database] if caller.database else []
-
-
 def _walk(
-    engine: Engine, caller: Caller, what: bytes, args: list[Any], slots_max: int, fold: Any, finish: Any
+    engine: Engine,
+    caller: Caller,
+    asked: Callable[[int, int], Survey],
+    slots_max: int,
+    fold: Any,
+    finish: Any,
 ) -> Walk:
     ring = _shared(stretches(engine, slots_max), caller)
-    return Walk(engine, what, args, caller.write_level, ring, fold, finish)
+    return Walk(engine, asked, ring, fold, finish)
 
 
 def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
@@ -146,31 +152,32 @@ def _scan(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
         return _BAD_CURSOR
     cursor = _place_of(cursor)
     found: list[bytes] = []
-    state = {"cursor": cursor}
     begin = survey.cursor_position(partitioner, cursor)
     ring = _shared(stretches(engine, SLOTS, begin), caller)
-    asked = [cursor, count, pattern, kind, *_database(caller)]
-    walk = Walk(engine, survey.SCAN, asked, caller.write_level, ring, _never, _nothing)
 
-    def fold(value: list[Any]) -> bool:
-        following, keys, *looked = value
-        found.extend(keys)
+    def asked(first: int, last: int) -> Scan:
+        return Scan(first, last, caller.write_level, cursor, count, pattern, kind, caller.database)
+
+    def fold(page: ScanPage) -> bool:
+        nonlocal cursor, count
+        found.extend(page.keys)
         assert walk.stretch is not None
-        if following is None:
-            following = survey.position_cursor(partitioner, walk.stretch.last + 1)
-        elif looked:
+        if page.cursor is None:
+            cursor = survey.position_cursor(partitioner, walk.stretch.last + 1)
+            count -= len(page.keys) if page.looked is None else page.looked
+        elif page.looked is None:  # a released version does not say how many it has looked at
+            cursor, count = page.cursor, 0
+        else:
+            cursor, count = page.cursor, count - page.looked
             walk.stretches = chain([walk.stretch], walk.stretches)
-        else:  # a released version does not say how many it has looked at
-            looked = [count]
-        state["cursor"] = following = following if following < _END else 0
-        walk.args[:2] = following, walk.args[1] - (looked or [len(keys)])[0]
-        return following != 0 and walk.args[1] > 0
+        cursor = cursor if cursor < _END else 0
+        return cursor != 0 and count > 0
 
     def finish() -> bytes:
-        cursor = 0 if walk.stretch is None else _shown(engine, state["cursor"])
-        return replies.array([replies.bulk(b"%d" % cursor), replies.bulk_array(found)])
+        shown = 0 if walk.stretch is None else _shown(engine, cursor)
+        return replies.array([replies.bulk(b"%d" % shown), replies.bulk_array(found)])
 
-    walk.fold, walk.finish = fold, finish
+    walk = Walk(engine, asked, ring, fold, finish)
     return walk.start(caller.block)
 
 
@@ -190,14 +197,6 @@ def _place_of(cursor: int) -> int:
     """Return the place that a client's cursor means. Cursors of released versions are larger, with few
     exceptions."""
     return cursor << survey.FINE_BITS if cursor < _END >> survey.FINE_BITS else cursor
-
-
-def _never(value: Any) -> bool:
-    return False
-
-
-def _nothing() -> bytes:
-    return replies.OK
 
 
 _TYPES = frozenset([b"string", b"list", b"set", b"zset", b"hash", b"stream"])

@@ -23,6 +23,7 @@ from trio_dynomite.coordinator.requests.request import ReplyTo, ask
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
 from trio_dynomite.peers.batch import nothing_done
+from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, ScanPage, Survey
 from trio_dynomite.protocol.replies import OK, error, is_error
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.topology.partitioner import Partitioner
@@ -31,14 +32,10 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
 
 
-KEYS, COUNT, RANDOM, SCAN, FLUSH, EMPTY = b"keys", b"count", b"random", b"scan", b"flush", b"empty"
-FLUSHES = frozenset([FLUSH, EMPTY])
 PLACE_BITS = 48
 FINE_BITS = 18
 """The lowest bits of a place, which are 0 in this version. Released versions used all bits."""
 _SCAN_SLOTS_MAX, _SCAN_KEYS_MAX = 2048, 20_000
-_FIELDS = 4
-"""Number of fields before the arguments."""
 _RING_SHIFT = 18
 """Bits of a 32-bit ring position below the slot."""
 
@@ -47,32 +44,31 @@ _NO_LIST = error("ERR a node's storage cannot list the keys of one database: use
 Answer = Callable[[Any], None]
 
 
-def perform(engine: Engine, request: list[Any], answer: Answer) -> None:
-    """Survey a stretch. The request is [name, first position, last position, level, arguments…].
-
-    The last argument is the database; 0 if it is left out. In a flush from another node, a deadline by our
-    steady clock follows."""
-    what, first, last, level = request[:4]
-    until_ms = request[_FIELDS + (what == EMPTY) :] if what in FLUSHES else ()
-    if (until_ms and until_ms[0] <= engine.turn.steady_ms) or not _is_one_stretch(engine, first, last):
+def perform(engine: Engine, survey: Survey, answer: Answer) -> None:
+    """Survey a stretch."""
+    first, last = survey.first, survey.last
+    until_ms = survey.until_ms if isinstance(survey, Flush | Empty) else None
+    is_late = until_ms is not None and until_ms <= engine.turn.steady_ms
+    if is_late or not _is_one_stretch(engine, first, last):
         answer(None)
-    elif what == FLUSH:
-        _flush(engine, first, last, Level(level), answer)
-    elif what == EMPTY:
-        _empty(engine, first, last, Level(level), request[_FIELDS], answer)
+    elif isinstance(survey, Flush):
+        _flush(engine, first, last, survey.level, answer)
+    elif isinstance(survey, Empty):
+        _empty(engine, first, last, survey.level, survey.database, answer)
     elif engine.store.when_open(
-        _to_look_at(engine, request), lambda: perform(engine, request, answer), is_full=False
+        _to_look_at(engine, survey), lambda: perform(engine, survey, answer), is_full=False
     ):
-        answer(_LOOKS[what](engine, first, last, *request[4:]))
+        answer(_LOOKS[type(survey)](engine, survey))
 
 
-def _to_look_at(engine: Engine, request: list[Any]) -> list[int]:
+def _to_look_at(engine: Engine, survey: Survey) -> list[int]:
     """Return the slots whose keys are read."""
-    what, first, last = request[:3]
-    if what == COUNT and engine.table.view.partitioner.ring_size == SLOTS and not engine.store.is_numbered:
+    first, last = survey.first, survey.last
+    is_counted = engine.table.view.partitioner.ring_size == SLOTS and not engine.store.is_numbered
+    if isinstance(survey, CountKeys) and is_counted:
         return []
-    if what == SCAN:
-        return list(_slots_from(engine, first, last, request[4]))
+    if isinstance(survey, Scan):
+        return list(_slots_from(engine, first, last, survey.cursor))
     return engine.store.filled(_slots(engine, first, last))
 
 
@@ -136,22 +132,25 @@ def _live_names(
             yield name, kind
 
 
-def _keys(engine: Engine, first: int, last: int, pattern: bytes, database: int = 0) -> list[bytes]:
-    matches = compile_glob(pattern).fullmatch
+def _keys(engine: Engine, survey: ListKeys) -> list[bytes]:
+    first, last, database = survey.first, survey.last, survey.database
+    matches = compile_glob(survey.pattern).fullmatch
     slots = _slots(engine, first, last)
     names = (name for slot in slots for name, _ in _live_names(engine, slot, first, last, database))
     return [key for key in map(key_of, names) if matches(key)]
 
 
-def _count(engine: Engine, first: int, last: int, database: int = 0) -> int:
+def _count(engine: Engine, survey: CountKeys) -> int:
+    first, last, database = survey.first, survey.last, survey.database
     slots = _slots(engine, first, last)
     if engine.table.view.partitioner.ring_size == SLOTS:
         return engine.store.count_in(database, slots, engine.turn.now_ms)
     return sum(1 for slot in slots for _ in _live_names(engine, slot, first, last, database))
 
 
-def _random(engine: Engine, first: int, last: int, database: int = 0) -> list[bytes]:
+def _random(engine: Engine, survey: RandomKey) -> list[bytes]:
     """Return a random key of the stretch in a list, or an empty list."""
+    first, last, database = survey.first, survey.last, survey.database
     rng = engine.keyspace.rng
     for slot in sorted(_slots(engine, first, last), key=lambda slot: rng.random()):
         names = [name for name, _ in _live_names(engine, slot, first, last, database)]
@@ -160,25 +159,17 @@ def _random(engine: Engine, first: int, last: int, database: int = 0) -> list[by
     return []
 
 
-def _scan(
-    engine: Engine,
-    first: int,
-    last: int,
-    cursor: int,
-    count: int,
-    pattern: bytes | None,
-    wanted: bytes | None,
-    database: int = 0,
-) -> list[Any]:
-    """Return [next cursor, or None at the end of the stretch; the keys found; how many keys were read]."""
-    cursor = cursor >> FINE_BITS << FINE_BITS
+def _scan(engine: Engine, survey: Scan) -> ScanPage:
+    first, last, database = survey.first, survey.last, survey.database
+    count, pattern, wanted = survey.count, survey.pattern, survey.type
+    cursor = survey.cursor >> FINE_BITS << FINE_BITS
     partitioner = engine.table.view.partitioner
     matches = compile_glob(pattern).fullmatch if pattern is not None else None
     found: list[bytes] = []
     looked = 0
     slots = _slots_from(engine, first, last, cursor)
     if not slots:  # the ring has changed, and the cursor is behind this part of it
-        return [None, found, looked]
+        return ScanPage(None, found, looked)
     for slot in slots:
         base = slot << PLACE_BITS
         names = _live_names(engine, slot, first, last, database)
@@ -186,14 +177,14 @@ def _scan(
         before = -1
         for place, key, kind in sorted([entry for entry in placed if entry[0] >= cursor]):
             if looked >= count and place != before:
-                return [place, found, looked]
+                return ScanPage(place, found, looked)
             before = place
             looked += 1
             if (wanted is None or kind.lower().encode() == wanted) and (matches is None or matches(key)):
                 found.append(key)
     if slots[-1] >= partitioner.slot_of_position(last):
-        return [None, found, looked]
-    return [slots[-1] + 1 << PLACE_BITS, found, looked]
+        return ScanPage(None, found, looked)
+    return ScanPage(slots[-1] + 1 << PLACE_BITS, found, looked)
 
 
 def _flush(engine: Engine, first: int, last: int, level: Level, answer: Answer) -> None:
@@ -237,7 +228,12 @@ def _empty(engine: Engine, first: int, last: int, level: Level, database: int, a
         Emptying(engine, store.filled(_slots(engine, first, last)), names, level, answer).go_on()
 
 
-_LOOKS: dict[bytes, Callable[..., Any]] = {KEYS: _keys, COUNT: _count, RANDOM: _random, SCAN: _scan}
+_LOOKS: dict[type[Survey], Callable[..., Any]] = {
+    ListKeys: _keys,
+    CountKeys: _count,
+    RandomKey: _random,
+    Scan: _scan,
+}
 
 
 _A_TURN = 500

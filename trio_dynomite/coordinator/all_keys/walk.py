@@ -14,18 +14,16 @@ from attrs import define, evolve, field, frozen
 
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.model import Level
 from trio_dynomite.peers.batch import Waiter, partly_done
 from trio_dynomite.peers.link import LOST, Link
 from trio_dynomite.peers.peer import Liveness, Peer
+from trio_dynomite.protocol.calls import Empty, Flush, Survey
 from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
 
-SURVEY_HOPS = -1
-"""Marks a survey in a RUN frame, in the field that has the hops of a command."""
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
 
@@ -73,16 +71,15 @@ class Walk:
     """A walk under way: surveys one stretch after the other, and combines the answers."""
 
     engine: Engine
-    what: bytes
-    """The name of the survey."""
-    args: list[Any]
-    level: Level
-    """The write level of a flush."""
+    survey_of: Callable[[int, int], Survey]
+    """Makes the survey from a first to a last position."""
     stretches: Iterator[Stretch]
     fold: Callable[[Any], bool]
     """Takes the answer for a stretch. False ends the walk."""
     finish: Callable[[], bytes]
     """Returns the reply at the end of the walk."""
+    is_flush: bool = False
+    """Whether it deletes keys."""
     waiter: Waiter | None = None
     stretch: Stretch | None = None
     tried: list[Peer] = field(factory=list)
@@ -90,11 +87,6 @@ class Walk:
     has_begun: bool = False
     """Whether one stretch is done."""
     _deadline_s: float = 0.0
-
-    @property
-    def is_flush(self) -> bool:
-        """Whether it deletes keys."""
-        return self.what in survey.FLUSHES
 
     def start(self, waiter: Callable[[], Waiter]) -> bytes | None:
         """Start the walk. Return the reply if one turn and this node were enough, else None: it comes
@@ -117,8 +109,9 @@ class Walk:
         if stretch.route.is_retired:
             self._cut_again(stretch)
             return
+        request = self.survey_of(stretch.first, stretch.last)
         if self._is_ours(stretch.route):
-            survey.perform(self.engine, self._request(stretch), self._surveyed_here)
+            survey.perform(self.engine, request, self._surveyed_here)
             return
         link = self._find(stretch.route)
         if link is None and self._may_wait(stretch.route):
@@ -129,12 +122,12 @@ class Walk:
                 error(f"NOREPLICAS no replica of positions {stretch.first} to {stretch.last} can answer")
             )
             return
-        request, until_s = self._request(stretch), 0.0
-        if self.is_flush:  # one that came late would take along what was written since
+        until_s = 0.0
+        if isinstance(request, Flush | Empty):  # one that came late would take along what was written since
             until_s = self.engine.turn.mono_s + self.engine.deadlines.patience_s
             if link.peer.takes_groups:
-                request.append(link.peer.clock.at(until_s))
-        link.run([0, int(self.level), 2, SURVEY_HOPS, request], self._surveyed, until_s)
+                request.until_ms = link.peer.clock.at(until_s)
+        link.ask(request, self._surveyed, until_s)
 
     def _cut_again(self, stretch: Stretch) -> None:
         """Cut the stretch by the new ring."""
@@ -147,9 +140,6 @@ class Walk:
         return route.is_primary or any(
             peer.is_open or peer.liveness is Liveness.LIMBO for peer in route.copies
         )
-
-    def _request(self, stretch: Stretch) -> list[Any]:
-        return [self.what, stretch.first, stretch.last, int(self.level), *self.args]
 
     def _is_ours(self, route: Route) -> bool:
         return route.is_ready if self.is_flush else route.serves

@@ -24,6 +24,7 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, ask
 from trio_dynomite.errors import CommandError
 from trio_dynomite.peers.link import LOST
+from trio_dynomite.protocol.calls import Block, Queued
 from trio_dynomite.protocol.replies import NULL_ARRAY, error
 
 if TYPE_CHECKING:
@@ -181,22 +182,21 @@ class Blocked(Request):
 
     def _attempt_there(self, stake: Stake, primary: Peer) -> None:
         stake.peer, stake.is_asking = primary, True
-        levels = [int(self.read_level), int(self.write_level)]
-        values = [stake.token, stake.number, *levels, self.resp, stake.args]
-        self.engine.blocking.ask(primary, values, lambda value, clock: self._answered(stake, value, clock))
+        call = Block(stake.token, stake.number, self.read_level, self.write_level, self.resp, stake.args)
+        self.engine.blocking.ask(primary, call, lambda value, clock: self._answered(stake, value, clock))
 
     def _answered(self, stake: Stake, value: Any, clock: int) -> None:
         stake.is_asking = False
         if value is LOST:
             stake.peer = None
             self.finish(error("UNKNOWN a connection ended while the command was tried; it may have happened"))
-        elif value is None or value[0] == b"moved":
+        elif value is None:
             stake.peer = None
             self._moved(stake)
-        elif value[0] == b"done":
-            self._done_there(stake, value[1], clock)
+        elif not isinstance(value, Queued):
+            self._done_there(stake, value, clock)
         else:
-            stake.number, stake.args = value[1], value[2]
+            stake.number, stake.args = value.number, value.args
             self._queued(stake)
 
     def _done_there(self, stake: Stake, reply: bytes, clock: int) -> None:

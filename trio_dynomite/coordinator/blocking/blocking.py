@@ -23,8 +23,7 @@ from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.blocking.blocked import Blocked, is_nothing
 from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, WaitingRoom
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
-from trio_dynomite.model import Level
-from trio_dynomite.peers.broadcast import MESSAGE_HOPS
+from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
@@ -34,7 +33,6 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.acceptor import Acceptor
     from trio_dynomite.peers.peer import Peer
 
-BLOCK, READY, LEAVE = b"block", b"ready", b"leave"
 _UNBLOCKED = error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 
 
@@ -53,9 +51,9 @@ class Blocking:
 
     def __attrs_post_init__(self) -> None:
         broadcasts = self.engine.broadcasts
-        broadcasts.late[BLOCK] = self._on_block
-        broadcasts.late[READY] = self._on_ready
-        broadcasts.late[LEAVE] = self._on_leave
+        broadcasts.listen_late(Block, self._on_block)
+        broadcasts.listen_late(Ready, self._on_ready)
+        broadcasts.listen_late(Leave, self._on_leave)
 
     @property
     def is_quiet(self) -> bool:
@@ -144,60 +142,58 @@ class Blocking:
         for blocked in list(self.blocked.values()):
             blocked.reroute()
 
-    def ask(self, peer: Peer, values: list[Any], answer: Callable[[Any, int], None]) -> None:
+    def ask(self, peer: Peer, call: Block, answer: Callable[[Any, int], None]) -> None:
         """Try a command on another node, within the request timeout."""
         assert peer.link is not None
         until_s = self.engine.turn.mono_s + self.engine.deadlines.patience_s
         if peer.takes_groups:
-            values.append(peer.clock.at(until_s))
-        fields = [0, 0, 2, MESSAGE_HOPS, [BLOCK, values]]
-        peer.link.run(fields, lambda value, clock=0: answer(value, clock), until_s)
+            call.until_ms = peer.clock.at(until_s)
+        peer.link.ask(call, lambda value, clock=0: answer(value, clock), until_s)
 
     def leave(self, peer: Peer, token: int) -> None:
         """Remove a command from the queues of another node."""
         if peer.is_open:
-            self.engine.broadcasts.send(peer, LEAVE, [token], lambda answer: None)
+            self.engine.broadcasts.send(peer, Leave(token))
 
-    def _on_ready(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
+    def _on_ready(self, acceptor: Acceptor, call: Ready, answer: Callable[[Any], None]) -> None:
         answer(1)
         peer = acceptor.peer
         assert peer is not None
         for blocked in list(self.blocked.values()):
             for stake in blocked.stakes:
-                if stake.token == values[0] and stake.peer is peer:
+                if stake.token == call.waiter_id and stake.peer is peer:
                     blocked.attempt(stake)
                     return
-        self.leave(peer, values[0])
+        self.leave(peer, call.waiter_id)
 
     # Commands of other nodes that wait here
 
-    def _on_block(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
-        token, number, read_level, write_level, resp, args, *until_ms = values
+    def _on_block(self, acceptor: Acceptor, call: Block, answer: Callable[[Any], None]) -> None:
+        token, number, args, until_ms = call.waiter_id, call.number, call.args, call.until_ms
         row = find(args)
         assert row is not None
         keys = row.keys(args)
         if acceptor.is_closed or not self.engine.store.when_here(
-            keys, lambda: self._on_block(acceptor, values, answer)
+            keys, lambda: self._on_block(acceptor, call, answer)
         ):
             return
         route = self.engine.table.of_key(keys[0])
         was_held = self._dequeue(acceptor, token)
-        if not route.may_block or (until_ms and until_ms[0] <= self.engine.turn.steady_ms):
-            answer([b"moved"])
+        if not route.may_block or (until_ms is not None and until_ms <= self.engine.turn.steady_ms):
+            answer(None)
             return
         # The reply is None if this node is no longer primary for the keys.
-        done = ReplyTo(lambda reply: answer([b"moved"] if reply is None else [b"done", reply]))
-        levels = (Level(read_level), Level(write_level))
-        attempt = Request(self.engine, row, args, *levels, resp, None, done)
+        terms = (call.read_level, call.write_level, call.resp)
+        attempt = Request(self.engine, row, args, *terms, None, ReplyTo(answer))
         reply = self.run(row, args, route, attempt)
         if reply is BLOCKED or (number and reply is not None and is_nothing(self.engine, row, args, reply)):
             number = number or self.room.next_number()
             entry = QueueEntry(number, keys, partial(self._call, acceptor, token), row.name == "xreadgroup")
             self._of_peers[acceptor, token] = entry
             self.enqueue(entry)
-            answer([b"queued", entry.number, self.resolved(row, args)])
+            answer(Queued(entry.number, self.resolved(row, args)))
         elif reply is not None:
-            answer([b"done", reply])
+            answer(reply)
         if was_held is not None:
             self._call_next(was_held)
 
@@ -215,12 +211,12 @@ class Blocking:
         assert peer is not None
         if peer.is_open:
             self._of_peers[acceptor, token].held_until_s = self.engine.turn.mono_s + HOLD_S
-            self.engine.broadcasts.send(peer, READY, [token], lambda answer: None)
+            self.engine.broadcasts.send(peer, Ready(token))
         return False
 
-    def _on_leave(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
+    def _on_leave(self, acceptor: Acceptor, call: Leave, answer: Callable[[Any], None]) -> None:
         answer(1)
-        self._drop(acceptor, values[0])
+        self._drop(acceptor, call.waiter_id)
 
     def _drop(self, acceptor: Acceptor, token: int) -> None:
         entry = self._dequeue(acceptor, token)

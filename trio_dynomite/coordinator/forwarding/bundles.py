@@ -17,7 +17,7 @@ from attrs import define, field
 from trio_dynomite.coordinator.forwarding.parts import Replies, run_each
 from trio_dynomite.coordinator.forwarding.pipeline import Client, Group, hear
 from trio_dynomite.model import Level
-from trio_dynomite.peers.link import LATE
+from trio_dynomite.peers.link import LATE, NO_LANE
 from trio_dynomite.peers.packed import raw
 from trio_dynomite.protocol.replies import error
 
@@ -87,9 +87,7 @@ class Sent:
             self._take_apart(None)  # it went away in this very turn
             return
         engine.forwarded += len(requests)
-        peer.link.serve(
-            (*_terms(self.bundle), requests, 0, 0, False), self._answered, self.deadline_s, writes=True
-        )
+        peer.link.serve(_terms(self.bundle), requests, NO_LANE, self._answered, self.deadline_s, writes=True)
 
     def _answered(self, replies: Any, clock: int = 0) -> None:
         if self.is_waiting:

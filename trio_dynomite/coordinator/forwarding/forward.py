@@ -16,17 +16,15 @@ from trio_dynomite.coordinator.requests.internal_commands import AS
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
 from trio_dynomite.coordinator.requests.request import Request, run_late
 from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.link import LOST
+from trio_dynomite.peers.link import LOST, NO_LANE
 from trio_dynomite.peers.peer import Liveness, Peer
+from trio_dynomite.protocol.calls import Command
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
-
-_PASSED_ON = 1
-"""In the hops of a RUN frame: a node without GROUPS may forward the request once more."""
 
 
 @define(eq=False)
@@ -146,16 +144,12 @@ class Forward(Request):
         self.tried.append(peer)
         link, until_s = peer.link, self.deadline_s
         assert link is not None
+        terms = (self.read_level, self.write_level, self.resp)
         if peer.takes_groups:
-            place = (lane.number, lane.again, lane.is_held) if self.is_ordered else (0, 0, False)
-            group = (self.read_level, self.write_level, self.resp, [self.args], *place)
-            link.serve(group, self._answered, until_s, writes=self.row.write)
+            place = (lane.number, lane.again, lane.is_held) if self.is_ordered else NO_LANE
+            link.serve(terms, [self.args], place, self._answered, until_s, writes=self.row.write)
         else:
-            fields = [int(self.read_level), int(self.write_level), self.resp, _PASSED_ON, self.args]
-            link.run(fields, self._answered_alone, until_s if self.row.write else 0.0)
-
-    def _answered_alone(self, reply: Any, clock: int = 0) -> None:
-        self._answered(reply if reply is LOST or reply is None else [reply], clock)
+            link.ask(Command(*terms, self.args), self._answered, until_s if self.row.write else 0.0)
 
     def _answered(self, replies: Any, clock: int = 0) -> None:
         if not self.is_waiting:

@@ -124,7 +124,7 @@ class Group:
         self.deadline_s = self.pipeline.send(self)
         terms = (client.read_level, client.write_level, client.resp)
         place = (lane.number, lane.again, lane.is_held)
-        peer.link.serve((*terms, self.requests, *place), self._answered, self.deadline_s, writes=True)
+        peer.link.serve(terms, self.requests, place, self._answered, self.deadline_s, writes=True)
 
     def _answered(self, replies: Any, clock: int = 0) -> None:
         if self.is_waiting:

@@ -21,6 +21,7 @@ from attrs import define, field
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, may_grow
 from trio_dynomite.data.record import EXPIRES, Record, is_live
+from trio_dynomite.protocol.calls import KeysRead
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.accesses import Accesses
 from trio_dynomite.storage.contract import SLOTS
@@ -257,7 +258,6 @@ class Eviction:
         return None if is_kept or not is_live(record, self.turn.now_ms) else record
 
 
-_USED = b"used"
 _EVERY_S = 1.0
 
 
@@ -272,7 +272,7 @@ class RemoteReads:
     _next_s: float = 0.0
 
     def __attrs_post_init__(self) -> None:
-        self.broadcasts.listeners[_USED] = self._heard
+        self.broadcasts.listen(KeysRead, self._heard)
 
     def tick(self) -> None:
         """Send the keys that were read here to their primaries, once a second."""
@@ -287,13 +287,13 @@ class RemoteReads:
             if primary is not None and primary.is_open:
                 by_peer.setdefault(primary, []).append(key)
         for peer, its_keys in by_peer.items():
-            self.broadcasts.send(peer, _USED, its_keys, lambda answer: None)
+            self.broadcasts.send(peer, KeysRead(its_keys))
 
-    def _heard(self, keys: list[Any]) -> int:
+    def _heard(self, read: KeysRead) -> int:
         store, accesses = self.keyspace.store, self.keyspace.accesses
         if accesses is None:
             return 1
-        for key in keys:
+        for key in read.keys:
             record = store.get(store.slot_of(key), key)
             if is_live(record, self.turn.now_ms):
                 accesses.use(key, record)

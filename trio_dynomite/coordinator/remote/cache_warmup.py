@@ -77,7 +77,7 @@ class CacheWarmup:
             nonlocal left
             left -= 1
             if answer is not LOST:
-                store.learned += self.replica.merge_records(answer[0])
+                store.learned += self.replica.merge_records(answer.effects)
             if not left:
                 then()
                 store.unpin(keys)

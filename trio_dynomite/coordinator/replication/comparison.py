@@ -169,7 +169,7 @@ class Comparison:
         if answer is LOST:
             self._fail(f"{self.level.name}: a replica went away during a repair")
             return
-        self.engine.replica.merge_records(answer[0])
+        self.engine.replica.merge_records(answer.effects)
         self._one_less(self._send_back)
 
     def _send_back(self) -> None:

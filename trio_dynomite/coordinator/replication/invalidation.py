@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.peers.link import LOST
+from trio_dynomite.protocol.calls import Follow, KeysWritten
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.parking import Parking
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.link import Link
     from trio_dynomite.peers.peer import Peer
 
-FOLLOW, WROTE = b"follow", b"wrote"
 FLUSHED = b""
 """Among the written keys, it means that any key may have changed."""
 
@@ -46,8 +46,8 @@ class Invalidation:
     """Nodes that missed a report: the next one says that any key may have changed."""
 
     def __attrs_post_init__(self) -> None:
-        late = self.broadcasts.late
-        late[FOLLOW], late[WROTE] = self._on_follow, self._on_wrote
+        self.broadcasts.listen_late(Follow, self._on_follow)
+        self.broadcasts.listen(KeysWritten, self._on_wrote)
 
     def look(self, *, is_wanted: bool) -> None:
         """Ask the nearest nodes for writes to the keys that are not here, or stop if no client needs them."""
@@ -60,25 +60,25 @@ class Invalidation:
             return
         for peer in self.followed.keys() - wanted.keys():
             if peer.is_open:
-                self.broadcasts.send(peer, FOLLOW, [False], _ignore)
+                self.broadcasts.send(peer, Follow(is_wanted=False))
         before, self.followed = self.followed, wanted
         for peer, link in wanted.items():
             if before.get(peer) is not link:
-                self.broadcasts.send(peer, FOLLOW, [True], _ignore)
+                self.broadcasts.send(peer, Follow(is_wanted=True))
         if before:
             self.on_written([FLUSHED])
 
-    def _on_wrote(self, acceptor: Acceptor, keys: list[bytes], answer: Callable[[Any], None]) -> None:
-        answer(1)
+    def _on_wrote(self, written: KeysWritten) -> int:
         if self.followed:
-            self.on_written(keys)
+            self.on_written(written.keys)
+        return 1
 
     # Peers that follow this node's writes
 
-    def _on_follow(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
+    def _on_follow(self, acceptor: Acceptor, call: Follow, answer: Callable[[Any], None]) -> None:
         answer(1)
         written = self.written_keys
-        if values[0]:
+        if call.is_wanted:
             self._followers.add(acceptor)
             written.listeners.add(self._notify)
             written.listen()
@@ -103,7 +103,7 @@ class Invalidation:
         of_key = self.table.of_key
         keys = [key for key in dict.fromkeys(written) if not key or peer not in of_key(key).copies]
         if keys and peer.is_open:
-            self.broadcasts.send(peer, WROTE, keys, answered)
+            self.broadcasts.send(peer, KeysWritten(keys), answered)
         elif keys:
             self._miss(acceptor)
 
@@ -122,7 +122,3 @@ class Invalidation:
         self._followers.discard(acceptor)
         if not self._followers:
             self.written_keys.listeners.discard(self._notify)
-
-
-def _ignore(answer: Any) -> None:
-    """Ignore the answer."""

@@ -16,7 +16,7 @@ from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.model import Level
 from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.link import LOST, Link
+from trio_dynomite.peers.link import LOST, NO_LANE, Link
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
@@ -67,8 +67,8 @@ class QuorumRead(Comparison):
         self.has_asked_primary = True
         self.engine.forwarded += 1
         self.engine.written_keys.read_elsewhere(self.row, self.args)
-        group = (self.level, self.level, self.resp, [self.args], 0, 0, False)
-        link.serve(group, self._primary_answered, self.deadline_s, writes=False)
+        terms = (self.level, self.level, self.resp)
+        link.serve(terms, [self.args], NO_LANE, self._primary_answered, self.deadline_s, writes=False)
 
     def _primary_answered(self, replies: Any, clock: int = 0) -> None:
         if self.is_over:

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.peers.batch import Batch
+from trio_dynomite.protocol.calls import WaitForReplicas
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.parking import Parking
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
     from trio_dynomite.peers.broadcast import Broadcasts
     from trio_dynomite.turn import Turn
 
-WAIT = b"wait"
 _ANY = 1 << 31
 """Reported by a node that is primary for no replicated key."""
 
@@ -38,7 +38,7 @@ class Acknowledgements:
     parking: Parking
 
     def __attrs_post_init__(self) -> None:
-        self.broadcasts.late[WAIT] = self._asked
+        self.broadcasts.listen_late(WaitForReplicas, self._asked)
 
     def wait(self, need: int, timeout_s: float, answer: Callable[[int], None]) -> None:
         """Wait until `need` replicas have all writes of this datacenter. Pass the number to `answer`."""
@@ -53,13 +53,12 @@ class Acknowledgements:
             # A node of another datacenter, or an older one, returns no number.
             counted(min([number for number in answers if type(number) is int], default=_ANY))
 
-        self.broadcasts.send_all(WAIT, [self.node.datacenter, need, timeout_s], heard)
+        self.broadcasts.send_all(WaitForReplicas(self.node.datacenter, need, timeout_s), heard)
         self._wait_here(need, timeout_s, counted)
 
-    def _asked(self, acceptor: Acceptor, values: list[Any], answer: Callable[[Any], None]) -> None:
-        datacenter, need, timeout_s, *_ = values
-        if datacenter == self.node.datacenter:
-            self._wait_here(need, timeout_s, answer)
+    def _asked(self, acceptor: Acceptor, call: WaitForReplicas, answer: Callable[[Any], None]) -> None:
+        if call.datacenter == self.node.datacenter:
+            self._wait_here(call.need, call.timeout_s, answer)
         else:
             answer(None)
 

@@ -11,11 +11,12 @@ from typing import TYPE_CHECKING, Any
 from trio_dynomite.commands.patterns import pattern_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer
 from trio_dynomite.server.answers.answer import Answer, help_answer
 from trio_dynomite.server.deferred import ask_everybody
 from trio_dynomite.server.names import refuse_too_many
-from trio_dynomite.server.pubsub import PUBLISH, PUBSUB, SPUBLISH, PubSub, push_message
+from trio_dynomite.server.pubsub import PubSub, push_message
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
@@ -83,20 +84,24 @@ def _changes(session: Session, word: bytes, change: Change, names: Iterable[byte
 def publish(session: Session, args: list[bytes]) -> bytes | None:
     """PUBLISH channel message: how many subscribers got it, on all nodes that are up."""
     receivers = session.server.pubsub.publish(args[1], args[2])
-    return ask_everybody(session, PUBLISH, args[1:], lambda others: integer(receivers + sum(others)))
+    return ask_everybody(session, Publish(args[1], args[2]), lambda others: integer(receivers + sum(others)))
 
 
 def spublish(session: Session, args: list[bytes]) -> bytes | None:
     """SPUBLISH shardchannel message: like PUBLISH."""
     receivers = session.server.pubsub.publish_to_shard(args[1], args[2])
-    return ask_everybody(session, SPUBLISH, args[1:], lambda others: integer(receivers + sum(others)))
+    return ask_everybody(
+        session, PublishToShard(args[1], args[2]), lambda others: integer(receivers + sum(others))
+    )
 
 
 def _ask(session: Session, question: list[bytes], finish: Callable[[list[list[Any]]], bytes]) -> bytes | None:
     ours = session.server.pubsub.ask(*question)
     if session.share is not None:  # cluster clients ask every primary, and add up
         return finish([ours])
-    return ask_everybody(session, PUBSUB, question, lambda others: finish([ours, *others]))
+    return ask_everybody(
+        session, AskPubSub(question[0], question[1:]), lambda others: finish([ours, *others])
+    )
 
 
 def _names(session: Session, args: list[bytes]) -> bytes | None:

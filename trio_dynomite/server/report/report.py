@@ -15,6 +15,7 @@ from trio_dynomite import __version__, logs
 from trio_dynomite.commands.table import find
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import AskReport
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.redaction import REDACTED
 from trio_dynomite.server.report.events import Event, events_of
@@ -28,7 +29,6 @@ if TYPE_CHECKING:
     from trio_dynomite.server.statistics.history import Point
     from trio_dynomite.server.statistics.slowlog import SlowEntry
 
-REPORT = b"report"
 NO_PRIMARY = -1
 _SLOW, _KEY_CHARACTERS = 10, 64
 
@@ -105,10 +105,10 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
 def listen(server: Server) -> None:
     """Answer requests for the report from now on."""
 
-    def answer(values: list[Any]) -> Any:
-        return msgspec.to_builtins(report_of(server, with_standings=bool(values and values[0])))
+    def answer(call: AskReport) -> Any:
+        return msgspec.to_builtins(report_of(server, with_standings=call.with_standings))
 
-    server.engine.broadcasts.listeners[REPORT] = answer
+    server.engine.broadcasts.listen(AskReport, answer)
 
 
 def read_report(answer: Any) -> Report | None:

@@ -10,8 +10,9 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.calls import Repair
 from trio_dynomite.protocol.replies import bulk, integer, mapping
-from trio_dynomite.repair.anti_entropy import REPAIR, AntiEntropy
+from trio_dynomite.repair.anti_entropy import AntiEntropy
 from trio_dynomite.server.deferred import ask_everybody
 from trio_dynomite.topology.partitioner import SLOT_COUNT
 
@@ -36,7 +37,7 @@ def repair(session: Session, args: list[bytes]) -> bytes | None:
     if slots and not 0 <= slots[0] <= slots[1] < SLOT_COUNT:
         raise CommandError(f"ERR Invalid slots: 0 <= first <= last <= {SLOT_COUNT - 1}")
     own = session.server.engine.repair.repair(range(slots[0], slots[1] + 1) if slots else None)
-    return ask_everybody(session, REPAIR, slots, lambda counts: integer(own + sum(counts)))
+    return ask_everybody(session, Repair(*slots), lambda counts: integer(own + sum(counts)))
 
 
 def _status(session: Session) -> list[tuple[bytes, bytes]]:

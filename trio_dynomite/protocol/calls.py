@@ -1,0 +1,414 @@
+"""The calls in a RUN frame, and their answers: commands, surveys of keys, and calls about the node itself.
+
+Fields travel as in `messages.py`. An entry of the frame was made for commands; the other calls are marked by
+negative hops, and begin with their name. A node answers None to a call that it does not know.
+"""
+
+from __future__ import annotations
+
+from typing import Any, ClassVar, Self
+
+from trio_dynomite.errors import ProtocolError
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.messages import Fields, RunEntry, checked
+
+_COMMAND_HOPS, _SURVEY_HOPS, _NODE_HOPS = 1, -1, -2
+_RESP = 2
+
+
+class Call(Fields):
+    """Something that a node asks of a peer."""
+
+    answer_form: ClassVar[Any] = None
+    """The type of its answer, if that is an array with named fields."""
+
+    def entry(self, number: int) -> RunEntry:
+        """Pack the call."""
+        raise NotImplementedError
+
+    @classmethod
+    def read_answer(cls, value: Any) -> Any:
+        """Unpack an answer. Raises one of `frames.MISTAKES`."""
+        is_typed = cls.answer_form is not None and isinstance(value, list)
+        return checked(value, cls.answer_form) if is_typed else value
+
+
+class Command(Call):
+    """A command for a node without `Ability.GROUPS`, which may forward it once more, or from such a node."""
+
+    read_level: Level
+    write_level: Level
+    resp: int
+    args: list[bytes]
+
+    def entry(self, number: int) -> RunEntry:
+        """Pack the command."""
+        return RunEntry(number, self.read_level, self.write_level, self.resp, _COMMAND_HOPS, self.args)
+
+    @classmethod
+    def read_answer(cls, value: Any) -> list[bytes] | None:
+        """Return the reply like that of a group with one request."""
+        return None if value is None else [value]
+
+
+# Surveys (`coordinator/all_keys/`)
+
+
+class Survey(Call):
+    """Work on the keys between two ring positions, inclusive. An error is answered as an encoded reply."""
+
+    name: ClassVar[bytes]
+    first: int
+    last: int
+    level: Level
+
+    def entry(self, number: int) -> RunEntry:
+        """Pack the survey."""
+        args = [self.name, *self.sent_fields()]
+        return RunEntry(number, Level.DC_ONE, self.level, _RESP, _SURVEY_HOPS, args)
+
+
+class ListKeys(Survey):
+    """KEYS: asks for the keys that match."""
+
+    name = b"keys"
+    pattern: bytes
+    database: int = 0
+
+
+class CountKeys(Survey):
+    """DBSIZE: asks for the number of keys."""
+
+    name = b"count"
+    database: int = 0
+
+
+class RandomKey(Survey):
+    """RANDOMKEY: asks for a list with one key, or an empty one."""
+
+    name = b"random"
+    database: int = 0
+
+
+class ScanPage(Fields):
+    """Answers `Scan`."""
+
+    cursor: int | None
+    """None at the end of the stretch."""
+    keys: list[bytes]
+    looked: int | None = None
+    """How many keys were read. Nodes without `Ability.GROUPS` leave it out."""
+
+
+class Scan(Survey):
+    """One step of SCAN."""
+
+    name, answer_form = b"scan", ScanPage
+    cursor: int
+    count: int
+    pattern: bytes | None
+    type: bytes | None
+    database: int = 0
+
+
+class Flush(Survey):
+    """FLUSHALL: deletes all keys."""
+
+    name = b"flush"
+    until_ms: int | None = None
+    """A time of the receiver's steady clock, after which it must not run."""
+
+
+class Empty(Survey):
+    """FLUSHDB: deletes the keys of one database. The answer is OK, or the first slot that is left."""
+
+    name = b"empty"
+    database: int
+    until_ms: int | None = None
+
+
+# Calls about the node (`peers/broadcast.py`)
+
+
+class NodeCall(Call):
+    """A call that is not routed by a key."""
+
+    name: ClassVar[bytes]
+    has_rest: ClassVar[bool] = False
+    """The last field is a list, whose items follow the other fields."""
+
+    def entry(self, number: int) -> RunEntry:
+        """Pack the call."""
+        values = self.sent_fields()
+        if self.has_rest:
+            values = (*values[:-1], *values[-1])
+        return RunEntry(number, Level.DC_ONE, Level.DC_ONE, _RESP, _NODE_HOPS, [self.name, values])
+
+    @classmethod
+    def read(cls, values: list[Any]) -> Self:
+        """Unpack the call."""
+        if cls.has_rest:
+            fixed = len(cls.__struct_fields__) - 1
+            values = [*values[:fixed], values[fixed:]]
+        return checked(values, cls)
+
+    @classmethod
+    def write_answer(cls, answer: Any) -> Any:
+        """Pack an answer."""
+        return answer
+
+
+class Queued(Fields):
+    """Answers `Block`: there is nothing to take, and the command waits."""
+
+    number: int
+    """Its place in the queues."""
+    args: list[bytes]
+    """The arguments for the next attempt."""
+
+
+class Block(NodeCall):
+    """Tries a blocking command at its primary. The answer is its reply, `Queued`, or None if it did not
+    run."""
+
+    name = b"block"
+    waiter_id: int
+    number: int
+    """Its place in the queues; 0 at the first attempt."""
+    read_level: Level
+    write_level: Level
+    resp: int
+    args: list[bytes]
+    until_ms: int | None = None
+    """A time of the receiver's steady clock, after which it must not run."""
+
+    @classmethod
+    def write_answer(cls, answer: bytes | Queued | None) -> list[Any]:
+        """Pack an answer."""
+        if isinstance(answer, Queued):
+            return [b"queued", *answer.sent_fields()]
+        return [b"moved"] if answer is None else [b"done", answer]
+
+    @classmethod
+    def read_answer(cls, value: Any) -> bytes | Queued | None:
+        """Unpack an answer."""
+        if value is None or value[0] == b"moved":
+            return None
+        return checked(value[1], bytes) if value[0] == b"done" else checked(value[1:], Queued)
+
+
+class Ready(NodeCall):
+    """Calls a blocking command that waits at the sender."""
+
+    name = b"ready"
+    waiter_id: int
+
+
+class Leave(NodeCall):
+    """Removes a blocking command from its queues."""
+
+    name = b"leave"
+    waiter_id: int
+
+
+class WaitForReplicas(NodeCall):
+    """WAIT: asks a primary how many replicas have its writes."""
+
+    name = b"wait"
+    datacenter: str
+    need: int
+    timeout_s: float
+
+
+class KeysRead(NodeCall):
+    """Sends a primary the keys that were read on another node, for eviction."""
+
+    name, has_rest = b"used", True
+    keys: list[bytes]
+
+
+class Follow(NodeCall):
+    """Starts or stops `KeysWritten`."""
+
+    name = b"follow"
+    is_wanted: bool
+
+
+class KeysWritten(NodeCall):
+    """Reports writes to a node without a copy, whose clients cache the keys."""
+
+    name, has_rest = b"wrote", True
+    keys: list[bytes]
+
+
+class Share(NodeCall):
+    """Sends entries of a map that all nodes share. Each topic defines the form of its entries."""
+
+    name = b"common"
+    topic: bytes
+    entries: list[Any]
+
+
+class AllShared(NodeCall):
+    """Follows the `Share` of every topic on a new connection."""
+
+    name = b"all told"
+
+
+class Publish(NodeCall):
+    """PUBLISH: the answer is the number of receivers."""
+
+    name = b"publish"
+    channel: bytes
+    message: bytes
+
+
+class PublishToShard(Publish):
+    """SPUBLISH."""
+
+    name = b"spublish"
+
+
+class AskPubSub(NodeCall):
+    """PUBSUB: asks for a node's part of the reply."""
+
+    name, has_rest = b"pubsub", True
+    subcommand: bytes
+    names: list[bytes]
+
+
+class KeyEvents(NodeCall):
+    """Keyspace events to publish."""
+
+    name, has_rest = b"events", True
+    letters: bytes
+    """K, E or both."""
+    events: list[bytes]
+    """Event, key, event, key…"""
+
+
+class NotifyClasses(NodeCall):
+    """Sets `notify-keyspace-events` on a node that does not share it as a topic."""
+
+    name = b"notify"
+    letters: bytes
+
+
+class AskReport(NodeCall):
+    """Asks for a node's report to the admin port (`server/report/`)."""
+
+    name = b"report"
+    with_standings: bool
+
+
+class KnownMembers(Fields):
+    """Answers `ExchangeMembers`."""
+
+    digest: int
+    members: list[bytes]
+    """Empty if the digests are equal."""
+
+
+class ExchangeMembers(NodeCall):
+    """Compares the members that two nodes know."""
+
+    name, answer_form = b"members", KnownMembers
+    digest: int
+    members: list[bytes]
+
+
+class MembersChanged(NodeCall):
+    """Spreads news about members."""
+
+    name, has_rest = b"members that changed", True
+    members: list[bytes]
+
+
+class Repair(NodeCall):
+    """CLUSTER REPAIR NOW, for some slots or for all. The answer is the number of comparisons."""
+
+    name = b"repair"
+    first_slot: int | None = None
+    last_slot: int | None = None
+
+
+class Branch(Fields):
+    """A group of slots that differs."""
+
+    number: int
+    digests: list[int]
+    """Of each of its slots."""
+
+
+class CompareBranches(NodeCall):
+    """Anti-entropy sends the digest of each group of slots."""
+
+    name, has_rest, answer_form = b"branches", True, list[Branch]
+    digests: list[int]
+
+
+class AskSlotDigests(NodeCall):
+    """Anti-entropy asks for the digests of some slots."""
+
+    name, has_rest = b"slots", True
+    slots: list[int]
+
+
+class SlotKeys(Fields):
+    """What a node has in one slot."""
+
+    slot: int
+    floor: bytes
+    cutoff: bytes
+    digests: list[int]
+    """A key's hash, its digest, the next key's hash…"""
+
+
+class SlotDifference(Fields):
+    """How the answering node's slot differs from `SlotKeys`."""
+
+    slot: int
+    floor: bytes
+    cutoff: bytes
+    effects: Any
+    """Its records that differ."""
+    weight: int
+    wanted: list[int]
+    """The hashes of the keys whose records it needs."""
+    is_complete: bool
+
+
+class CompareKeys(NodeCall):
+    """Anti-entropy sends the digests of the keys in some slots."""
+
+    name, has_rest, answer_form = b"keys", True, list[SlotDifference]
+    slots: list[SlotKeys]
+
+
+class RaiseCutoff(NodeCall):
+    """Ends a round of tombstone collection."""
+
+    name = b"cutoff"
+    cutoff: bytes
+    slots: list[int]
+
+
+def _subclasses(base: Any) -> list[Any]:
+    return [form for child in base.__subclasses__() for form in (child, *_subclasses(child))]
+
+
+_SURVEYS: dict[bytes, type[Survey]] = {form.name: form for form in _subclasses(Survey)}
+_NODE_CALLS: dict[bytes, type[NodeCall]] = {form.name: form for form in _subclasses(NodeCall)}
+
+
+def read_call(entry: RunEntry) -> Command | Survey | NodeCall | None:
+    """Unpack a call; None if it is of a newer version. Raises one of `frames.MISTAKES`."""
+    if not entry.args:
+        raise ProtocolError("a call without a name")
+    if entry.hops == _SURVEY_HOPS:
+        survey = _SURVEYS.get(entry.args[0])
+        return None if survey is None else checked(entry.args[1:], survey)
+    if entry.hops == _NODE_HOPS:
+        call = _NODE_CALLS.get(entry.args[0])
+        return None if call is None else call.read(entry.args[1])
+    return Command(entry.read_level, entry.write_level, entry.resp, entry.args)

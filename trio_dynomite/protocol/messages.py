@@ -1,0 +1,398 @@
+"""The messages that nodes exchange: one class for each kind of frame (`frames.py`).
+
+A message is a MessagePack array of its fields, in order. Released nodes read these arrays, so a new field
+goes to the end and has a default. Last fields that have their default are not sent, and unknown last fields
+are ignored.
+
+The node that opened a connection sends the requests; the other one sends the answers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, ClassVar, TypeVar
+
+import msgspec
+from attrs import frozen
+from msgspec.structs import astuple
+
+from trio_dynomite.errors import ProtocolError
+from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.frames import Kind, encode_body, frame
+
+T = TypeVar("T")
+
+
+class Fields(msgspec.Struct, array_like=True):
+    """Named fields that travel as an array."""
+
+    def sent_fields(self) -> tuple[Any, ...]:
+        """Return the fields, without the last ones that have their default."""
+        fields = astuple(self)
+        for default in reversed(self.__struct_defaults__):
+            if fields[-1] != default:
+                break
+            fields = fields[:-1]
+        return fields
+
+
+def checked(value: Any, form: type[T]) -> T:
+    """Convert a decoded value to `form`. Raises ProtocolError."""
+    try:
+        return msgspec.convert(value, form)
+    except msgspec.ValidationError as mistake:
+        raise ProtocolError(f"malformed {form.__name__}: {mistake}") from None
+
+
+class Message(Fields):
+    """The body of a frame."""
+
+    kind: ClassVar[Kind]
+
+    def encoded(self) -> bytes:
+        """Return the whole frame."""
+        return frame(self.kind, encode_body(self.sent_fields() if self.__struct_defaults__ else self))
+
+
+# Connections
+
+
+@frozen
+class Claim:
+    """The identity that a node sends (`peers/identity.py`); the defaults mean an older version."""
+
+    run: int = 0
+    data: int = 0
+    founders: frozenset[int] = frozenset()
+
+    @classmethod
+    def read(cls, identity: Any) -> Claim:
+        """Read the field `identity` of a message. A value of another form is ignored."""
+        if not isinstance(identity, list) or len(identity) < 3:
+            return cls()
+        return cls(*checked(identity[:3], tuple[int, int, frozenset[int]]))
+
+    def packed(self) -> list[Any]:
+        """Return the field `identity` of a message."""
+        return [self.run, self.data, sorted(self.founders)]
+
+
+class Report(Message):
+    """A node's state. Sent alone when its ring has changed: all later answers are based on the new ring."""
+
+    kind = Kind.REPORT
+    state: NodeState
+    now_ms: int
+    view_number: int
+    ring: int
+    has_all_data: bool
+    abilities: int = 0
+    """See `frames.Ability`. Nodes without any send no further fields."""
+    steady_ms: int | None = None
+
+
+class Ping(Report):
+    """A heartbeat."""
+
+    kind = Kind.PING
+    identity: Any = None
+    """Sent if the founders have changed."""
+
+    @classmethod
+    def of(cls, report: Report, identity: Any) -> Ping:
+        """Make a ping with this report."""
+        return cls(*astuple(report), identity=identity)  # type: ignore[misc]
+
+
+class Pong(Report):
+    """Answers `Ping`."""
+
+    kind = Kind.PONG
+
+    @classmethod
+    def of(cls, report: Report) -> Pong:
+        """Make a pong with this report."""
+        return cls(*astuple(report))
+
+
+class Hello(Message):
+    """The first message of a peer: who it is, and the fields of its report."""
+
+    kind = Kind.HELLO
+    protocol: int
+    cluster: str
+    fingerprint: str
+    name: str
+    datacenter: str
+    rack: str
+    state: NodeState
+    now_ms: int
+    view_number: int
+    ring: int
+    has_all_data: bool
+    member: bytes | None = None
+    abilities: int = 0
+    steady_ms: int | None = None
+    identity: Any = None
+
+
+class Welcome(Message):
+    """Accepts a `Hello`, with the fields of a report."""
+
+    kind = Kind.WELCOME
+    name: str
+    state: NodeState
+    now_ms: int
+    view_number: int
+    ring: int
+    has_all_data: bool
+    abilities: int = 0
+    steady_ms: int | None = None
+    identity: Any = None
+
+
+def report_in(greeting: Hello | Welcome) -> Report:
+    """Return the report among the fields of a greeting."""
+    return Report(*[getattr(greeting, name) for name in Report.__struct_fields__])
+
+
+class AskMembers(Message):
+    """Asks a seed for the members, instead of `Hello`."""
+
+    kind = Kind.MEMBERS
+    protocol: int
+    cluster: str
+    fingerprint: str
+    members: list[bytes]
+    """The asking node itself."""
+    identity: Any = None
+
+
+class MemberList(Message):
+    """Answers `AskMembers`; then the connection ends."""
+
+    kind = Kind.MEMBERS
+    name: str
+    members: list[bytes]
+    identity: Any = None
+
+
+class Refuse(Message):
+    """Refuses a caller; then the connection ends."""
+
+    kind = Kind.REFUSE
+    reason: str
+    code: int = 0
+
+
+class Goodbye(Message):
+    """Either node closes the connection in order."""
+
+    kind = Kind.GOODBYE
+    reason: str
+
+
+# Replication
+
+
+class Effects(Fields):
+    """Effects to merge. One encoded body serves all replicas, so they are sent with `frames.effects_head`."""
+
+    origin: int
+    effects: Any
+    token: int
+    relay: bool
+    """The receiver is the gateway of its datacenter, and also sends them to the other racks."""
+
+
+class Ack(Message):
+    """Answers `Effects`."""
+
+    kind = Kind.ACK
+    frames: int
+    """The number of frames merged since the connection began."""
+    rejected: list[int]
+    """Frames that were merged, but do not count towards a consistency level."""
+
+
+class Gap(Message):
+    """Answers `Effects` that had a gap: the node needs the whole records of these keys."""
+
+    kind = Kind.GAP
+    keys: list[bytes]
+
+
+class Digest(Message):
+    """Asks for digests: each of one key, or of several keys together."""
+
+    kind = Kind.DIGEST
+    keys: list[Any]
+
+
+class Digests(Message):
+    """Answers `Digest`, in the same order."""
+
+    kind = Kind.DIGESTS
+    digests: list[int]
+
+
+class Fetch(Message):
+    """Asks for the records of some keys."""
+
+    kind = Kind.FETCH
+    number: int
+    keys: list[bytes]
+
+
+class Records(Message):
+    """Answers `Fetch`."""
+
+    kind = Kind.RECORDS
+    number: int
+    effects: Any
+
+
+class SyncSlots(Message):
+    """Asks for the records of the slots that have other digests."""
+
+    kind = Kind.SYNC
+    number: int
+    slots: list[int]
+    digests: list[int]
+
+
+class SlotLimits(Fields):
+    """The floor and the cutoff of a slot, as packed timestamps."""
+
+    slot: int
+    floor: bytes
+    cutoff: bytes
+
+
+class Slots(Message):
+    """Answers `SyncSlots`, with the node's view of the primaries."""
+
+    kind = Kind.SLOTS
+    number: int
+    compared: int
+    """How many of the slots this page covers."""
+    limits: list[SlotLimits]
+    effects: Any
+    view_number: int
+    primaries: list[str]
+    ring: int
+    unknown_until: bytes = b""
+    """If the asking node joined while this one served, the packed timestamp of that."""
+
+
+# Forwarded requests
+
+
+class GroupEntry(Fields):
+    """Requests of one route, which are answered together."""
+
+    number: int
+    until_ms: int
+    """A time of the receiver's steady clock. The requests must not run after it."""
+    read_level: Level
+    write_level: Level
+    resp: int
+    database: int
+    """Always 0: keys contain their database."""
+    requests: Any
+    """Lists of arguments. With the native core, they stay encoded."""
+    lane: int
+    """The requests of a lane belong to one client and must stay in order; 0: no lane."""
+    again: int
+    """How often requests of the lane came back without having run. After a refusal, the receiver also
+    refuses all later requests of the lane until this number has grown."""
+    may_wait: bool
+    """The request is held until it can run or go to the primary. Later requests of its lane wait, too."""
+
+
+class Groups(Message):
+    """Requests to execute. Needs `Ability.GROUPS`."""
+
+    kind = Kind.GROUPS
+    entries: list[GroupEntry]
+
+
+class AnswerEntry(Fields):
+    """The replies to a group."""
+
+    number: int
+    clock: int
+    """The clock of the group's last effect; 0 if it has none."""
+    replies: Any
+    """None: nothing was executed."""
+
+
+class Answers(Message):
+    """Answers `Groups`."""
+
+    kind = Kind.ANSWERS
+    entries: list[AnswerEntry]
+
+
+class RunEntry(Fields):
+    """A call, as `calls.py` packs it."""
+
+    number: int
+    read_level: Level
+    write_level: Level
+    resp: int
+    hops: int
+    args: list[Any]
+
+
+class Run(Message):
+    """Calls to serve."""
+
+    kind = Kind.RUN
+    entries: list[RunEntry]
+
+
+class Result(Fields):
+    """The answer to a call."""
+
+    number: int
+    value: Any
+    """None: nothing was executed."""
+    clock: int
+    """The clock of the call's last effect; 0 if it has none."""
+
+
+class Results(Message):
+    """Answers `Run`."""
+
+    kind = Kind.RESULTS
+    entries: list[Result]
+
+
+def _by_kind(*forms: type[Message]) -> Mapping[int, type[Message]]:
+    return {int(form.kind): form for form in forms}
+
+
+_REQUESTS = _by_kind(Hello, AskMembers, Ping, Digest, Fetch, SyncSlots, Groups, Run, Goodbye)
+_ANSWERS = _by_kind(
+    Welcome, MemberList, Refuse, Pong, Report, Gap, Digests, Records, Slots, Answers, Results, Goodbye
+)
+_EFFECTS, _RELAY, _ACK = int(Kind.EFFECTS), int(Kind.RELAY), int(Kind.ACK)
+
+
+def read_request(kind: int, fields: list[Any]) -> Fields | None:
+    """Return the message in a frame of the node that opened the connection; None if its kind is unknown.
+
+    Raises one of `frames.MISTAKES`."""
+    if kind == _EFFECTS or kind == _RELAY:  # noqa: SIM109 - on the hot path
+        return Effects(fields[0], fields[1], fields[2], kind == _RELAY)
+    form = _REQUESTS.get(kind)
+    return None if form is None else checked(fields, form)
+
+
+def read_answer(kind: int, fields: list[Any]) -> Fields | None:
+    """Like `read_request`, for a frame of the other node."""
+    if kind == _ACK:  # on the hot path, where a wrong type fails at its first use
+        return Ack(fields[0], fields[1])
+    form = _ANSWERS.get(kind)
+    return None if form is None else checked(fields, form)
