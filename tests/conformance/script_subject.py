@@ -7,6 +7,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK, ZERO, error
 from trio_dynomite.scripting.calls import NOT_ALLOWED, Calls
@@ -41,6 +42,7 @@ class ScriptSubject:
 
     def __attrs_post_init__(self) -> None:
         self.ks.scripts = self.host
+        Executor(self.ks)
 
     def __call__(self, *args: bytes) -> bytes:
         try:

@@ -9,6 +9,7 @@ import msgspec
 from tests.fuzz.spoiling import TEMPTING, fuzz, spoil
 from tests.keyspace import memory_keyspace
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.scripting.calls import Calls
 from trio_dynomite.scripting.host import ScriptHost
 
@@ -43,7 +44,7 @@ WORDS = [
 
 def test_a_script_gets_a_value_or_an_error() -> None:
     host = ScriptHost(calls=Calls(lookup), clock=lambda: 0.0)
-    keyspace = memory_keyspace(scripts=host)
+    keyspace = Executor(memory_keyspace(scripts=host)).keyspace
 
     def read(data: bytes) -> None:
         request = [b"EVAL", DECODERS, b"0", data]

@@ -41,7 +41,7 @@ def while_it_grows(cluster: Simulation, primary: str, act: Callable[[int], None]
 
 
 def repairs(cluster: Simulation) -> int:
-    return sum(node.engine.read_repairs for node in cluster.nodes.values())
+    return sum(node.engine.counters.read_repairs for node in cluster.nodes.values())
 
 
 def add_only_on(cluster: Simulation, names: tuple[str, ...]) -> None:
@@ -116,7 +116,7 @@ def test_the_replica_repairs_if_the_primary_dies_with_the_read() -> None:
     add_only_on(cluster, (primary, second))
     replies: list[bytes] = []
     cluster.call(reader, QUORUM, [b"SCARD", b"k"], replies.append)
-    while not (replies or cluster.nodes[reader].engine.forwarded):
+    while not (replies or cluster.nodes[reader].engine.counters.forwarded):
         cluster.run_for(0.0001)
     assert not replies
     cluster.crash(primary)

@@ -151,10 +151,10 @@ def _pool(server: Server) -> dict[str, int]:
 
     return {
         "client_connections": len(server.sessions),
-        "client_dropped_requests": engine.refused,
+        "client_dropped_requests": engine.counters.refused,
         "dnode_client_connections": len(engine.roster.acceptors),
         "peer_connections": len(peers),
-        "peer_requests": engine.forwarded,
+        "peer_requests": engine.counters.forwarded,
         "peer_request_bytes": server.peer_traffic.sent,
         "peer_response_bytes": server.peer_traffic.received,
         "peer_out_queue_bytes": unsent(near=True),

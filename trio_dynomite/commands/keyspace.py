@@ -9,7 +9,7 @@ both.
 Access to one element costs O(1) or O(log n), unless a method says otherwise.
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, Protocol
 
 Pair = tuple[bytes, bytes]
@@ -206,6 +206,10 @@ class Keyspace(Protocol):
     Every change gets a timestamp, is applied here and recorded as an effect for the other replicas, in order.
     Methods that read a value raise `CommandError("WRONGTYPE …")` if the key has another type.
     """
+
+    @property
+    def call(self) -> Callable[..., bytes]:
+        """Runs a command within the running one, from its row, arguments and protocol."""
 
     @property
     def now_ms(self) -> int:

@@ -18,6 +18,8 @@ from trio_dynomite.coordinator import peer_requests
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.blocking import blocked
 from trio_dynomite.coordinator.blocking.blocking import Blocking
+from trio_dynomite.coordinator.counters import Counters
+from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.coordinator.forwarding import forward
 from trio_dynomite.coordinator.forwarding.parking import Parking
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
@@ -35,16 +37,14 @@ from trio_dynomite.coordinator.routing import changes
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable
 from trio_dynomite.data.effect import last_clock
-from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.peers.batch import Batch, nothing_done
+from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.peers.broadcast import Broadcasts, Common
 from trio_dynomite.peers.replica import Replica
 from trio_dynomite.protocol import replies
 from trio_dynomite.repair.anti_entropy import AntiEntropy
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
@@ -64,7 +64,6 @@ LEAP_MS = 50
 """If the wall clock gains this much on the monotonic one, it leapt or the machine slept: peers are
 notified."""
 EXPIRED_A_TICK = 2000
-_INTERNAL = replies.error("ERR internal error; the node's log tells more")
 
 
 @define(eq=False, repr=False)
@@ -85,6 +84,7 @@ class Engine:
     broadcasts: Broadcasts = field(init=False)
     log: Callable[..., None] = field(init=False)
     sender: Sender = field(init=False)
+    executor: Executor = field(init=False)
     parking: Parking = field(factory=Parking)
     look_at_clock: Callable[[], None] = lambda: None
     """Called before a request with a deadline: begins the turn again if the process was paused."""
@@ -99,16 +99,9 @@ class Engine:
     read_repair: ReadRepair | None = None
     """Compares some reads at DC_ONE, with `repair.read_chance`."""
     read_your_writes: ReadYourWrites = field(factory=ReadYourWrites)
-    refused: int = 0
-    internal_errors: int = 0
-    forwarded: int = 0
-    read_repairs: int = 0
+    counters: Counters = field(factory=Counters)
     expired_keys: int = 0
     """Keys that were found to have expired on this node's copy."""
-    running: Route | None = None
-    """The route of the multi-key command that runs now; a script may use no other."""
-    on_failed: Callable[[Row, str], None] = lambda row, text: None
-    """Called with every command that failed here, and its error message."""
     run_group: Callable[..., int] | None = None
     """Runs requests of one route in the native core, if there is one."""
     _numbers: int = 0
@@ -119,10 +112,11 @@ class Engine:
         self.keyspace, self.store = roster.keyspace, roster.store
         self.replica, self.broadcasts = roster.replica, roster.broadcasts
         self.sender = Sender(self.node, self.turn, self.table, self.deadlines)
+        self.executor = Executor(self.keyspace, self.sender.mark_dirty, self.counters, self.log)
         self.blocking = Blocking(self)
         self.written_keys = WrittenKeys(self.store, self.blocking)
         self.common = Common(self.broadcasts, self.keyspace.clock)
-        self.eviction = Eviction(self.keyspace, self.turn, self.table, self.sender, self.broadcasts)
+        self.eviction = Eviction(self.keyspace, self.turn, self.table, self.executor, self.broadcasts)
         self.repair = AntiEntropy(roster)
         self.disk = FullDisk(roster, self.sender, self.eviction)
         self.acknowledgements = Acknowledgements(
@@ -205,18 +199,8 @@ class Engine:
                 need = route.acks[caller.write_level]
                 if need < 0:
                     return self._write_rarely(route, row, args, caller, need)
-                batch, keyspace = route.batch, self.keyspace
-                if route.is_alone:
-                    keyspace.effects = None
-                else:
-                    keyspace.effects = effects = batch.effects
-                    if not effects:
-                        self.sender.dirty.append(route)
-                keyspace.resp, keyspace.looked = caller.resp, NOT_READ
-                try:
-                    reply = row.handler(keyspace, args)  # type: ignore[misc]
-                except Exception as error:
-                    reply = self._failed(row, error)
+                batch = route.batch
+                reply = self.executor.execute(row, args, caller.resp, route, batch)
                 if self.store.written:
                     self.written_keys.notice()
                 if need == 0 or not reply:
@@ -229,12 +213,7 @@ class Engine:
             if not caller.read_level:
                 if self.read_repair is not None:
                     self.read_repair.sample(route, row, args)
-                keyspace = self.keyspace
-                keyspace.resp, keyspace.looked = caller.resp, None
-                try:
-                    return row.handler(keyspace, args)  # type: ignore[misc]
-                except Exception as error:
-                    return self._failed(row, error)
+                return self.executor.execute(row, args, caller.resp, route)
             return self._quorum_read(route, row, args, caller)
         return self.elsewhere(route, row, args, caller)
 
@@ -244,32 +223,7 @@ class Engine:
         if self.keyspace.wants_events and self.table.of_key(key).is_primary:
             self.keyspace.event(event, key)
 
-    def execute(self, row: Row, args: list[bytes], resp: int) -> bytes:
-        """Run a command on this node's copy now."""
-        keyspace = self.keyspace
-        keyspace.resp, keyspace.looked = resp, NOT_READ if row.write else None
-        try:
-            return row.handler(keyspace, args)  # type: ignore[misc]
-        except Exception as error:
-            return self._failed(row, error)
-
-    def _failed(self, row: Row, error: Exception) -> bytes:
-        """Return the error reply for a refused command, or for an exception in our code."""
-        if isinstance(error, CommandError):
-            self.on_failed(row, str(error))
-            return replies.error(str(error))
-        self.internal_errors += 1
-        self.log("command.failed", command=row.name, error=repr(error))
-        return _INTERNAL
-
     # Writes: this node is the primary
-
-    def write_into(self, batch: Batch, route: Route, row: Row, args: list[bytes], resp: int) -> bytes:
-        """Execute a write and add its effects to `batch`, which is sent at the end of the turn."""
-        if not batch.effects:
-            self.sender.dirty.append(route)
-        self.keyspace.effects = None if route.is_alone else batch.effects
-        return self.execute(row, args, resp)
 
     def _write_rarely(
         self, route: Route, row: Row, args: list[bytes], caller: Caller, need: int
@@ -278,7 +232,7 @@ class Engine:
         if need != VERIFIED or reason is not None:
             if route.is_changing:
                 return forward.until_agreed(self, route, row, args, caller)
-            self.refused += 1
+            self.counters.refused += 1
             return nothing_done(reason or "the level cannot be reached")
         if (full := self.over_limit(caller)) is not None:
             return full
@@ -291,7 +245,7 @@ class Engine:
         if reason is not None:
             if route.is_changing and not self.keyspace.may_block:
                 return forward.until_agreed(self, route, row, args, caller)
-            self.refused += 1
+            self.counters.refused += 1
             return replies.error(f"NOREPLICAS {reason}")
         return self.over_limit(caller) or QuorumRead.start(self, route, row, args, caller)
 
@@ -306,7 +260,7 @@ class Engine:
         """Return an error if too many requests wait, unless this caller waits already."""
         if self.load.has_room or (isinstance(caller, Request) and caller.is_waiting):
             return None
-        self.refused += 1
+        self.counters.refused += 1
         return self.load.refusal()
 
     # Changes

@@ -62,7 +62,7 @@ def _run(
         answer.done(error(f"ERR unknown command '{quoted(args[0])}' on {engine.node.name}"))
         return
     if answer.acceptor.is_full:
-        engine.refused += 1
+        engine.counters.refused += 1
         answer.done(_OVERLOADED)
         return
     before = engine.keyspace.clock.last

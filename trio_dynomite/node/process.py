@@ -247,7 +247,7 @@ class NodeProcess:
         """A handler ran into a mistake of ours; its connection is closed and the others go on."""
         if isinstance(error, NoRoomError):  # no mistake: the node ends for it
             return
-        self.engine.internal_errors += 1
+        self.engine.counters.internal_errors += 1
         log.error("a connection was closed by a mistake in the node", exc_info=error)
 
     # Callbacks

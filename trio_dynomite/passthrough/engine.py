@@ -104,7 +104,7 @@ class Asked:
         if reply is LOST:
             return
         if reply[0] in ERRORS:
-            engine.on_failed(self.row, reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace"))
+            engine.executor.on_failed(self.row, reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace"))
         elif self.row.write and not self.route.is_alone and self.flushes == engine.passthrough.flushes:
             engine.pass_on(self.route, self.row, self.args, reply, self.keys, found)
             engine.answer(self.route, self.row, self.args, reply, self.level, self.waiter)
@@ -176,7 +176,7 @@ class PassthroughEngine(Engine):
             return _NO_LEVEL
         if route.is_changing:
             return forward.until_agreed(self, route, row, args, caller)
-        self.refused += 1
+        self.counters.refused += 1
         return nothing_done(route.write_shortfall[caller.write_level] or "the level cannot be reached")
 
     def _ask(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:

@@ -68,8 +68,7 @@ class Calls:
         """Return the encoded reply to a command of a script, including errors."""
         try:
             row, args = self._allowed(args, readonly)
-            ks.resp = resp
-            return row.handler(ks, args) if row.handler is not None else self.beyond(row, args)
+            return ks.call(row, args, resp) if row.handler is not None else self.beyond(row, args)
         except CommandError as refusal:
             return error(str(refusal))
 

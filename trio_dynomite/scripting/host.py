@@ -222,14 +222,13 @@ class ScriptHost:
         def call(command: list[bytes], resp: int) -> bytes:
             return run(ks, command, resp, readonly=readonly)
 
-        client, may_block = ks.resp, ks.may_block
-        ks.may_block, self.allows_oom = False, flags is not None
+        self.allows_oom = flags is not None
         self._undo = undo = self.begin_undo()
         try:
             with self.calls.within(self.calls.database):
-                reply = machine.run(name, count, args[3:], client, self.time_max_s, call)
+                reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
         finally:
-            ks.resp, ks.may_block, self._extra_s = client, may_block, 0.0
+            self._extra_s = 0.0
         if not (reply.startswith(_STOPPED) and machine.was_stopped):
             return reply
         if undo.is_possible:

@@ -49,7 +49,6 @@ from trio_dynomite.server.statistics.latency import LatencyMonitor
 from trio_dynomite.server.statistics.slowlog import SlowLog
 from trio_dynomite.server.statistics.tallies import Client, Tallies
 from trio_dynomite.server.tracking import TrackingTable
-from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.storage.saving import Saver
 
 if TYPE_CHECKING:
@@ -176,7 +175,7 @@ class Server:
         self.keepalive_s = ceil(self.settings.timeouts.keepalive)
         self.monitors = Monitors(self)
         self.tallies = Tallies(self._was_slow, self._was_slow_together)
-        self.engine.on_failed = lambda row, text: self.tallies.failed(shown_as(row.name), text)
+        self.engine.executor.on_failed = lambda row, text: self.tallies.failed(shown_as(row.name), text)
         self.set_slow()
 
     def set_slow(
@@ -329,7 +328,6 @@ class Server:
 
     def script_runs(self, row: Row, args: list[bytes]) -> None:
         """A script runs a command on this node: it is counted, seen, and what it reads is tracked."""
-        self.engine.keyspace.looked = NOT_READ if row.write else None
         self.tallies.of(row.name).calls += 1
         self.tracking.script_runs(row, args)
         if self.modes & MONITORED:

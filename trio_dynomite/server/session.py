@@ -190,7 +190,7 @@ class Session(Paced):
         last: Row | None = None
         since = size_out = number = 0
         rest: list[list[bytes]] = []
-        timed_s, refused, started = tallies.timed_s, engine.refused, perf_counter()
+        timed_s, refused, started = tallies.timed_s, engine.counters.refused, perf_counter()
         for number, args in enumerate(commands):
             row = row_of(args[0])
             if (
@@ -235,7 +235,7 @@ class Session(Paced):
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
         if out:
             server.durations.answered += len(out)
-            if engine.refused != refused:
+            if engine.counters.refused != refused:
                 tallies.look_for_failures(out)
             self.pipe.write(out[0] if len(out) == 1 else b"".join(out))
         if self.is_closing:
@@ -336,7 +336,7 @@ class Session(Paced):
 
     def _answer(self, row: Row, args: list[bytes]) -> bytes | None:
         if row.handler is not None:
-            return self.server.engine.execute(row, args, self.resp)
+            return self.server.engine.executor.execute(row, args, self.resp)
         self.server.catch_up()
         try:
             return ANSWERS[row.name](self, args)

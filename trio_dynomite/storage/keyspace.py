@@ -83,6 +83,8 @@ class StoreKeyspace(Reads):
     """Bytes of the longest string that a command may make."""
     user: bytes = b""
     """The user whose script runs, if that user's rights are limited."""
+    call: Callable[..., bytes] = field(init=False)
+    """Runs a command within the running one; set by `coordinator/execute.py`."""
     scripts: Any = None
     """The node's script host."""
     on_event: Callable[[str, bytes], None] | None = None

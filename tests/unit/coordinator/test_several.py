@@ -75,7 +75,9 @@ def test_who_stored_what_was_gathered_elsewhere_finds_it(cluster: Simulation) ->
             for args in ([b"SUNIONSTORE", target, first, second], [b"SDIFFSTORE", target, second, first]):
 
                 def look(reply: bytes, engine: Engine = engine, key: bytes = target) -> None:
-                    found.append((reply, engine.execute(lookup([b"SCARD", key]), [b"SCARD", key], 2)))
+                    found.append(
+                        (reply, engine.executor.execute(lookup([b"SCARD", key]), [b"SCARD", key], 2))
+                    )
 
                 cluster.call(name, ONE, args, look)
                 cluster.run_for(0.2)

@@ -8,6 +8,7 @@ from attrs import define
 
 from tests.keyspace import memory_keyspace
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.scripting.calls import Calls
@@ -58,7 +59,7 @@ def clock() -> Clock:
 def make_node(few_slots: None, clock: Clock) -> Callable[..., Node]:
     def make_node(calls: dict[str, Any] | None = None, **more: Any) -> Node:
         host = ScriptHost(calls=Calls(lookup, **(calls or {})), clock=clock, **more)
-        return Node(host, memory_keyspace(scripts=host))
+        return Node(host, Executor(memory_keyspace(scripts=host)).keyspace)
 
     return make_node
 

@@ -60,7 +60,7 @@ def test_info_is_verbatim_text_in_resp3(client: Client) -> None:
 
 def test_stats_count_what_happened(subject: Subject, client: Client) -> None:
     client("PING")
-    subject.engine.forwarded = 3
+    subject.engine.counters.forwarded = 3
     told = facts(client.text("INFO", "stats"))
     assert told["total_commands_processed"] == "2"
     assert told["total_connections_received"] == "1"
@@ -159,7 +159,7 @@ def test_a_set_is_done_whole_or_not_at_all(client: Client) -> None:
 
 
 def test_resetstat_begins_to_count_anew(subject: Subject, client: Client) -> None:
-    subject.engine.read_repairs = subject.server.rejected = 5
+    subject.engine.counters.read_repairs = subject.server.rejected = 5
     assert client("CONFIG", "RESETSTAT") == b"OK"
     told = facts(client.text("INFO", "stats"))
     assert (told["read_repairs"], told["rejected_connections"]) == ("0", "0")

@@ -34,11 +34,11 @@ def test_a_node_whose_room_others_have_taken_refuses_and_counts() -> None:
     stage = Stage()
     engine = stage.subject.engine
     engine.load.waiting_bytes = engine.load.waiting_bytes_max
-    before = engine.refused
+    before = engine.counters.refused
     sent = stage.say(("SET", stage.key_led_by("n2"), "v"))
     assert sent.startswith(b"-OVERLOADED ")
     assert b"limits.request_bytes" in sent
-    assert engine.refused == before + 1
+    assert engine.counters.refused == before + 1
     assert not stage.asked
     assert stage.say(("SET", stage.key_led_by("n1"), "v")) == b"+OK\r\n", "what needs nobody else goes on"
 

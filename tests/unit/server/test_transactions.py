@@ -40,7 +40,7 @@ class Book:
             if self.refusal is not None:
                 return self.refusal
             self.wholes.append([args[0] for _, args in requests])
-            return array([self.engine.execute(row, args, caller.resp) for row, args in requests])
+            return array([self.engine.executor.execute(row, args, caller.resp) for row, args in requests])
 
         return self._answer(caller, act)
 

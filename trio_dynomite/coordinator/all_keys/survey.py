@@ -199,9 +199,7 @@ def _flush(engine: Engine, first: int, last: int, level: Level, answer: Answer) 
         answer(refusal)
         return
     batch = route.direct if level == Level.DC_EACH_SAFE_QUORUM else route.batch
-    if not batch.effects:
-        engine.sender.dirty.append(route)
-    engine.keyspace.effects = None if route.is_alone else batch.effects
+    engine.executor.collect(route, batch)
     slots = _slots(engine, first, last)
     engine.keyspace.flush(slots[0], slots[-1])
     need = route.flush_acks(level)

@@ -340,7 +340,7 @@ def submit(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes
     assert row.blocking is not None
     routes = routes_of(engine, row, args)
     if not routes:
-        return engine.execute(row, args, caller.resp)
+        return engine.executor.execute(row, args, caller.resp)
     try:
         timeout_s = row.blocking(args)
     except CommandError:

@@ -72,14 +72,10 @@ class Blocking:
 
     def run(self, row: Row, args: list[bytes], route: Route, caller: Caller) -> bytes | None:
         """Try a command; this node is the primary. Return BLOCKED if there is nothing to take."""
-        keyspace = self.engine.keyspace
-        keyspace.may_block = True
-        try:
+        with self.engine.executor.blocking():
             if row.write or not caller.read_level:
                 return self.engine.submit_to(route, row, args, caller)
-            reply = self.engine.execute(row, args, caller.resp)
-        finally:
-            keyspace.may_block = False
+            reply = self.engine.executor.execute(row, args, caller.resp, route)
         if reply is BLOCKED or is_error(reply):
             return reply
         # There is something to read: a quorum must stand for it, as for any other read.

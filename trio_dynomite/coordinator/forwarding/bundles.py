@@ -38,7 +38,7 @@ def send(engine: Engine, core: Core) -> None:
         if bundle.need > 0:
             bundle.route.batch.waiting.append((bundle.need, Kept(core, bundle), b""))
         elif not engine.load.has_room:
-            engine.refused += len(bundle.requests)
+            engine.counters.refused += len(bundle.requests)
             core.answer(bundle, engine.load.refusal())
         elif bundle.is_away:
             Sent(engine, core, bundle).send()
@@ -86,7 +86,7 @@ class Sent:
         if peer is None or not peer.is_open or peer.link is None:
             self._take_apart(None)  # it went away in this very turn
             return
-        engine.forwarded += len(requests)
+        engine.counters.forwarded += len(requests)
         peer.link.serve(_terms(self.bundle), requests, NO_LANE, self._answered, self.deadline_s, writes=True)
 
     def _answered(self, replies: Any, clock: int = 0) -> None:

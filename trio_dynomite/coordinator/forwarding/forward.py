@@ -80,7 +80,7 @@ class Forward(Request):
         if may_wait(self.route):
             self.engine.parking.wait(lane)
             return False
-        self.engine.refused += 1
+        self.engine.counters.refused += 1
         self.done(refusal(self.route, self.row, self))
         return True
 
@@ -133,7 +133,7 @@ class Forward(Request):
     # With another node
 
     def _send(self, lane: Lane, peer: Peer) -> None:
-        self.engine.forwarded += 1
+        self.engine.counters.forwarded += 1
         if not self.row.write and self.route.is_replica and not self.route.serves:
             self.engine.written_keys.read_elsewhere(self.row, self.args)
         self.is_ordered = self.row.write or lane.under_way > 0
@@ -193,7 +193,7 @@ def submit(
         and not may_wait(route)
         and (route.primary is None if row.write else not route.readers())
     ):
-        engine.refused += 1
+        engine.counters.refused += 1
         return refusal(route, row, caller)
     wait(engine, route, row, args, caller, blocks=blocks)
     return None

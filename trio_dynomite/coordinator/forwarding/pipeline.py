@@ -120,7 +120,7 @@ class Group:
         lane.number = lane.number or engine.next_number()
         self.size, self.is_waiting = size, True
         engine.load.begin(size)
-        engine.forwarded += len(self.requests)
+        engine.counters.forwarded += len(self.requests)
         self.deadline_s = self.pipeline.send(self)
         terms = (client.read_level, client.write_level, client.resp)
         place = (lane.number, lane.again, lane.is_held)

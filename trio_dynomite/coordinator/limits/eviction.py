@@ -29,7 +29,7 @@ from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.usage import Usage
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.replication.sending import Sender
+    from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.peers.broadcast import Broadcasts
     from trio_dynomite.peers.peer import Peer
@@ -59,7 +59,7 @@ class Eviction:
     keyspace: StoreKeyspace
     turn: Turn
     table: RouteTable
-    sender: Sender
+    executor: Executor
     broadcasts: Broadcasts
     is_limited: bool = False
     """`maxmemory` is set, or storage cannot write: `FullDisk` is asked before writes."""
@@ -190,9 +190,7 @@ class Eviction:
     def _evict(self, key: bytes) -> None:
         keyspace = self.keyspace
         route = self.table.of_key(key)
-        if not route.is_alone and not route.batch.effects:
-            self.sender.dirty.append(route)
-        keyspace.effects = None if route.is_alone else route.batch.effects
+        self.executor.collect(route, route.batch)
         keyspace.delete(key)
         self.evicted += 1
         if keyspace.wants_events:

@@ -32,7 +32,9 @@ def submit(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes
         if row.gather is How.NO:
             return CROSS_SLOT
         return Gather.start(engine, row, args, caller)
-    return run_on(engine, routes[0] if routes else None, row, args, caller)
+    if not routes:  # it has no keys, and may use none
+        return engine.executor.execute(row, args, caller.resp)
+    return engine.submit_to(routes[0], row, args, caller)
 
 
 def reads_more_keys(engine: Engine, row: Row, args: list[bytes]) -> bool:
@@ -50,21 +52,9 @@ def routes_of(engine: Engine, keys: list[bytes]) -> list[Route]:
     return list(dict.fromkeys(map(engine.table.of_key, keys)))
 
 
-def run_on(engine: Engine, route: Route | None, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-    """Run a command whose keys all belong to `route`. None: it has no keys, and may use none."""
-    before, engine.running = engine.running, route
-    try:
-        if route is not None:
-            return engine.submit_to(route, row, args, caller)
-        engine.keyspace.effects = None
-        return engine.execute(row, args, caller.resp)
-    finally:
-        engine.running = before
-
-
 def may_touch(engine: Engine, row: Row, args: list[bytes]) -> str | None:
     """Return why a script that runs here may not call this command; None if it may."""
-    if all(engine.table.of_key(key) is engine.running for key in row.keys(args)):
+    if all(engine.table.of_key(key) is engine.executor.route for key in row.keys(args)):
         return _why_patterns_are_refused(engine, row, args)
     return "ERR Attempted to access a non local key in a cluster node"
 

@@ -144,7 +144,7 @@ class Gather(Request):
         engine = self.engine
         with Guests(engine.keyspace, self.guests):
             if self.route is None:
-                return engine.execute(self.row, self.args, self.resp)
+                return engine.executor.execute(self.row, self.args, self.resp)
             return engine.submit_to(self.route, self.row, self.args, caller)
 
 

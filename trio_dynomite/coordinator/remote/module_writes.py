@@ -143,13 +143,12 @@ class ModuleWrite(Request):
         engine, route = self.engine, self.route
         row = evolve(self.row, handler=lambda ks, args: self._apply(ks, outcome))
         if not self.row.write or not route.is_ready or route.term != self.term:
-            engine.keyspace.effects = None
-            engine.execute(row, self.args, self.resp)
+            engine.executor.execute(row, self.args, self.resp)
             return self._unknown("another node may have been primary meanwhile")
         need = route.acks[self.write_level]
         if need == VERIFIED and self._can_verify():
             return VerifiedWrite.start(engine, route, row, self.args, self)
-        reply = engine.write_into(route.batch, route, row, self.args, self.resp)
+        reply = engine.executor.execute(row, self.args, self.resp, route, route.batch)
         if engine.store.written:
             engine.written_keys.notice()
         if need < 0:

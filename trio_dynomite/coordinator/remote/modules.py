@@ -43,7 +43,7 @@ def refuse(engine: FetchingEngine, row: Row, args: list[bytes]) -> bytes | None:
     """Return why this node cannot run such a command, whichever node is primary; None if it can."""
     store = engine.store
     if not isinstance(store, ListedStore) or row.name not in store.module_commands:
-        return engine.execute(row, args, 2)
+        return engine.executor.execute(row, args, 2)
     if not knows_its_keys(row):
         return error(f"ERR the keys of '{row.name}' are known to its module only, so it cannot be routed")
     keys = row.keys(args)
@@ -91,7 +91,7 @@ def _write(engine: FetchingEngine, route: Route, row: Row, args: list[bytes], ca
     if need < 0 and (need != VERIFIED or reason is not None):
         if route.is_changing:
             return forward.until_agreed(engine, route, row, args, caller)
-        engine.refused += 1
+        engine.counters.refused += 1
         return nothing_done(reason or "the level cannot be reached")
     missing = store.missing(row.keys(args))
     if missing:

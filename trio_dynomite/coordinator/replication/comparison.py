@@ -138,7 +138,7 @@ class Comparison:
         self._repair()
 
     def _repair(self) -> None:
-        self.engine.read_repairs += 1
+        self.engine.counters.read_repairs += 1
         self.waiting_for = len(self.differing)
         for peer in self.differing:
             if peer.link is None:

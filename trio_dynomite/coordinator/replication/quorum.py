@@ -54,7 +54,7 @@ class QuorumRead(Comparison):
 
     def answer(self) -> bytes:
         """Run the command on this node's records."""
-        reply = self.engine.execute(self.row, self.args, self.resp)
+        reply = self.engine.executor.execute(self.row, self.args, self.resp, self.route)
         self.seen = self.engine.replica.digest_of(self._what)
         return reply
 
@@ -65,7 +65,7 @@ class QuorumRead(Comparison):
             self._repair()
             return
         self.has_asked_primary = True
-        self.engine.forwarded += 1
+        self.engine.counters.forwarded += 1
         self.engine.written_keys.read_elsewhere(self.row, self.args)
         terms = (self.level, self.level, self.resp)
         link.serve(terms, [self.args], NO_LANE, self._primary_answered, self.deadline_s, writes=False)
@@ -172,7 +172,7 @@ class VerifiedWrite(WriteReply):
             return nothing_done(nobody_to_compare_with(caller.write_level))
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
         batch = route.direct if everywhere else route.batch
-        reply = engine.write_into(batch, route, row, args, caller.resp)
+        reply = engine.executor.execute(row, args, caller.resp, route, batch)
         if not reply:
             return reply
         if not batch.effects:

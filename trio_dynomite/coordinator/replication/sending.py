@@ -39,6 +39,10 @@ class Sender:
     dirty: list[Route] = field(factory=list)
     """Routes with effects to send at the end of the turn."""
 
+    def mark_dirty(self, route: Route) -> None:
+        """Send the batches of `route` at the end of the turn."""
+        self.dirty.append(route)
+
     def end_turn(self) -> None:
         """Send what was written in this turn, except what is better held back."""
         dirty, self.dirty = self.dirty, []

@@ -16,7 +16,6 @@ from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.table import find
 from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.record import DIGEST_MASK, digest, is_live, newest
-from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL_ARRAY, OK, array, bulk, error, integer
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -58,11 +57,7 @@ def _probe(ks: Any, args: list[bytes]) -> bytes:
 
 def _as_user(ks: Any, args: list[bytes]) -> bytes:
     """Run a command of a user with limited rights, so that its script has the same limits."""
-    ks.user = args[1]
-    try:
-        return _run(ks, args[2:])
-    finally:
-        ks.user = b""
+    return _run(ks, args[2:], user=args[1])
 
 
 def _in_database(ks: Any, args: list[bytes]) -> bytes:
@@ -101,14 +96,12 @@ def may_grow(args: list[bytes]) -> bool:
     return any("denyoom" in row.flags for row in rows if row is not None)
 
 
-def _run(ks: Any, args: list[bytes]) -> bytes:
+def _run(ks: Any, args: list[bytes], user: bytes | None = None) -> bytes:
     row = INTERNAL.get(args[0]) or find(args)
     if row is None or row.handler is None:
         return error("ERR this command cannot run in a transaction here")
-    try:
-        return row.handler(ks, args)
-    except CommandError as refusal:
-        return error(str(refusal))
+    reply: bytes = ks.call(row, args, ks.resp, user)
+    return reply
 
 
 def _row(name: str, flags: str, handler: Any, **more: Any) -> Row:

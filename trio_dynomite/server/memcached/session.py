@@ -74,7 +74,7 @@ class MemcachedSession(Paced):
         queue, engine, service = self._queue, self.server.engine, self.service
         counts: dict[bytes, int] = {}
         watch = self.server.modes and self.server.modes & (MONITORED | TIMED)
-        size, refused, started = 0, engine.refused, perf_counter()
+        size, refused, started = 0, engine.counters.refused, perf_counter()
         for number, request in enumerate(commands):
             if (waits_for := self._must_wait_for(request)) is not None:
                 self._put_off(commands[number:], waits_for)
@@ -88,9 +88,9 @@ class MemcachedSession(Paced):
                     self._put_off(commands[number + 1 :])
                     break
                 continue
-            if engine.refused != refused:
+            if engine.counters.refused != refused:
                 self.server.tallies.look_for_failures([reply])
-                refused = engine.refused
+                refused = engine.counters.refused
             reply = spoken(reply)
             if queue:
                 queue.append(Place(self, reply))

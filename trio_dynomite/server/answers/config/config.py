@@ -80,8 +80,8 @@ def config_resetstat(session: Session, args: list[bytes]) -> bytes:
     server.peer_traffic.received = server.peer_traffic.sent = 0
     engine.keyspace.hits = engine.keyspace.misses = 0
     engine.eviction.evicted = engine.expired_keys = 0
-    engine.refused = engine.forwarded = engine.internal_errors = 0
-    engine.read_repairs = engine.replica.gaps_filled = 0
+    engine.counters.refused = engine.counters.forwarded = engine.counters.internal_errors = 0
+    engine.counters.read_repairs = engine.replica.gaps_filled = 0
     return OK
 
 

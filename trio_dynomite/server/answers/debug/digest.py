@@ -73,7 +73,7 @@ class Digest:
     def _add(self, keys: list[bytes]) -> None:
         row, records = lookup([b"DUMP", b""]), self.engine.store.records[self._slot]
         for key in keys:
-            dumped = self.engine.execute(row, [b"DUMP", key], 2)
+            dumped = self.engine.executor.execute(row, [b"DUMP", key], 2)
             if dumped != b"$-1\r\n":
                 content = b"%b\0%d\0" % (key, records[key][EXPIRES]) + canonical(dumped)
                 self._digest ^= int.from_bytes(hashlib.sha1(content).digest())

@@ -1,0 +1,111 @@
+"""Execute commands on this node's copy. Every command in Python runs here, also within scripts and
+transactions.
+
+A command's function gets only the keyspace and the arguments. So this is the one place that tells the
+keyspace on which terms the command runs: protocol, user, whether it may block, and where its effects go.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.coordinator.counters import Counters
+from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol import replies
+from trio_dynomite.storage.reads import NOT_READ
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.peers.batch import Batch
+    from trio_dynomite.storage.keyspace import StoreKeyspace
+
+_INTERNAL = replies.error("ERR internal error; the node's log tells more")
+
+
+@define(eq=False)
+class Executor:
+    """Runs the commands on one keyspace."""
+
+    keyspace: StoreKeyspace
+    on_dirty: Callable[[Route], None] = lambda route: None
+    """Called with a route before the first effect of a batch."""
+    counters: Counters = field(factory=Counters)
+    log: Callable[..., None] = lambda event, **facts: None
+    on_failed: Callable[[Row, str], None] = lambda row, text: None
+    """Called with every request that failed here, and its error message."""
+    route: Route | None = field(default=None, init=False)
+    """The route of the running command; a script may use no other."""
+    _is_nested: bool = field(default=False, init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.keyspace.call = self.call
+
+    def execute(
+        self, row: Row, args: list[bytes], resp: int, route: Route | None = None, batch: Batch | None = None
+    ) -> bytes:
+        """Run a command now, and return its reply.
+
+        A write adds its effects to `batch`, which belongs to `route`. Without a route, it is not replicated.
+        """
+        keyspace = self.keyspace
+        keyspace.resp = resp
+        keyspace.looked = NOT_READ if row.write else None
+        self.route = route
+        if route is None:
+            if not self._is_nested:
+                keyspace.effects = None
+        elif batch is not None:
+            self.collect(route, batch)
+        try:
+            return row.handler(keyspace, args)  # type: ignore[misc]
+        except Exception as error:
+            return self._failed(row, error)
+
+    def collect(self, route: Route, batch: Batch) -> None:
+        """Add the effects of the next changes to `batch`, which is sent at the end of the turn."""
+        if route.is_alone:
+            self.keyspace.effects = None
+        else:
+            self.keyspace.effects = effects = batch.effects
+            if not effects:
+                self.on_dirty(route)
+
+    def call(self, row: Row, args: list[bytes], resp: int, user: bytes | None = None) -> bytes:
+        """Run a command within the running one, whose route and effects it shares. It never blocks.
+
+        `user`: the user whose limits apply to its script; None: the same as before."""
+        keyspace = self.keyspace
+        outer = keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested
+        keyspace.may_block, self._is_nested = False, True
+        if user is not None:
+            keyspace.user = user
+        try:
+            return self.execute(row, args, resp, self.route)
+        finally:
+            keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested = outer
+
+    @contextmanager
+    def blocking(self) -> Iterator[None]:
+        """Let commands reply with BLOCKED if there is nothing to take."""
+        self.keyspace.may_block = True
+        try:
+            yield
+        finally:
+            self.keyspace.may_block = False
+
+    def _failed(self, row: Row, error: Exception) -> bytes:
+        """Return the error reply for a refused command, or for an exception in our code."""
+        if isinstance(error, CommandError):
+            if not self._is_nested:
+                self.on_failed(row, str(error))
+            return replies.error(str(error))
+        if self._is_nested:
+            raise error  # it ends the whole script or transaction
+        self.counters.internal_errors += 1
+        self.log("command.failed", command=row.name, error=repr(error))
+        return _INTERNAL
