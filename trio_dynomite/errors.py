@@ -52,7 +52,7 @@ class CommandError(DynomiteError):
 
 
 class SnapshotError(DynomiteError):
-    """A snapshot cannot be read; the text says why."""
+    """A snapshot cannot be read or written; the text says why."""
 
 
 class MigrationError(DynomiteError):

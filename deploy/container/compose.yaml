@@ -11,7 +11,7 @@ x-node: &node
     context: ../..
     dockerfile: deploy/container/Dockerfile
   restart: unless-stopped
-  stop_grace_period: 15s # longer than timeouts.stop
+  stop_grace_period: 15m # longer than timeouts.stop and the last snapshot
   read_only: true
   tmpfs: /tmp
   cap_drop: [ALL]

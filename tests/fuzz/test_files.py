@@ -16,11 +16,12 @@ from trio_dynomite.errors import ConfigError
 from trio_dynomite.hints import block
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.storage import snapshot
+from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.rocksdb.summaries import SUMMARIES
-from trio_dynomite.storage.snapshotter import FILE, restored
+from trio_dynomite.storage.snapshotter import restored
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.disk import SimFolder
 from trio_dynomite.testing.soundness import unsound
@@ -99,7 +100,7 @@ def test_a_snapshot_is_loaded_whole_or_not_at_all(tmp_path: Path) -> None:
     told: list[str] = []
 
     def read(data: bytes) -> None:
-        (tmp_path / FILE).write_bytes(data)
+        (tmp_path / SNAPSHOT).write_bytes(data)
         store = restored(
             tmp_path,
             lambda: in_memory(PARTITIONER),

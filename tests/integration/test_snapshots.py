@@ -44,6 +44,20 @@ def test_a_lone_node_has_what_it_saved(make_cluster: MakeCluster, tmp_path: Path
     assert (tmp_path / node.name / "snapshot.damaged").read_bytes() == b"something else"
 
 
+def test_last_snapshot_has_no_time_limit_and_its_failure_is_an_error(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
+    (node,) = make_cluster({"dc1": [1]}, saving(tmp_path) | {"timeouts": {"stop": "1ms"}})
+    node.command("SET", "key", "value")
+    assert node.stop() == 0
+    again(node)
+    assert node.command("GET", "key") == b"value"
+
+    (tmp_path / node.name / "snapshot.tmp").mkdir()
+    assert node.stop() == 1
+    assert "the last snapshot was not written" in node.log_text()
+
+
 def test_an_old_snapshot_is_only_the_beginning(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = make_cluster(None, saving(tmp_path))
     late, *others = cluster

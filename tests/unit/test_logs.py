@@ -104,9 +104,9 @@ def test_events_that_need_an_operator_are_warnings_with_the_next_step(stream: io
     logs.configure("n", "warning", stream)
 
     log_event("snapshot.made")
-    log_event("snapshot.given_up")
+    log_event("memcached.flush_failed")
 
-    assert stream.getvalue().partition(" ")[2] == 'n warning snapshot.given_up todo="raise timeouts.stop"\n'
+    assert stream.getvalue().partition(" ")[2] == 'n warning memcached.flush_failed todo="repeat flush_all"\n'
 
 
 def test_the_manual_explains_these_events() -> None:

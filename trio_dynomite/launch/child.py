@@ -45,6 +45,8 @@ class Child:
         while not self.stop.is_set():
             started_at = trio.current_time()
             returncode = await self._run_once()
+            if self.stop.is_set() and returncode == exits.FAILED:
+                self.code = exits.FAILED
             if self.stop.is_set() or not self._crashed(returncode):
                 return
             ran_s = trio.current_time() - started_at

@@ -16,6 +16,7 @@ from trio_dynomite.config.nodes import NodeSettings, listening_address
 from trio_dynomite.config.security import MAKE_SECRET
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.launch import exits
+from trio_dynomite.storage.folder import is_saving
 
 _LOOK_AGAIN_S = 1.0
 _WHOLE_LOG, _PROBLEMS = "info", "warning"
@@ -160,6 +161,7 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
     supervisor = Supervisor(
         commands={node.name: child_command(options, node.name) for node in local},
         grace_s=settings.timeouts.stop,
+        is_saving=partial(is_saving, settings.storage.path),
         on_all_ready=greet,
         on_ready_again=lambda name, pid: say(f"{name} serves again (process {pid})"),
     )

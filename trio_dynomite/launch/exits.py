@@ -3,7 +3,7 @@
 CLEAN = 0
 """It stopped in order, on request."""
 FAILED = 1
-"""A node crashed too often, or did not stop in time."""
+"""A node crashed too often, did not stop in time, or could not write its last snapshot."""
 NO_ROOM = 3
 """A disk was full at the start. A restart succeeds once there is space."""
 MISUSE = 2

@@ -3,10 +3,11 @@
 A node stops after SIGINT or SIGTERM, or when its supervisor has ended. To notice the latter, it watches a
 pipe. Linux's own mechanism (PR_SET_PDEATHSIG) watches the thread that started the child, not the process. The
 first reason to stop sets the `stop` event, and gives the node `timeouts.stop` seconds. After that time, or
-after a second signal, the node is cancelled. All of this also works while the node starts. After SIGHUP, it
-reloads its configuration.
+after a second signal, the node is cancelled. A node with snapshots has as much time as its last one takes.
+All of this also works while the node starts. After SIGHUP, it reloads its configuration.
 """
 
+import math
 import os
 import signal
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator
@@ -122,7 +123,8 @@ async def run(
         parent_fd: A pipe whose other end is closed when the supervisor ends.
         reload: Called after SIGHUP."""
     service = Service.of(os.environ) if parent_fd is None else Service()
-    stopper = Stopper(grace_s=settings.timeouts.stop, service=service)
+    has_snapshots = bool(settings.of_node(name).storage.snapshot_every)
+    stopper = Stopper(grace_s=math.inf if has_snapshots else settings.timeouts.stop, service=service)
     with (
         trio.open_signal_receiver(*SIGNALS) as signals,
         trio.open_signal_receiver(signal.SIGHUP) as hangups,
@@ -139,7 +141,7 @@ async def run(
                     await serve(settings, name, stop=stopper.stop, task_status=ready)
                 if stopper.scope.cancelled_caught:
                     log.warning("stopped before it had finished")
-                code = exits.CLEAN
+                code = exits.FAILED if stopper.scope.cancelled_caught and has_snapshots else exits.CLEAN
             except Exception as error:
                 code = report(error)
             watchers.cancel_scope.cancel()

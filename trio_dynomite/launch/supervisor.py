@@ -1,9 +1,9 @@
 """The supervisor runs all nodes of this machine, each in its own process.
 
 It stops after a signal, if a node finds the configuration invalid at its first start, or when no node is
-running. To stop, it sends SIGTERM to every node, waits, and finally sends SIGKILL. If one node has crashed
-too often, the others keep running, because a cluster works without one of its nodes. SIGHUP is passed on to
-all nodes.
+running. To stop, it sends SIGTERM to every node, waits, and finally sends SIGKILL, but not while a node
+writes its snapshot. If one node has crashed too often, the others keep running, because a cluster works
+without one of its nodes. SIGHUP is passed on to all nodes.
 """
 
 import os
@@ -36,6 +36,8 @@ class Supervisor:
     """Called once, with the process ids of all nodes, when all have become ready."""
     on_ready_again: Callable[[str, int], None] = lambda name, pid: None
     """Called with name and process id when a restarted node has become ready after that."""
+    is_saving: Callable[[str], bool] = lambda name: False
+    """Whether the node with this name is writing a snapshot."""
     new_backoff: Callable[[], Backoff] = field(default=lambda: Backoff(rng=Random()))
     stop: trio.Event = field(factory=trio.Event, init=False)
     children: list[Child] = field(factory=list, init=False)
@@ -53,7 +55,8 @@ class Supervisor:
                 async with trio.open_nursery() as watchers:
                     watchers.start_soon(self._watch_signals, signals)
                     watchers.start_soon(self._pass_on, hangups)
-                    watchers.start_soon(self._kill_stragglers)
+                    for child in self.children:
+                        watchers.start_soon(self._kill_straggler, child)
                     async with trio.open_nursery() as nodes:
                         for child in self.children:
                             nodes.start_soon(child.keep_running)
@@ -98,8 +101,11 @@ class Supervisor:
             for child in self.children:
                 child.reload()
 
-    async def _kill_stragglers(self) -> None:
+    async def _kill_straggler(self, child: Child) -> None:
         await self.stop.wait()
         await trio.sleep(self.grace_s + KILL_MARGIN_S)
-        for child in self.children:
-            child.kill()
+        if self.is_saving(child.name):
+            while self.is_saving(child.name):
+                await trio.sleep(KILL_MARGIN_S)
+            await trio.sleep(self.grace_s + KILL_MARGIN_S)  # to free its memory and end
+        child.kill()

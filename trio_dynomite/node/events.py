@@ -29,7 +29,7 @@ WARNINGS = {
     "hints.damaged": _CHECK_DISK,
     "hints.log_failed": _CHECK_DISK,
     "snapshot.failed": _CHECK_DISK,
-    "snapshot.given_up": "raise timeouts.stop",
+    "snapshot.given_up": "send only one signal to stop a node",
     "snapshot.refused": "check cluster.partitioner and the disk",
     "backup.failed": _CHECK_DISK,
     "memcached.flush_failed": "repeat flush_all",

@@ -25,6 +25,7 @@ from trio_dynomite.node.engine_factory import fingerprint_of
 from trio_dynomite.peers.identity import UNPROVEN
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.server.listener import endpoint
+from trio_dynomite.storage.folder import is_saving
 from trio_dynomite.topology.partitioner import make
 
 MARGIN_S = 3.0
@@ -41,6 +42,8 @@ async def wait_free(settings: Settings, name: str, stop: trio.Event) -> None:
     until_s = trio.current_time() + settings.timeouts.stop + MARGIN_S
     is_logged = False
     while not stop.is_set() and (taken := next(_taken(settings, name), None)) is not None:
+        if is_saving(settings.storage.path, name):
+            until_s = trio.current_time() + settings.timeouts.stop + MARGIN_S
         if trio.current_time() >= until_s:
             raise TakenError(f"{taken} is in use: {await _by_whom(settings, name)}")
         if not is_logged:

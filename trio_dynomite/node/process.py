@@ -363,7 +363,10 @@ class NodeProcess:
         """Take no more, finish what is under way, and say goodbye."""
         self.admin.is_stopping = True
         self.listeners.close_clients()
-        await drain(self.engine, self.hub.turn)
+        with trio.move_on_after(self.settings.timeouts.stop) as limit:  # the last snapshot follows anyway
+            await drain(self.engine, self.hub.turn)
+        if limit.cancelled_caught:
+            log.warning("stopped before it had finished")
         self.hub.turn(self.gossip.leave)
 
     def _statistics(self, pauses: collector.Pauses) -> Mapping[str, object]:

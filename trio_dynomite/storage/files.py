@@ -1,12 +1,16 @@
 """Write files atomically: to a temporary file that is synced, then renamed."""
 
 import os
+import time
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
 from typing import BinaryIO
 
 from attrs import define, field
+
+_STALLED_S = 60.0
+"""Long enough for the sync of a large file."""
 
 
 @define(eq=False)
@@ -19,7 +23,7 @@ class WholeFile:
     _file: BinaryIO | None = None
 
     def __attrs_post_init__(self) -> None:
-        self._beside = self.path.with_name(self.path.name + ".tmp")
+        self._beside = _beside(self.path)
 
     def write(self, data: bytes) -> None:
         """Add some bytes."""
@@ -58,6 +62,18 @@ def write_whole(path: Path, parts: Iterable[bytes]) -> int:
     finally:
         file.abort()
     return file.size
+
+
+def is_being_written(path: Path) -> bool:
+    """Whether a process is writing a new file for `path`, and has made progress lately."""
+    try:
+        return time.time() - _beside(path).stat().st_mtime < _STALLED_S
+    except OSError:
+        return False
+
+
+def _beside(path: Path) -> Path:
+    return path.with_name(path.name + ".tmp")
 
 
 def sync_folder(path: Path) -> None:

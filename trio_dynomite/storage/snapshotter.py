@@ -24,10 +24,10 @@ from attrs import define
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.files import WholeFile, write_whole
+from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.saving import Saver
 from trio_dynomite.storage.store import Store
 
-FILE = "snapshot"
 MEMBERS = "members"
 DAMAGED = "snapshot.damaged"
 _SLICE_S = 0.002
@@ -48,7 +48,7 @@ class Snapshotter(Saver):
     _slice_s: float = _SLICE_S
 
     def __attrs_post_init__(self) -> None:
-        path = self.folder / FILE
+        path = self.folder / SNAPSHOT
         if path.exists():
             self.saved_ms = int(path.stat().st_mtime * 1000)
 
@@ -61,7 +61,7 @@ class Snapshotter(Saver):
             "identity": self.store.identity,
             "members": self.store.members,
         }
-        file = WholeFile(self.folder / FILE)
+        file = WholeFile(self.folder / SNAPSHOT)
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
             await self._write(file, snapshot.pieces(self.store, facts))
@@ -70,13 +70,17 @@ class Snapshotter(Saver):
         return {"bytes": file.size}
 
     async def last(self) -> None:
-        """Make the last snapshot before the process ends. No client is served meanwhile."""
+        """Make the last snapshot before the process ends. No client is served meanwhile.
+
+        Raises SnapshotError if it cannot be written."""
         self._slice_s = _LAST_SLICE_S
         try:
             await self.take()
         except trio.Cancelled:
-            self.log("snapshot.given_up", told="there was no time left (timeouts.stop); the one before stays")
+            self.log("snapshot.given_up", told="the node was stopped immediately; the one before stays")
             raise
+        if self.failure is not None:
+            raise SnapshotError(f"the last snapshot was not written, so the one before stays: {self.failure}")
 
     async def _write(self, file: WholeFile, pieces: Iterator[bytes]) -> None:
         while data := self._slice(pieces):
@@ -130,7 +134,7 @@ def _write_members(path: Path, log: Callable[..., None], members: bytes) -> None
 def _loaded(
     folder: Path, make_store: Callable[[], Store], partitioner: str, log: Callable[..., None]
 ) -> Store:
-    path, store = folder / FILE, make_store()
+    path, store = folder / SNAPSHOT, make_store()
     began_s = time.monotonic()
     gc.disable()  # all that is made here stays
     try:

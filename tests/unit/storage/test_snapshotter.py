@@ -11,7 +11,8 @@ import trio
 from tests.unit.storage.snapshot_subject import PARTITIONER, known, small
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.storage import files
-from trio_dynomite.storage.snapshotter import DAMAGED, FILE, MEMBERS, Snapshotter, restored
+from trio_dynomite.storage.folder import SNAPSHOT
+from trio_dynomite.storage.snapshotter import DAMAGED, MEMBERS, Snapshotter, restored
 from trio_dynomite.storage.store import Store
 
 
@@ -56,7 +57,7 @@ async def test_what_was_saved_is_found_again(tmp_path: Path) -> None:
     assert known(store) == known(made.store)
     assert (made.saves, made.failure, made.is_running, events) == (1, None, False, ["snapshot.restored"])
     assert [event for event, _ in notes] == ["snapshot.made"]
-    assert os.listdir(tmp_path / "new") == [FILE]
+    assert os.listdir(tmp_path / "new") == [SNAPSHOT]
     assert snapshotter(tmp_path / "new")[0].saved_ms > 0
 
 
@@ -68,9 +69,9 @@ async def test_without_a_file_a_node_starts_empty_and_says_nothing(tmp_path: Pat
 async def test_a_damaged_one_is_set_aside(tmp_path: Path) -> None:
     made, _ = snapshotter(tmp_path)
     await made.take()
-    data = bytearray((tmp_path / FILE).read_bytes())
+    data = bytearray((tmp_path / SNAPSHOT).read_bytes())
     data[len(data) // 2] ^= 1
-    (tmp_path / FILE).write_bytes(data)
+    (tmp_path / SNAPSHOT).write_bytes(data)
     store, events = again(tmp_path)
     assert (known(store), events) == ({}, ["snapshot.refused"])
     assert (tmp_path / DAMAGED).read_bytes() == bytes(data)
@@ -82,7 +83,7 @@ async def test_one_that_fails_leaves_the_last_and_tells_who_waits(
 ) -> None:
     made, notes = snapshotter(tmp_path)
     await made.take()
-    before = (tmp_path / FILE).read_bytes()
+    before = (tmp_path / SNAPSHOT).read_bytes()
 
     def full(self: files.WholeFile, data: bytes) -> None:
         raise OSError(28, "No space left on device")
@@ -94,8 +95,8 @@ async def test_one_that_fails_leaves_the_last_and_tells_who_waits(
         await made.take()
     assert told == ["[Errno 28] No space left on device"] == [made.failure]
     assert notes[-1][0] == "snapshot.failed"
-    assert (tmp_path / FILE).read_bytes() == before
-    assert os.listdir(tmp_path) == [FILE]
+    assert (tmp_path / SNAPSHOT).read_bytes() == before
+    assert os.listdir(tmp_path) == [SNAPSHOT]
     made.want(told.append)
     await made.take()
     assert told[1:] == [None]
@@ -104,13 +105,13 @@ async def test_one_that_fails_leaves_the_last_and_tells_who_waits(
 async def test_one_that_is_cancelled_leaves_the_last(tmp_path: Path) -> None:
     made, notes = snapshotter(tmp_path)
     await made.take()
-    before = (tmp_path / FILE).read_bytes()
+    before = (tmp_path / SNAPSHOT).read_bytes()
     with trio.CancelScope() as scope:
         scope.cancel()
         await made.last()
     assert scope.cancelled_caught
     assert notes[-1][0] == "snapshot.given_up"
-    assert ((tmp_path / FILE).read_bytes(), os.listdir(tmp_path)) == (before, [FILE])
+    assert ((tmp_path / SNAPSHOT).read_bytes(), os.listdir(tmp_path)) == (before, [SNAPSHOT])
     assert not made.is_running
 
 
