@@ -13,7 +13,7 @@ if TYPE_CHECKING:
 
     from trio_dynomite.admin.endpoint import Field
 
-_TYPES = {"string": str, "integer": int}
+_TYPES = {"string": str, "integer": int, "boolean": bool}
 
 
 async def given(request: Request, fields: tuple[Field, ...]) -> dict[str, Any]:
@@ -35,7 +35,7 @@ async def given(request: Request, fields: tuple[Field, ...]) -> dict[str, Any]:
             sent.pop(name, None)
             if field.is_needed:
                 raise RefusedError(400, f"{name!r} is missing: {field.meaning}")
-        elif isinstance(value, bool) or not isinstance(value, _TYPES[field.type]):
+        elif type(value) is not _TYPES[field.type]:
             raise RefusedError(400, f"{name!r} must be of type {field.type}: {field.meaning}")
         elif field.choices:
             sent[name] = _choice(name, value, field.choices)

@@ -105,13 +105,14 @@ async def repair(site: Site, request: Request) -> Response:
 
 async def forget(site: Site, request: Request) -> Response:
     """CLUSTER FORGET, by name."""
-    name = (await given(request, _FORGET))["node"]
+    fields = await given(request, _FORGET)
+    name, words = fields["node"], ["FORCE"] if fields.get("force") else []
     members = site.engine.roster.members.known
     if name not in members:
         raise RefusedError(
             404, f"there is no node {name[:60]!r}; the nodes are: {', '.join(sorted(members))}"
         )
-    await ask(site.observer.server, site.observer.turn, cluster_forget, "CLUSTER", "FORGET", name)
+    await ask(site.observer.server, site.observer.turn, cluster_forget, "CLUSTER", "FORGET", name, *words)
     return json_reply({"forgotten": name})
 
 
@@ -132,7 +133,10 @@ _REPAIR = (
     Field(name="first", meaning="the first slot; 0 if left out", type="integer", is_needed=False),
     Field(name="last", meaning="the last slot; 16383 if left out", type="integer", is_needed=False),
 )
-_FORGET = (Field(name="node", meaning="the name of a node that is down and never comes back"),)
+_FORGET = (
+    Field(name="node", meaning="the name of a node that is down and never comes back"),
+    Field(name="force", meaning="also if it has the last copy of some keys", type="boolean", is_needed=False),
+)
 
 ENDPOINTS = tuple(
     Endpoint(

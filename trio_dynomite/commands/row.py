@@ -69,6 +69,8 @@ class Row:
     fetched. It never raises, like `keys_of`."""
     blocking: Callable[[list[bytes]], float] | None = None
     """Parses the timeout of a blocking command, in seconds; 0: no limit. Raises CommandError."""
+    own_arity: int = 0
+    """The number of arguments with an option that Valkey lacks. COMMAND reports only Valkey's arity."""
     write: bool = field(init=False)
     fixed_arity: int = field(init=False)
     """The arity if it is exact, otherwise 0. Comparing numbers saves a call on the hot path."""
@@ -89,7 +91,7 @@ class Row:
 
     def takes(self, count: int) -> bool:
         """Whether the command accepts `count` arguments, including its name."""
-        return count == self.arity if self.arity > 0 else count >= -self.arity
+        return count in (self.arity, self.own_arity) if self.arity > 0 else count >= -self.arity
 
     def keys(self, args: list[bytes]) -> list[bytes]:
         """The keys among `args`."""

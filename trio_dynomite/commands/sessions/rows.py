@@ -3,6 +3,8 @@
 Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO), except DYNO_CONFIG's.
 """
 
+from attrs import evolve
+
 from trio_dynomite.commands.keys import keys as key_commands
 from trio_dynomite.commands.row import AFTER_SUBCOMMAND, NO_KEYS, ONE_KEY, Row, Spread, row
 
@@ -89,7 +91,7 @@ SESSION_ROWS = (
     _container("cluster"),
     _row("cluster|count-failure-reports", 3, "admin stale", "admin slow dangerous"),
     _row("cluster|countkeysinslot", 3, "stale", "slow"),
-    _row("cluster|forget", 3, "admin stale no_async_loading", "admin slow dangerous"),
+    evolve(_row("cluster|forget", 3, "admin stale no_async_loading", "admin slow dangerous"), own_arity=4),
     _row("cluster|getkeysinslot", 4, "stale", "slow"),
     _help("cluster|help"),
     _row("cluster|info", 2, "loading stale", "slow"),

@@ -64,6 +64,16 @@ class RouteTable:
             groups.setdefault(self.of_effects(effect), []).extend(effect)
         return groups
 
+    def has_last_copy(self, name: str) -> bool:
+        """Whether no other member has a complete copy of some range that node `name` has."""
+        for route in self.routes:
+            complete = set(route.placement.all) - route.unsynced
+            complete.update([peer.name for peer in route.everywhere() if route.knows(peer)])
+            complete.update([former for each in route.formers for former in each.placement.all])
+            if complete & self.view.nodes.keys() == {name} and not route.serves:
+                return True
+        return False
+
     def holders(self, slot: int) -> list[Peer]:
         """Return the other replicas of a whole slot, those of this datacenter first."""
         size = self.view.partitioner.ring_size // SLOTS

@@ -28,7 +28,10 @@ def meet(session: Session, args: list[bytes]) -> bytes:
 
 
 def forget(session: Session, args: list[bytes]) -> bytes:
-    """CLUSTER FORGET node-id|name: remove a node that is down; other nodes get its part of the ring."""
+    """CLUSTER FORGET node-id|name [FORCE]: remove a node that is down; others get its part of the ring."""
+    is_forced = len(args) > 3
+    if is_forced and args[3].upper() != b"FORCE":
+        raise CommandError("ERR syntax error")
     members = _open_members(session)
     member = _member(members, args[2])
     if member is None:
@@ -38,6 +41,11 @@ def forget(session: Session, args: list[bytes]) -> bytes:
     reason = members.why_keep(member.name)
     if reason is not None:
         raise CommandError(f"ERR {reason}")
+    if not is_forced and session.server.engine.table.has_last_copy(member.name):
+        raise CommandError(
+            f"ERR {member.name} has the last copy of some keys: start it and add a rack that copies them, or"
+            " add FORCE to lose them"
+        )
     session.server.engine.turn.soon(lambda: members.forget(member.name))
     return OK
 

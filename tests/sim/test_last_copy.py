@@ -1,0 +1,58 @@
+"""CLUSTER FORGET drops the last copy of a range only if it is forced."""
+
+import pytest
+
+from tests.sim.joining import a_node, nobody_yet, wait_serving
+from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.model import Level
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.simulation import Simulation
+
+OK = str(b"OK")
+TWO_RACKS = (("a", "one", 10), ("b", "one", 40), ("c", "two", 10), ("d", "two", 40))
+
+
+def running(*nodes: NodeSettings) -> Simulation:
+    simulation = nobody_yet()
+    for node in nodes:
+        simulation.add(node, seeds=["a"]).start()
+    wait_serving(simulation)
+    return simulation
+
+
+def stop(simulation: Simulation, *names: str) -> None:
+    for name in names:
+        simulation.crash(name)
+    simulation.run_for(2.0)
+
+
+def forget(simulation: Simulation, *words: bytes) -> str:
+    replies: list[object] = []
+    connection = Connection.open(simulation.nodes["a"], Level.DC_ONE)
+    connection.send([[b"CLUSTER", b"FORGET", *words]], [replies.append])
+    simulation.run_for(0.5)
+    return str(replies[0])
+
+
+def test_only_replica_is_forgotten_only_by_force() -> None:
+    simulation = running(a_node("a", "one", (10,)), a_node("b", "one", (40,)))
+    stop(simulation, "b")
+
+    assert forget(simulation, b"b").startswith("ERR b has the last copy")
+    assert forget(simulation, b"b", b"please") == "ERR syntax error"
+    assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a", "b"]
+    assert forget(simulation, b"b", b"force") == OK
+    assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a"]
+
+
+@pytest.mark.parametrize("has_copied", [True, False])
+def test_successor_counts_as_a_copy_when_it_has_copied(has_copied: bool) -> None:
+    simulation = running(*[a_node(name, rack, (token,)) for name, rack, token in TWO_RACKS])
+    if not has_copied:
+        simulation.isolate(["d"])
+    stop(simulation, "b")
+    assert forget(simulation, b"b") == OK
+    simulation.isolate(["d"])
+    simulation.run_for(1.5)
+
+    assert (forget(simulation, b"d") == OK) is has_copied
