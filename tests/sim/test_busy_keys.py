@@ -48,8 +48,7 @@ def add_only_on(cluster: Simulation, names: tuple[str, ...]) -> None:
     """Add a member that the other replicas miss."""
     first, *others = [cluster.nodes[name].engine for name in names]
     args = [b"SADD", b"k", b"missed"]
-    first.keyspace.effects = None
-    first.execute(lookup(args), args, 2)
+    first.executor.execute(lookup(args), args, 2)
     for other in others:
         other.replica.merge_records(first.replica.records_of([b"k"]))
 

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from tests.sim.planting import find
-from trio_dynomite.coordinator.blocking.blocked import Blocked
+from trio_dynomite.coordinator.blocking.blocking import Blocked
 from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.coordinator.replication.quorum import VerifiedWrite
 from trio_dynomite.coordinator.replication.sending import Sender

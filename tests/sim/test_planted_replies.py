@@ -6,10 +6,10 @@ from typing import Any
 import pytest
 
 from tests.sim.planting import find
-from trio_dynomite.coordinator import engine
-from trio_dynomite.coordinator.blocking import blocked
+from trio_dynomite.coordinator.blocking import blocking
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.replication.invalidation import Invalidation
+from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.storage.undo import Undo
 
@@ -30,12 +30,12 @@ def read_any_copy_under_watch(patch: pytest.MonkeyPatch) -> None:
 
 def put_nothing_back(patch: pytest.MonkeyPatch) -> None:
     """What was taken for a client that has left is gone."""
-    patch.setattr(blocked, "to_put_back", lambda row, args, reply: None)
+    patch.setattr(blocking, "to_put_back", lambda row, args, reply: None)
 
 
 def tell_what_nobody_acknowledged(patch: pytest.MonkeyPatch) -> None:
     """A write that changes nothing is answered at once, whatever it has seen."""
-    patch.setattr(engine, "confirm", lambda engine, route, row, args, caller, reply: reply)
+    patch.setattr(Quorums, "confirm", lambda self, route, row, args, caller, reply: reply)
 
 
 def leave_half_of_a_script(patch: pytest.MonkeyPatch) -> None:

@@ -64,7 +64,7 @@ def test_and_so_do_those_of_a_pipeline(cluster: Simulation) -> None:
     replies: list[bytes] = []
     client = Client(QUORUM, QUORUM, replies.append)
     rows = []
-    node.turn(lambda: rows.extend(divide(node.engine, client, [[b"SETNX", b"k", b"b"]] * 2)))
+    node.turn(lambda: rows.extend(divide(node.engine.forwarder, client, [[b"SETNX", b"k", b"b"]] * 2)))
     assert len(rows) == 2
     cluster.run_for(0.05)
     assert replies == []

@@ -34,7 +34,7 @@ LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
 
 FOLDERS = {
     "coordinator": (
-        {"requests", "routing", "broadcast"},
+        {"requests", "routing", "counters"},
         {"forwarding"},
         {"replication", "multi_key", "limits"},
         {"blocking", "all_keys"},

@@ -1,6 +1,6 @@
 """The coordinator: decides where each request runs, and answers it.
 
-Read `engine.py` first, then the folders in the order of a request's way:
+Read `engine.py` and `execute.py` first, then the folders in the order of a request's way:
 
 * `requests/`: what every request has;
 * `routing/`: which node is primary for a key, and which have copies;

@@ -9,46 +9,52 @@ compares digests first.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from math import inf
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row, Spread
-from trio_dynomite.coordinator import peer_requests
 from trio_dynomite.coordinator.all_keys import keyspace_commands
-from trio_dynomite.coordinator.blocking import blocked
+from trio_dynomite.coordinator.all_keys.survey import Surveyor, perform
+from trio_dynomite.coordinator.all_keys.walk import Walker
 from trio_dynomite.coordinator.blocking.blocking import Blocking
 from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.coordinator.execute import Executor
-from trio_dynomite.coordinator.forwarding import forward
+from trio_dynomite.coordinator.forwarding.forward import Forwarder
+from trio_dynomite.coordinator.forwarding.group import GroupSender
 from trio_dynomite.coordinator.forwarding.parking import Parking
+from trio_dynomite.coordinator.forwarding.serving import Serving
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.eviction import Eviction
 from trio_dynomite.coordinator.limits.full_disk import FullDisk
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.multi_key import atomic, scatter
-from trio_dynomite.coordinator.replication.quorum import QuorumRead, VerifiedWrite, confirm
+from trio_dynomite.coordinator.replication.comparison import Comparing
+from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-from trio_dynomite.coordinator.requests.request import Request
-from trio_dynomite.coordinator.routing import changes
+from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
-from trio_dynomite.coordinator.routing.table import RouteTable
+from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.data.effect import last_clock
 from trio_dynomite.model import Node, NodeState
+from trio_dynomite.peers.acceptor import Answer
 from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.peers.broadcast import Broadcasts, Common
 from trio_dynomite.peers.replica import Replica
 from trio_dynomite.protocol import replies
+from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
 from trio_dynomite.repair.anti_entropy import AntiEntropy
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
-    from trio_dynomite.coordinator.requests.request import Caller, Operation
+    from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.peers.acceptor import Acceptor
     from trio_dynomite.peers.own_state import OwnState
@@ -85,6 +91,10 @@ class Engine:
     log: Callable[..., None] = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
+    forwarder: Forwarder = field(init=False)
+    serving: Serving = field(init=False)
+    quorums: Quorums = field(init=False)
+    walker: Walker = field(init=False)
     parking: Parking = field(factory=Parking)
     look_at_clock: Callable[[], None] = lambda: None
     """Called before a request with a deadline: begins the turn again if the process was paused."""
@@ -99,26 +109,35 @@ class Engine:
     read_repair: ReadRepair | None = None
     """Compares some reads at DC_ONE, with `repair.read_chance`."""
     read_your_writes: ReadYourWrites = field(factory=ReadYourWrites)
-    counters: Counters = field(factory=Counters)
+    counters: Counters = field(init=False)
     expired_keys: int = 0
     """Keys that were found to have expired on this node's copy."""
-    run_group: Callable[..., int] | None = None
-    """Runs requests of one route in the native core, if there is one."""
-    _numbers: int = 0
 
     def __attrs_post_init__(self) -> None:
         roster = self.roster
         self.node, self.own, self.turn, self.log = roster.node, roster.own, roster.turn, roster.log
         self.keyspace, self.store = roster.keyspace, roster.store
         self.replica, self.broadcasts = roster.replica, roster.broadcasts
+        self.counters = self.load.counters
         self.sender = Sender(self.node, self.turn, self.table, self.deadlines)
         self.executor = Executor(self.keyspace, self.sender.mark_dirty, self.counters, self.log)
-        self.blocking = Blocking(self)
+        groups = GroupSender(self.turn, self.load, self.deadlines, self.read_your_writes, self.counters)
+        self.blocking = Blocking(self, self.store, self.turn, self.broadcasts, self.parking, groups)
         self.written_keys = WrittenKeys(self.store, self.blocking)
+        self.blocking.on_queued = self.written_keys.listen
+        self.blocking.call_again = self.written_keys.call_again
+        waiting = (self.load, self.deadlines, self.turn, self.counters)
+        self.forwarder = Forwarder(
+            self, groups, self.parking, *waiting, self.node.rack, self.written_keys.read_elsewhere
+        )
+        self.serving = Serving(self, self.turn, self.counters, self.node.name)
+        self.quorums = Quorums(Comparing(self.replica, *waiting), self.executor, self.forwarder)
         self.common = Common(self.broadcasts, self.keyspace.clock)
         self.eviction = Eviction(self.keyspace, self.turn, self.table, self.executor, self.broadcasts)
         self.repair = AntiEntropy(roster)
         self.disk = FullDisk(roster, self.sender, self.eviction)
+        surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk)
+        self.walker = Walker(surveyor, groups, self.parking, roster.peers)
         self.acknowledgements = Acknowledgements(
             self.node, self.turn, self.table, self.broadcasts, self.parking
         )
@@ -162,19 +181,36 @@ class Engine:
         """Remove the values of up to `limit` expired keys."""
         expire(self.store, self.keyspace.now_ms, limit)
 
-    def watch(self, operation: Operation, deadline_s: float = 0.0) -> float:
-        """Call `operation.expire` at a deadline: `deadline_s`, or the request timeout if that is 0."""
-        return self.deadlines.watch(operation, self.turn.mono_s, deadline_s)
+    @property
+    def due_s(self) -> float:
+        """Return the monotonic time at which a tick next has work to do."""
+        if self._is_busy():
+            return 0.0
+        return min(self.blocking.due_s, self._expiry_s(), self.deadlines.due_s)
+
+    def _is_busy(self) -> bool:
+        """Whether a tick may advance anything that is under way."""
+        return bool(
+            self.turn.has_more
+            or self.sender.dirty
+            or self.parking.is_used
+            or self.read_your_writes.is_awaited
+            or self.disk.is_troubled
+            or self.eviction.is_due
+            or self.repair.is_under_way
+            or self.load.in_flight
+        )
+
+    def _expiry_s(self) -> float:
+        """Return when the next key may expire."""
+        if not self.store.expires_actively:
+            return inf
+        return self.turn.mono_s + (self.store.expiry_index.next_ms - self.turn.now_ms) / 1000
 
     def was_late(self, late_s: float) -> None:
         """Extend the deadlines of peers and requests by a time in which this process did not run."""
         self.deadlines.lateness.add(late_s, self.turn.mono_s)
         self.roster.extend_deadlines(late_s)
-
-    def next_number(self) -> int:
-        """Return a number that this run of the node has not used."""
-        self._numbers += 1
-        return self._numbers
 
     # Commands
 
@@ -184,10 +220,10 @@ class Engine:
             return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
         if row.spread is Spread.KEY:
             if row.blocking is not None:
-                return blocked.submit(self, row, args, caller)
+                return self.blocking.submit(row, args, caller)
             return atomic.submit(self, row, args, caller)
         if row.spread is Spread.KEYSPACE:
-            return keyspace_commands.submit(self, row, args, caller)
+            return keyspace_commands.submit(self.walker, row, args, caller)
         return scatter.submit(self, row, args, caller)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
@@ -206,7 +242,7 @@ class Engine:
                 if need == 0 or not reply:
                     return reply
                 if not batch.effects:
-                    return confirm(self, route, row, args, caller, reply)
+                    return self.quorums.confirm(route, row, args, caller, reply)
                 caller.wait_for(batch, need, reply)
                 return None
         elif route.serves and not ((lanes := caller.lanes) and lanes.hold_read(route)):
@@ -231,12 +267,12 @@ class Engine:
         reason = route.write_shortfall[caller.write_level]
         if need != VERIFIED or reason is not None:
             if route.is_changing:
-                return forward.until_agreed(self, route, row, args, caller)
+                return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return nothing_done(reason or "the level cannot be reached")
-        if (full := self.over_limit(caller)) is not None:
+        if (full := over_limit(self.load, caller)) is not None:
             return full
-        return VerifiedWrite.start(self, route, row, args, caller)
+        return self.quorums.write(route, row, args, caller)
 
     # Reads, and requests for others
 
@@ -244,24 +280,17 @@ class Engine:
         reason = route.read_shortfall[caller.read_level]
         if reason is not None:
             if route.is_changing and not self.keyspace.may_block:
-                return forward.until_agreed(self, route, row, args, caller)
+                return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return replies.error(f"NOREPLICAS {reason}")
-        return self.over_limit(caller) or QuorumRead.start(self, route, row, args, caller)
+        return over_limit(self.load, caller) or self.quorums.read(route, row, args, caller)
 
     def elsewhere(
         self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
     ) -> bytes | None:
         """Forward a request, or let it wait. `blocks`: the caller sends nothing more before it has the
         reply."""
-        return self.over_limit(caller) or forward.submit(self, route, row, args, caller, blocks=blocks)
-
-    def over_limit(self, caller: Caller | None = None) -> bytes | None:
-        """Return an error if too many requests wait, unless this caller waits already."""
-        if self.load.has_room or (isinstance(caller, Request) and caller.is_waiting):
-            return None
-        self.counters.refused += 1
-        return self.load.refusal()
+        return over_limit(self.load, caller) or self.forwarder.submit(route, row, args, caller, blocks=blocks)
 
     # Changes
 
@@ -276,19 +305,139 @@ class Engine:
 
     def routes_changed(self) -> None:
         """Update all routes after a peer connected, disconnected or changed its state."""
-        changes.routes_changed(self)
+        table = self.table
+        table.refresh(self.node.name, self.own)
+        primaries = [self.node.name if route.is_primary else route.primary_name for route in table.routes]
+        if primaries != self.own.primaries:
+            self._primaries_changed(primaries)
+        self._retry_all()
+
+    def _primaries_changed(self, primaries: list[str]) -> None:
+        self.own.view_number += 1
+        self.own.primaries = primaries
+        for route, primary in zip(self.table.routes, primaries, strict=True):
+            route.note_primary(primary, self.own.view_number)
+        for peer in self.roster.peers.values():
+            peer.synced = False
+        self.synced()
+        self.roster.report_state()
 
     def synced(self) -> None:
-        """Check which routes are ready, after this node has learned all that a peer knows."""
-        changes.synced(self)
+        """Check which routes are ready, after a sync with a peer or a change of its agreement."""
+        for route in self.table.routes:
+            route.check_ready()
+        self._retry_all()
+
+    def _retry_all(self) -> None:
+        """Try again what waits: something may be possible now."""
+        self.turn.soon(self.parking.retry)
+        self.turn.soon(self.blocking.reroute)
+
+    def _set_table(self, table: RouteTable) -> None:
+        """Use this route table from now on.
+
+        Effects that were written before go to the former replicas. If the ring is another one, all agreements
+        between replicas are void, and whatever waits is routed again."""
+        self.sender.send_all()
+        held = self.replica.own_slots()
+        is_same = table.view.ring == self.table.view.ring
+        kept = set(table.routes)
+        for route in self.table.routes:
+            if route not in kept:
+                route.retire()
+        self.table.become(table)
+        self.own.view = table.view
+        self.replica.forget_shared()
+        if not is_same:
+            self.own.has_all_data = False
+            self.replica.regained |= self.replica.own_slots() - held
+            self.read_your_writes.forget()
+            self.repair.ring_changed()
+            self.own.primaries = []
+            self.roster.ring_changed()
+        self.routes_changed()
+
+    def adopt(self, nodes: list[Node]) -> None:
+        """Use these nodes as the members of the cluster; this node is one of them.
+
+        It takes one turn. A node that has not served yet takes the former ring from the nodes that serve."""
+        roster, me = self.roster, self.node.name
+        joined = [roster.make_peer(node) for node in nodes if node.name not in (me, *roster.peers)]
+        names = {node.name for node in nodes}
+        left = [peer for name, peer in roster.peers.items() if name not in names]
+        for peer in left:
+            del roster.peers[peer.name]
+        roster.peers.update({peer.name: peer for peer in joined})
+        for node in nodes:
+            if node.name != me:
+                roster.peers[node.name].node = node
+        view = self._view(nodes, self.table.view.epoch + 1)
+        self._set_table(make_routes(view, self.node, roster.peers, self.keyspace, self._before(nodes)))
+        changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
+        self.log("ring.adopted", epoch=view.epoch, members=len(nodes), ring=f"{view.ring:x}", **changes)
+        for peer in joined:
+            roster.members.on_joined(peer)
+        for peer in left:
+            self._let_go(peer)
+
+    def _view(self, nodes: list[Node], epoch: int) -> View:
+        return View.of(nodes, self.table.view.partitioner, epoch, spread=self.roster.settings.spreads)
+
+    def _before(self, nodes: list[Node]) -> RouteTable | None:
+        """Return the route table of the former ring."""
+        if self.roster.has_served:
+            return self.table
+        members = self.roster.members
+        serving = [node for node in nodes if members.state_of(members.known[node.name]) is NodeState.NORMAL]
+        if not any(node.tokens for node in serving):
+            return None
+        return make_routes(self._view(serving, 0), self.node, self.roster.peers, self.keyspace)
+
+    def _let_go(self, peer: Peer) -> None:
+        """Remove a peer that has left the cluster, and its hints."""
+        if peer.link is not None:
+            peer.link.close("it was forgotten")
+        for acceptor in list(self.roster.acceptors):
+            if acceptor.peer is peer:
+                acceptor.pipe.close("it was forgotten")
+        peer.fail_unanswered(self.turn.mono_s, is_gone=True)
+        peer.hints.clear()
+        self.roster.members.on_left(peer)
+
+    # Requests of peers
 
     def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
-        """Serve the requests of a peer."""
-        peer_requests.serve(self, acceptor, asked)
+        """Serve the requests of one RUN frame."""
+        self.look_at_clock()
+        for entry in asked:
+            answer = Answer(acceptor, entry.number)
+            match read_call(entry):
+                case NodeCall() as call:
+                    self._hear(answer, call)
+                case Survey() as survey:
+                    perform(self.walker.surveyor, survey, answer.done)
+                case Command(read_level, write_level, resp, args):
+                    self.serving.run(answer, (read_level, write_level, resp, None), args)
+                case None:
+                    answer.done(None)
+
+    def _hear(self, call: Answer, message: NodeCall) -> None:
+        """Pass on a peer's call. It may make effects, and its answer may come later, like a command's."""
+        before, is_now = self.keyspace.clock.last, True
+
+        def answer(value: Any) -> None:
+            if is_now:
+                call.made(before)
+            call.done(value)
+
+        self.broadcasts.hear(call.acceptor, message, answer)
+        is_now = False
+        call.made(before)
 
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve groups of requests that a peer forwards for its clients."""
-        peer_requests.serve_groups(self, acceptor, groups)
+        self.look_at_clock()
+        self.serving.serve_groups(acceptor, groups)
 
     # For the connections to other nodes: `peers.coordinator.Coordinator`
 

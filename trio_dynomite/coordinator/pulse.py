@@ -13,13 +13,8 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING
 
 from attrs import define
-
-if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
-
 
 TICK_S, BEAT_S = 0.05, 0.025
 """Least time between two ticks, and between two beats."""
@@ -83,35 +78,3 @@ class Pulse:
         self._must_s = must_s = max(must_s, self._beaten_s + BEAT_S)
         self.may_s = min(must_s, max(self._beaten_s + TICK_S, (self._beaten_s + must_s) / 2))
         self.set_alarm(must_s)
-
-
-SOON = 0.0
-"""A time that has always passed."""
-
-
-def due_s(engine: Engine) -> float:
-    """Return the monotonic time at which a tick of `engine` next has work to do."""
-    if _is_busy(engine):
-        return SOON
-    return min(engine.blocking.due_s, _expiry_s(engine), engine.deadlines.due_s)
-
-
-def _is_busy(engine: Engine) -> bool:
-    """Whether a tick may advance anything that is under way."""
-    return bool(
-        engine.turn.has_more
-        or engine.sender.dirty
-        or engine.parking.is_used
-        or engine.read_your_writes.is_awaited
-        or engine.disk.is_troubled
-        or engine.eviction.is_due
-        or engine.repair.is_under_way
-        or engine.load.in_flight
-    )
-
-
-def _expiry_s(engine: Engine) -> float:
-    """Return when the next key may expire."""
-    if not engine.store.expires_actively:
-        return inf
-    return engine.turn.mono_s + (engine.store.expiry_index.next_ms - engine.turn.now_ms) / 1000

@@ -9,7 +9,6 @@ from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.replication.read_repair import ReadRepair
-from trio_dynomite.coordinator.routing.changes import adopt
 from trio_dynomite.coordinator.routing.table import make_routes
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.hints.queue import HintBudget
@@ -97,14 +96,14 @@ def build_engine(
     )
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
-    roster.members = Members(roster, known, partial(adopt, engine))
+    roster.members = Members(roster, known, engine.adopt)
     if settings.cluster.seeds is not None:
         roster.members.open(settings.timeouts.warm_up)
     if store.capabilities.can_list:  # otherwise replicas cannot be compared
         engine.repair.interval_s, engine.repair.rate = settings.repair.interval, settings.repair.rate
         engine.repair.tombstones.grace_s = settings.repair.tombstone_grace
     if settings.repair.read_chance and not store.capabilities.is_remote:
-        engine.read_repair = ReadRepair(engine, settings.repair.read_chance)
+        engine.read_repair = ReadRepair(engine.quorums.comparing, rng, settings.repair.read_chance)
     engine.eviction.configure(limit=settings.limits.max_memory, policy=settings.limits.max_memory_policy)
     return engine
 

@@ -18,7 +18,6 @@ from trio_dynomite.commands.memcached.rows import NAMES
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.forwarding import forward
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, reads_more_keys
 from trio_dynomite.coordinator.requests.request import made
@@ -130,7 +129,7 @@ class PassthroughEngine(Engine):
         if row.has_one_key:
             return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
         if row.spread is Spread.KEYSPACE:
-            return keyspace_commands.submit(self, row, args, caller)
+            return keyspace_commands.submit(self.walker, row, args, caller)
         refusal = self._refusal(row, args)
         if refusal is not None:
             return refusal
@@ -175,12 +174,12 @@ class PassthroughEngine(Engine):
         if need == VERIFIED:
             return _NO_LEVEL
         if route.is_changing:
-            return forward.until_agreed(self, route, row, args, caller)
+            return self.forwarder.until_agreed(route, row, args, caller)
         self.counters.refused += 1
         return nothing_done(route.write_shortfall[caller.write_level] or "the level cannot be reached")
 
     def _ask(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        refusal = _NO_MEMCACHED if row.name in NAMES else self.over_limit()
+        refusal = _NO_MEMCACHED if row.name in NAMES else self.load.over_limit()
         if refusal is not None:
             return refusal
         data = pack(tuple(args))  # type: ignore[arg-type]

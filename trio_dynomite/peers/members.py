@@ -4,7 +4,7 @@ A node with seeds starts with the members from its configuration and those that 
 It asks its seeds, which answer with the members that they know. Later, nodes exchange their members whenever
 they connect and every few seconds with a random peer; changes are sent to all peers immediately. Of two
 versions of a member, the one with the higher precedence wins (`membership/member.py`), so all nodes converge.
-If a change affects the ring, the ring is rebuilt (`coordinator/routing/changes.py`).
+If a change affects the ring, the ring is rebuilt (`Engine.adopt`).
 """
 
 from __future__ import annotations

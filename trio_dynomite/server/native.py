@@ -55,7 +55,7 @@ class NativeServer:
         """A turn ends: what the core has for others goes with it. `read` goes on with a client's socket."""
         engine = self.server.engine
         engine.sender.dirty += self.core.take_dirty()
-        bundles.send(engine, self.core)
+        bundles.send(engine.forwarder, self.core)
         for fd in self.core.take_resumed():
             engine.turn.soon(partial(read, fd))
 
@@ -131,7 +131,7 @@ def native_server(server: Server, begin: Callable[[], None]) -> NativeServer | N
 
     store.strings.count_as(engine.keyspace.origin)
     core = Core(store.strings, engine.keyspace.clock, begin)
-    engine.run_group = core.run_group
+    engine.serving.run_group = core.run_group
     return NativeServer(core, server)
 
 

@@ -15,7 +15,6 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import named
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.pulse import due_s
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.hub.channel import Traffic
 from trio_dynomite.model import Level
@@ -243,7 +242,7 @@ class Server:
     @property
     def due_s(self) -> float:
         """When a tick has something to do, as far as is known now; what has passed: at the next chance."""
-        dates = [due_s(self.engine), *[alarm[0] for alarm in self._alarms[:1]]]
+        dates = [self.engine.due_s, *[alarm[0] for alarm in self._alarms[:1]]]
         return min([*dates, self.pause.until_s] if self.pause.is_on else dates)
 
     def tick(self) -> None:

@@ -268,7 +268,7 @@ class Session(Paced):
     def _run_together(self, commands: list[list[bytes]]) -> int:
         """Run or send the first few commands in groups; how many."""
         started = perf_counter()
-        rows = divide(self.server.engine, self, commands)
+        rows = divide(self.server.engine.forwarder, self, commands)
         if rows:
             self.last_command = rows[-1].name
             counts = Counter([row.name for row in rows])

@@ -1,9 +1,11 @@
 """Groups of requests that another node sent: served whole, or not at all."""
 
+from typing import Any, cast
+
 import pytest
 from attrs import define, field
 
-from trio_dynomite.coordinator.forwarding.parts import Replies, serve
+from trio_dynomite.coordinator.forwarding.parts import Replies
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -31,7 +33,11 @@ def test_a_primary_that_may_not_answer_reads_yet_refuses(serves: bool) -> None:
     key = next(b"k%d" % number for number in range(1000) if table.locate(b"k%d" % number).is_ready)
     table.locate(key).serves = serves
 
-    node.turn(lambda: told.append(serve(node.engine, answer, TERMS, [[b"SET", key, b"v"], [b"GET", key]])))
+    node.turn(
+        lambda: told.append(
+            node.engine.serving.run_together(cast(Any, answer), TERMS, [[b"SET", key, b"v"], [b"GET", key]])
+        )
+    )
 
     assert told == [serves]
     assert answer.replies == ([b"+OK\r\n", b"$1\r\nv\r\n"] if serves else [])

@@ -256,6 +256,6 @@ def test_what_another_node_asks_for_in_vain_goes_back_undone(command: list[bytes
     keys = list(elsewhere.values())[:2]
     args = [*command, *[part for key in keys for part in ([key, b"v"] if command == [b"MSET"] else [key])]]
     answers: list[bytes | None] = []
-    request = Request(node.engine, lookup(args), args, ONE, ONE, 2, None, ReplyTo(answers.append))
+    request = Request(lookup(args), args, ONE, ONE, 2, None, ReplyTo(answers.append))
     node.turn(lambda: node.engine.submit(request.row, args, request))
     assert answers == [None]

@@ -20,7 +20,7 @@ def test_stretches_cover_the_ring_once(partitioner: str, start: int, slots_max: 
     table = engine.engine.table
     ring_size = table.view.partitioner.ring_size
     at = start
-    for stretch in stretches(engine.engine, slots_max, start):
+    for stretch in stretches(engine.engine.table, slots_max, start):
         assert stretch.first == at
         assert stretch.last - stretch.first < slots_max * (ring_size // 16384)
         assert table.of_position(stretch.first) is table.of_position(stretch.last) is stretch.route

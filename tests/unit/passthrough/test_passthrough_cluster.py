@@ -128,7 +128,11 @@ def test_a_flush_takes_what_was_under_way_before_it_everywhere() -> None:
     key = next(key for key in KEYS if table.of_key(key).is_primary)
     range_ = next(each for each in table.view.ranges if table.of_position(each.first).is_primary)
     simulation.call(NAMES[0], Level.DC_ONE, [b"SET", key, b"1"], said.append)
-    node.turn(lambda: perform(node.engine, Flush(range_.first, range_.last, Level.DC_ONE), said.append))
+    node.turn(
+        lambda: perform(
+            node.engine.walker.surveyor, Flush(range_.first, range_.last, Level.DC_ONE), said.append
+        )
+    )
     simulation.run_for(0.5)
     assert said == [b"+OK\r\n"] * 2
     assert all(held(simulation, name) == {} for name in NAMES)

@@ -300,7 +300,7 @@ def test_a_peer_that_asks_for_more_than_it_takes_is_told_so_and_served_again_lat
 
     assert [reply[0][:1] for reply in replies] == [b":"] * 3
     assert [reply[0][:11] for reply in reads] == [b"$1000\r\nxxxx"] * 3 + [b"-OVERLOADED"] * 3
-    assert pair.engines[B].refused == 3
+    assert pair.engines[B].counters.refused == 3
     again = pair.call(A, Level.DC_ONE, b"GETEX", key, b"PERSIST")
     pair.settle()
     assert again[0].startswith(b"$1000")

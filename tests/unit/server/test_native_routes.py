@@ -4,7 +4,6 @@ import pytest
 from attrs import evolve
 
 from tests.conformance.native_subject import NativeSubject
-from trio_dynomite.coordinator.routing.changes import adopt
 from trio_dynomite.native import why_missing
 
 
@@ -15,7 +14,7 @@ def test_a_new_ring_is_learned_at_the_end_of_the_turn() -> None:
     first = list(engine.table.routes)
     newcomer = evolve(engine.node, name="n3", peer_port=13, tokens=(8191,))
 
-    subject.hub.turn(lambda: adopt(engine, [*engine.table.view.nodes.values(), newcomer]))
+    subject.hub.turn(lambda: engine.adopt([*engine.table.view.nodes.values(), newcomer]))
     subject.hub.turn(lambda: None)
 
     routes = engine.table.routes

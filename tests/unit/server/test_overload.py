@@ -2,7 +2,6 @@
 
 from tests.unit.server.session_subject import Stage
 from trio_dynomite.commands.table import lookup
-from trio_dynomite.coordinator.forwarding import forward
 from trio_dynomite.model import Level
 
 BIG = b"x" * 100_000
@@ -62,7 +61,7 @@ def test_parked_requests_count_until_they_are_over() -> None:
     args = [b"SET", stage.key_led_by("n2"), BIG]
     engine.table.of_key(args[1]).primary = None
     assert (
-        forward.until_agreed(engine, engine.table.of_key(args[1]), lookup(args), args, stage.session) is None
+        engine.forwarder.until_agreed(engine.table.of_key(args[1]), lookup(args), args, stage.session) is None
     )
     assert len(engine.parking) == 1
     assert engine.load.waiting_bytes >= len(BIG)

@@ -25,6 +25,7 @@ from trio_dynomite.coordinator.all_keys.walk import (
     SLOTS_A_SLICE,
     Stretch,
     Walk,
+    Walker,
     stretches,
     stretches_to_flush,
 )
@@ -36,7 +37,6 @@ from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, Rand
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
 
 _BAD_CURSOR = replies.error("ERR invalid cursor")
@@ -48,17 +48,17 @@ _NO_LIST = replies.error(
 )
 
 
-def submit(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def submit(walker: Walker, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Start the walk of a command."""
-    if not engine.store.capabilities.can_list and row.name not in _FLUSHES:
+    if not walker.surveyor.store.capabilities.can_list and row.name not in _FLUSHES:
         return _NO_LIST
     try:
-        return _COMMANDS[row.name](engine, args, caller)
+        return _COMMANDS[row.name](walker, args, caller)
     except CommandError as refusal:
         return replies.error(str(refusal))
 
 
-def _keys(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
+def _keys(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     found: list[bytes] = []
 
     def fold(keys: list[bytes]) -> bool:
@@ -68,11 +68,11 @@ def _keys(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
     asked = partial(
         ListKeys, level=caller.write_level, pattern=pattern_argument(args[1]), database=caller.database
     )
-    walk = _walk(engine, caller, asked, SLOTS_A_SLICE, fold, lambda: replies.bulk_array(found))
+    walk = _walk(walker, caller, asked, SLOTS_A_SLICE, fold, lambda: replies.bulk_array(found))
     return walk.start(caller.block)
 
 
-def _dbsize(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
+def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     total = 0
 
     def fold(count: int) -> bool:
@@ -80,13 +80,13 @@ def _dbsize(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
         total += count
         return True
 
-    size = SLOTS_A_SLICE if engine.store.is_numbered or caller.database else SLOTS
+    size = SLOTS_A_SLICE if walker.surveyor.store.is_numbered or caller.database else SLOTS
     asked = partial(CountKeys, level=caller.write_level, database=caller.database)
-    walk = _walk(engine, caller, asked, size, fold, lambda: replies.integer(total))
+    walk = _walk(walker, caller, asked, size, fold, lambda: replies.integer(total))
     return walk.start(caller.block)
 
 
-def _randomkey(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
+def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     chosen: list[bytes] = []
 
     def fold(keys: list[bytes]) -> bool:
@@ -97,46 +97,46 @@ def _randomkey(engine: Engine, args: list[bytes], caller: Caller) -> bytes | Non
         return replies.bulk(chosen[0]) if chosen else replies.NULL[caller.resp]
 
     asked = partial(RandomKey, level=caller.write_level, database=caller.database)
-    walk = _walk(engine, caller, asked, SLOTS_A_SLICE, fold, finish)
+    walk = _walk(walker, caller, asked, SLOTS_A_SLICE, fold, finish)
     everything = list(walk.stretches)
-    everything.sort(key=lambda stretch: engine.keyspace.rng.random())
+    everything.sort(key=lambda stretch: walker.surveyor.router.keyspace.rng.random())
     walk.stretches = iter(everything)
     return walk.start(caller.block)
 
 
-def _flush(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
+def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     if len(args) > 2 or (len(args) == 2 and args[1].upper() not in (b"SYNC", b"ASYNC")):
         return _SYNTAX
-    routes = [route for route in engine.table.routes if caller.share is None or caller.share(route)]
+    routes = [route for route in walker.surveyor.table.routes if caller.share is None or caller.share(route)]
     if (reason := shortfall_of(routes, caller.write_level)) is not None:
         return nothing_done(reason)
     asked: Callable[[int, int], Survey] = partial(Flush, level=caller.write_level)
-    if args[0].lower() == b"flushdb" and not any(peer.is_outdated for peer in engine.roster.peers.values()):
+    if args[0].lower() == b"flushdb" and not any(peer.is_outdated for peer in walker.peers.values()):
         asked = partial(Empty, level=caller.write_level, database=caller.database)
 
     def fold(value: Any) -> bool:
         if isinstance(value, int):  # there are many keys, and this is the first slot that has them yet
             assert walk.stretch is not None
-            first = value * (engine.table.view.partitioner.ring_size // SLOTS)
+            first = value * (walker.surveyor.table.view.partitioner.ring_size // SLOTS)
             rest = evolve(walk.stretch, first=max(first, walk.stretch.first))
             walk.stretches = chain([rest], walk.stretches)
         return True
 
-    ring = _shared(stretches_to_flush(engine), caller)
-    walk = Walk(engine, asked, ring, fold, lambda: replies.OK, is_flush=True)
+    ring = _shared(stretches_to_flush(walker.surveyor.table, walker.surveyor.store), caller)
+    walk = Walk(walker, asked, ring, fold, lambda: replies.OK, is_flush=True)
     return walk.start(caller.block)
 
 
 def _walk(
-    engine: Engine,
+    walker: Walker,
     caller: Caller,
     asked: Callable[[int, int], Survey],
     slots_max: int,
     fold: Any,
     finish: Any,
 ) -> Walk:
-    ring = _shared(stretches(engine, slots_max), caller)
-    return Walk(engine, asked, ring, fold, finish)
+    ring = _shared(stretches(walker.surveyor.table, slots_max), caller)
+    return Walk(walker, asked, ring, fold, finish)
 
 
 def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
@@ -144,16 +144,16 @@ def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
     return ring if caller.share is None else (part for part in ring if caller.share(part.route))
 
 
-def _scan(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
+def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     cursor = cursor_argument(args[1])
     pattern, count, kind = _scan_options(args[2:])
-    partitioner = engine.table.view.partitioner
+    partitioner = walker.surveyor.table.view.partitioner
     if cursor >= _END:
         return _BAD_CURSOR
     cursor = _place_of(cursor)
     found: list[bytes] = []
     begin = survey.cursor_position(partitioner, cursor)
-    ring = _shared(stretches(engine, SLOTS, begin), caller)
+    ring = _shared(stretches(walker.surveyor.table, SLOTS, begin), caller)
 
     def asked(first: int, last: int) -> Scan:
         return Scan(first, last, caller.write_level, cursor, count, pattern, kind, caller.database)
@@ -174,22 +174,22 @@ def _scan(engine: Engine, args: list[bytes], caller: Caller) -> bytes | None:
         return cursor != 0 and count > 0
 
     def finish() -> bytes:
-        shown = 0 if walk.stretch is None else _shown(engine, cursor)
+        shown = 0 if walk.stretch is None else _shown(walker, cursor)
         return replies.array([replies.bulk(b"%d" % shown), replies.bulk_array(found)])
 
-    walk = Walk(engine, asked, ring, fold, finish)
+    walk = Walk(walker, asked, ring, fold, finish)
     return walk.start(caller.block)
 
 
 _END = SLOTS << survey.PLACE_BITS
 
 
-def _shown(engine: Engine, place: int) -> int:
+def _shown(walker: Walker, place: int) -> int:
     """Return the cursor for clients. It is below 2^44, because many clients keep it as a double.
 
     Released versions take such a number for a place near the beginning of the ring. While one is connected,
     places are returned unchanged."""
-    is_mixed = any(peer.is_open and not peer.takes_groups for peer in engine.roster.peers.values())
+    is_mixed = any(peer.is_open and not peer.takes_groups for peer in walker.peers.values())
     return place if is_mixed else place >> survey.FINE_BITS
 
 

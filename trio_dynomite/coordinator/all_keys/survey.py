@@ -19,7 +19,8 @@ from attrs import define, field
 
 from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.coordinator.requests.internal_commands import DROP
-from trio_dynomite.coordinator.requests.request import ReplyTo, ask
+from trio_dynomite.coordinator.requests.request import ReplyTo
+from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
 from trio_dynomite.peers.batch import nothing_done
@@ -29,7 +30,11 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.topology.partitioner import Partitioner
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.limits.full_disk import FullDisk
+    from trio_dynomite.coordinator.requests.router import Router
+    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.storage.store import Store
+    from trio_dynomite.turn import Turn
 
 
 PLACE_BITS = 48
@@ -44,40 +49,51 @@ _NO_LIST = error("ERR a node's storage cannot list the keys of one database: use
 Answer = Callable[[Any], None]
 
 
-def perform(engine: Engine, survey: Survey, answer: Answer) -> None:
+@define(eq=False)
+class Surveyor:
+    """What the surveys of one node work with."""
+
+    router: Router
+    table: RouteTable
+    store: Store
+    turn: Turn
+    disk: FullDisk
+
+
+def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     """Survey a stretch."""
     first, last = survey.first, survey.last
     until_ms = survey.until_ms if isinstance(survey, Flush | Empty) else None
-    is_late = until_ms is not None and until_ms <= engine.turn.steady_ms
-    if is_late or not _is_one_stretch(engine, first, last):
+    is_late = until_ms is not None and until_ms <= surveyor.turn.steady_ms
+    if is_late or not _is_one_stretch(surveyor, first, last):
         answer(None)
     elif isinstance(survey, Flush):
-        _flush(engine, first, last, survey.level, answer)
+        _flush(surveyor, first, last, survey.level, answer)
     elif isinstance(survey, Empty):
-        _empty(engine, first, last, survey.level, survey.database, answer)
-    elif engine.store.when_open(
-        _to_look_at(engine, survey), lambda: perform(engine, survey, answer), is_full=False
+        _empty(surveyor, first, last, survey.level, survey.database, answer)
+    elif surveyor.store.when_open(
+        _to_look_at(surveyor, survey), lambda: perform(surveyor, survey, answer), is_full=False
     ):
-        answer(_LOOKS[type(survey)](engine, survey))
+        answer(_LOOKS[type(survey)](surveyor, survey))
 
 
-def _to_look_at(engine: Engine, survey: Survey) -> list[int]:
+def _to_look_at(surveyor: Surveyor, survey: Survey) -> list[int]:
     """Return the slots whose keys are read."""
     first, last = survey.first, survey.last
-    is_counted = engine.table.view.partitioner.ring_size == SLOTS and not engine.store.is_numbered
+    is_counted = surveyor.table.view.partitioner.ring_size == SLOTS and not surveyor.store.is_numbered
     if isinstance(survey, CountKeys) and is_counted:
         return []
     if isinstance(survey, Scan):
-        return list(_slots_from(engine, first, last, survey.cursor))
-    return engine.store.filled(_slots(engine, first, last))
+        return list(_slots_from(surveyor, first, last, survey.cursor))
+    return surveyor.store.filled(_slots(surveyor, first, last))
 
 
-def _is_one_stretch(engine: Engine, first: int, last: int) -> bool:
+def _is_one_stretch(surveyor: Surveyor, first: int, last: int) -> bool:
     """Whether the stretch has one route here, too, and this node has a copy. The sender may use another
     ring."""
-    view = engine.table.view
+    view = surveyor.table.view
     at = bisect_left(view.bounds, first)
-    return view.ranges[at].last >= last and engine.table.of_position(first).is_replica
+    return view.ranges[at].last >= last and surveyor.table.of_position(first).is_replica
 
 
 def key_place(partitioner: Partitioner, key: bytes) -> int:
@@ -104,75 +120,75 @@ def position_cursor(partitioner: Partitioner, position: int) -> int:
     return position << (PLACE_BITS - _RING_SHIFT)
 
 
-def _slots(engine: Engine, first: int, last: int) -> range:
-    slot_of = engine.table.view.partitioner.slot_of_position
+def _slots(surveyor: Surveyor, first: int, last: int) -> range:
+    slot_of = surveyor.table.view.partitioner.slot_of_position
     return range(slot_of(first), slot_of(last) + 1)
 
 
-def _slots_from(engine: Engine, first: int, last: int, cursor: int) -> range:
+def _slots_from(surveyor: Surveyor, first: int, last: int, cursor: int) -> range:
     """Return the slots for one step of a SCAN: enough to find some keys, as a rule."""
-    partitioner, store = engine.table.view.partitioner, engine.store
-    slots = _slots(engine, max(first, cursor_position(partitioner, cursor)), last)[:_SCAN_SLOTS_MAX]
+    partitioner, store = surveyor.table.view.partitioner, surveyor.store
+    slots = _slots(surveyor, max(first, cursor_position(partitioner, cursor)), last)[:_SCAN_SLOTS_MAX]
     if store.is_numbered:  # most keys may be of other databases
         sizes = accumulate(len(store.records[slot]) for slot in slots)
         slots = slots[: 1 + sum(1 for _ in takewhile(lambda size: size < _SCAN_KEYS_MAX, sizes))]
-    most = engine.store.slots_at_once(len(slots))
+    most = surveyor.store.slots_at_once(len(slots))
     filled = list(islice((slot for slot in slots if len(store.records[slot])), most))
     return slots if len(filled) < most else slots[: filled[-1] + 1 - slots[0]]
 
 
 def _live_names(
-    engine: Engine, slot: int, first: int, last: int, database: int
+    surveyor: Surveyor, slot: int, first: int, last: int, database: int
 ) -> Iterator[tuple[bytes, str]]:
     """Iterate over a database's live keys in a slot, within these ring positions, and their types."""
-    partitioner, now_ms = engine.table.view.partitioner, engine.turn.now_ms
+    partitioner, now_ms = surveyor.table.view.partitioner, surveyor.turn.now_ms
     is_whole = partitioner.ring_size == SLOTS
-    for name, kind in engine.store.living_in(database, slot, now_ms):
+    for name, kind in surveyor.store.living_in(database, slot, now_ms):
         if is_whole or first <= partitioner.position(name) <= last:
             yield name, kind
 
 
-def _keys(engine: Engine, survey: ListKeys) -> list[bytes]:
+def _keys(surveyor: Surveyor, survey: ListKeys) -> list[bytes]:
     first, last, database = survey.first, survey.last, survey.database
     matches = compile_glob(survey.pattern).fullmatch
-    slots = _slots(engine, first, last)
-    names = (name for slot in slots for name, _ in _live_names(engine, slot, first, last, database))
+    slots = _slots(surveyor, first, last)
+    names = (name for slot in slots for name, _ in _live_names(surveyor, slot, first, last, database))
     return [key for key in map(key_of, names) if matches(key)]
 
 
-def _count(engine: Engine, survey: CountKeys) -> int:
+def _count(surveyor: Surveyor, survey: CountKeys) -> int:
     first, last, database = survey.first, survey.last, survey.database
-    slots = _slots(engine, first, last)
-    if engine.table.view.partitioner.ring_size == SLOTS:
-        return engine.store.count_in(database, slots, engine.turn.now_ms)
-    return sum(1 for slot in slots for _ in _live_names(engine, slot, first, last, database))
+    slots = _slots(surveyor, first, last)
+    if surveyor.table.view.partitioner.ring_size == SLOTS:
+        return surveyor.store.count_in(database, slots, surveyor.turn.now_ms)
+    return sum(1 for slot in slots for _ in _live_names(surveyor, slot, first, last, database))
 
 
-def _random(engine: Engine, survey: RandomKey) -> list[bytes]:
+def _random(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
     """Return a random key of the stretch in a list, or an empty list."""
     first, last, database = survey.first, survey.last, survey.database
-    rng = engine.keyspace.rng
-    for slot in sorted(_slots(engine, first, last), key=lambda slot: rng.random()):
-        names = [name for name, _ in _live_names(engine, slot, first, last, database)]
+    rng = surveyor.router.keyspace.rng
+    for slot in sorted(_slots(surveyor, first, last), key=lambda slot: rng.random()):
+        names = [name for name, _ in _live_names(surveyor, slot, first, last, database)]
         if names:
             return [key_of(names[rng.randrange(len(names))])]
     return []
 
 
-def _scan(engine: Engine, survey: Scan) -> ScanPage:
+def _scan(surveyor: Surveyor, survey: Scan) -> ScanPage:
     first, last, database = survey.first, survey.last, survey.database
     count, pattern, wanted = survey.count, survey.pattern, survey.type
     cursor = survey.cursor >> FINE_BITS << FINE_BITS
-    partitioner = engine.table.view.partitioner
+    partitioner = surveyor.table.view.partitioner
     matches = compile_glob(pattern).fullmatch if pattern is not None else None
     found: list[bytes] = []
     looked = 0
-    slots = _slots_from(engine, first, last, cursor)
+    slots = _slots_from(surveyor, first, last, cursor)
     if not slots:  # the ring has changed, and the cursor is behind this part of it
         return ScanPage(None, found, looked)
     for slot in slots:
         base = slot << PLACE_BITS
-        names = _live_names(engine, slot, first, last, database)
+        names = _live_names(surveyor, slot, first, last, database)
         placed = [(base | key_place(partitioner, name), key_of(name), kind) for name, kind in names]
         before = -1
         for place, key, kind in sorted([entry for entry in placed if entry[0] >= cursor]):
@@ -187,21 +203,21 @@ def _scan(engine: Engine, survey: Scan) -> ScanPage:
     return ScanPage(slots[-1] + 1 << PLACE_BITS, found, looked)
 
 
-def _flush(engine: Engine, first: int, last: int, level: Level, answer: Answer) -> None:
-    route = engine.table.of_position(first)
+def _flush(surveyor: Surveyor, first: int, last: int, level: Level, answer: Answer) -> None:
+    route = surveyor.table.of_position(first)
     if not route.is_ready:
         answer(None)
         return
     if (reason := route.write_shortfall[level]) is not None:
         answer(nothing_done(reason))
         return
-    if (refusal := engine.disk.refusal_of_flush()) is not None:
+    if (refusal := surveyor.disk.refusal_of_flush()) is not None:
         answer(refusal)
         return
     batch = route.direct if level == Level.DC_EACH_SAFE_QUORUM else route.batch
-    engine.executor.collect(route, batch)
-    slots = _slots(engine, first, last)
-    engine.keyspace.flush(slots[0], slots[-1])
+    surveyor.router.executor.collect(route, batch)
+    slots = _slots(surveyor, first, last)
+    surveyor.router.keyspace.flush(slots[0], slots[-1])
     need = route.flush_acks(level)
     if need:
         batch.waiting.append((need, ReplyTo(answer), OK))
@@ -209,21 +225,21 @@ def _flush(engine: Engine, first: int, last: int, level: Level, answer: Answer) 
         answer(OK)
 
 
-def _empty(engine: Engine, first: int, last: int, level: Level, database: int, answer: Answer) -> None:
+def _empty(surveyor: Surveyor, first: int, last: int, level: Level, database: int, answer: Answer) -> None:
     """Delete the keys of one database."""
-    store = engine.store
+    store = surveyor.store
     if not store.is_numbered and not database:
-        _flush(engine, first, last, level, answer)
+        _flush(surveyor, first, last, level, answer)
     elif not store.capabilities.can_list:
         answer(_NO_LIST)
-    elif not engine.table.of_position(first).is_ready:
+    elif not surveyor.table.of_position(first).is_ready:
         answer(None)
     else:
 
         def names(slot: int) -> list[bytes]:
-            return [name for name, _ in _live_names(engine, slot, first, last, database)]
+            return [name for name, _ in _live_names(surveyor, slot, first, last, database)]
 
-        Emptying(engine, store.filled(_slots(engine, first, last)), names, level, answer).go_on()
+        Emptying(surveyor, store.filled(_slots(surveyor, first, last)), names, level, answer).go_on()
 
 
 _LOOKS: dict[type[Survey], Callable[..., Any]] = {
@@ -243,7 +259,7 @@ _A_REQUEST = 20_000
 class Emptying:
     """Deletes the keys of one database in some slots, at their primary."""
 
-    engine: Engine
+    surveyor: Surveyor
     slots: list[int]
     names: Callable[[int], Iterable[bytes]]
     """Returns the keys in a slot that is open."""
@@ -256,7 +272,7 @@ class Emptying:
 
     def go_on(self) -> None:
         """Delete the next keys."""
-        store = self.engine.store
+        store = self.surveyor.store
         while self.slots and len(self._found) < _A_TURN:
             opened = self.slots[: store.slots_at_once(len(self.slots))]
             if not store.when_open(opened, self.go_on, is_full=False):
@@ -272,7 +288,7 @@ class Emptying:
             return
         self._deleted += len(some)
         levels = (self.level, self.level)
-        ask(self.engine, DROP, [DROP.name.encode(), *some], levels, ReplyTo(self._dropped))
+        ask(self.surveyor.router, DROP, [DROP.name.encode(), *some], levels, ReplyTo(self._dropped))
 
     def _dropped(self, reply: bytes) -> None:
         if is_error(reply):
@@ -280,4 +296,4 @@ class Emptying:
         elif self.slots and not self._found and self._deleted >= _A_REQUEST:
             self.answer(self.slots[0])
         else:
-            self.engine.turn.soon(self.go_on)
+            self.surveyor.turn.soon(self.go_on)

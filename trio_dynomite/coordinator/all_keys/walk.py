@@ -6,23 +6,27 @@ answer reads surveys the stretch (`survey.py`); a flush goes to its primary.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field, frozen
 
 from trio_dynomite.coordinator.all_keys import survey
+from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.peers.batch import Waiter, partly_done
-from trio_dynomite.peers.link import LOST, Link
+from trio_dynomite.peers.link import Link
 from trio_dynomite.peers.peer import Liveness, Peer
-from trio_dynomite.protocol.calls import Empty, Flush, Survey
+from trio_dynomite.protocol.calls import Survey
 from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.forwarding.group import GroupSender
+    from trio_dynomite.coordinator.forwarding.parking import Parking
+    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.storage.store import Store
 
 SLOTS_A_SLICE = 256
 KEYS_A_FLUSH = 5000
@@ -38,12 +42,12 @@ class Stretch:
     """Ring positions, inclusive."""
 
 
-def stretches(engine: Engine, slots_max: int, start: int = 0, end: int | None = None) -> Iterator[Stretch]:
+def stretches(table: RouteTable, slots_max: int, start: int = 0, end: int | None = None) -> Iterator[Stretch]:
     """Cut the ring from position `start` (to `end`) into stretches of at most `slots_max` slots, in order."""
     # As they are now: a route that is retired later is cut again.
-    view, of_position = engine.table.view, engine.table.of_position
+    view, of_position = table.view, table.of_position
     if end is not None:
-        for stretch in stretches(engine, slots_max, start):
+        for stretch in stretches(table, slots_max, start):
             if stretch.first > end:
                 return
             yield evolve(stretch, last=min(stretch.last, end))
@@ -55,22 +59,33 @@ def stretches(engine: Engine, slots_max: int, start: int = 0, end: int | None = 
             yield Stretch(route, first, min(first + size - 1, range_.last))
 
 
-def stretches_to_flush(engine: Engine) -> Iterator[Stretch]:
+def stretches_to_flush(table: RouteTable, store: Store) -> Iterator[Stretch]:
     """Cut the whole ring into few stretches. Where there are many keys, they are short enough for a turn."""
-    slot_of = engine.table.view.partitioner.slot_of_position
-    for whole in stretches(engine, SLOTS):
-        slots = engine.store.records[slot_of(whole.first) : slot_of(whole.last) + 1]
+    slot_of = table.view.partitioner.slot_of_position
+    for whole in stretches(table, SLOTS):
+        slots = store.records[slot_of(whole.first) : slot_of(whole.last) + 1]
         if whole.route.is_replica and sum(map(len, slots)) <= KEYS_A_FLUSH:
             yield whole
         else:
-            yield from stretches(engine, SLOTS_A_SLICE, whole.first, whole.last)
+            yield from stretches(table, SLOTS_A_SLICE, whole.first, whole.last)
+
+
+@define(eq=False)
+class Walker:
+    """What the walks of one node work with."""
+
+    surveyor: survey.Surveyor
+    groups: GroupSender
+    parking: Parking
+    peers: Mapping[str, Peer]
+    """The roster's."""
 
 
 @define(eq=False)
 class Walk:
     """A walk under way: surveys one stretch after the other, and combines the answers."""
 
-    engine: Engine
+    walker: Walker
     survey_of: Callable[[int, int], Survey]
     """Makes the survey from a first to a last position."""
     stretches: Iterator[Stretch]
@@ -91,7 +106,7 @@ class Walk:
     def start(self, waiter: Callable[[], Waiter]) -> bytes | None:
         """Start the walk. Return the reply if one turn and this node were enough, else None: it comes
         later."""
-        self._deadline_s = self.engine.turn.mono_s + self.engine.deadlines.patience_s
+        self._deadline_s = self.walker.groups.turn.mono_s + self.walker.groups.deadlines.patience_s
         self._next()
         if self.reply is None:
             self.waiter = waiter()
@@ -111,27 +126,23 @@ class Walk:
             return
         request = self.survey_of(stretch.first, stretch.last)
         if self._is_ours(stretch.route):
-            survey.perform(self.engine, request, self._surveyed_here)
+            survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
         link = self._find(stretch.route)
         if link is None and self._may_wait(stretch.route):
-            self.engine.parking.call(self._again)
+            self.walker.parking.call(self._again)
             return
         if link is None:
             self._end(
                 error(f"NOREPLICAS no replica of positions {stretch.first} to {stretch.last} can answer")
             )
             return
-        until_s = 0.0
-        if isinstance(request, Flush | Empty):  # one that came late would take along what was written since
-            until_s = self.engine.turn.mono_s + self.engine.deadlines.patience_s
-            if link.peer.takes_groups:
-                request.until_ms = link.peer.clock.at(until_s)
-        link.ask(request, self._surveyed, until_s)
+        groups = self.walker.groups
+        groups.send_call(Group(groups, stretch.route, link.peer, self._surveyed, self._failed), request)
 
     def _cut_again(self, stretch: Stretch) -> None:
         """Cut the stretch by the new ring."""
-        again = list(stretches(self.engine, SLOTS, stretch.first, stretch.last))
+        again = list(stretches(self.walker.surveyor.table, SLOTS, stretch.first, stretch.last))
         self.stretches = chain(again, self.stretches)
         self._next()
 
@@ -156,29 +167,32 @@ class Walk:
 
     def _surveyed_here(self, value: Any) -> None:
         # In the next turn, so that a long walk lets others work in between.
-        self.engine.turn.soon(lambda: self._surveyed(value))
+        self.walker.groups.turn.soon(lambda: self._surveyed(value))
 
-    def _surveyed(self, value: Any, clock: int = 0) -> None:
+    def _surveyed(self, value: Any) -> None:
         if self.reply is not None:
             return
         if isinstance(value, bytes) and value[:1] == b"-":
             self._end(value)
-        elif value is LOST or value is None:
-            if value is LOST and self.is_flush:
-                # Once more would take along what was written since.
-                self._end(error("UNKNOWN a connection ended; a part of the keys may be there still"))
-                return
-            self.engine.parking.call(self._again)
+        elif value is None:
+            self._failed(REFUSED)
         elif self.fold(value):
             self.has_begun = True
-            self._deadline_s = self.engine.turn.mono_s + self.engine.deadlines.patience_s
+            self._deadline_s = self.walker.groups.turn.mono_s + self.walker.groups.deadlines.patience_s
             self._next()
         else:
             self._end(self.finish())
 
+    def _failed(self, failure: Failure) -> None:
+        reply = final_reply(failure, is_write=self.is_flush)  # a second flush would delete later writes
+        if reply is None:
+            self.walker.parking.call(self._again)
+        else:
+            self._end(reply)
+
     def _again(self) -> None:
         self.tried = []
-        if self.stretch is None or self.engine.turn.mono_s > self._deadline_s:
+        if self.stretch is None or self.walker.groups.turn.mono_s > self._deadline_s:
             self._end(error("TIMEOUT a part of the ring did not answer in time"))
         else:
             self._ask(self.stretch)

@@ -10,40 +10,38 @@ from __future__ import annotations
 
 from collections.abc import Container
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
 from trio_dynomite.coordinator.forwarding.parts import Replies, run_each
-from trio_dynomite.coordinator.forwarding.pipeline import Client, Group, hear
 from trio_dynomite.model import Level
-from trio_dynomite.peers.link import LATE, NO_LANE
+from trio_dynomite.peers.link import LATE
 from trio_dynomite.peers.packed import raw
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
-    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.native.clients import Bundle
     from trio_dynomite.native.clients import Client as NativeClient
     from trio_dynomite.native.packed import PackedList
     from trio_dynomite.native.turn import Core
-    from trio_dynomite.peers.peer import Peer
 
 
-def send(engine: Engine, core: Core) -> None:
+def send(forwarder: Forwarder, core: Core) -> None:
     """Send the requests that were collected, or let their replies wait. Called before the turn's effects
     leave."""
     for bundle in core.take_bundles():
         if bundle.need > 0:
             bundle.route.batch.waiting.append((bundle.need, Kept(core, bundle), b""))
-        elif not engine.load.has_room:
-            engine.counters.refused += len(bundle.requests)
-            core.answer(bundle, engine.load.refusal())
+        elif not forwarder.load.has_room:
+            forwarder.counters.refused += len(bundle.requests)
+            core.answer(bundle, forwarder.load.refusal())
         elif bundle.is_away:
-            Sent(engine, core, bundle).send()
+            Sent(forwarder, core, bundle).send()
         else:
-            Compared(engine, core, bundle).begin()
+            Compared(forwarder, core, bundle).begin()
 
 
 def _terms(bundle: Bundle) -> tuple[Level, Level, int]:
@@ -68,62 +66,48 @@ class Kept:
 class Sent:
     """Requests that another node runs."""
 
-    engine: Engine
+    forwarder: Forwarder
     core: Core
     bundle: Bundle
-    peer: Peer | None = None
     deadline_s: float = 0.0
-    is_waiting: bool = True
 
     def send(self) -> None:
         """Send the requests to the route's primary.
 
         They need no lane: none of these clients sends more before it has its replies."""
-        engine, route, requests = self.engine, self.bundle.route, self.bundle.requests
-        engine.load.begin(requests.size, len(requests))
-        self.deadline_s = engine.watch(self)
-        peer = self.peer = route.primary
-        if peer is None or not peer.is_open or peer.link is None:
-            self._take_apart(None)  # it went away in this very turn
+        groups, route, requests = self.forwarder.groups, self.bundle.route, self.bundle.requests
+        peer = route.primary
+        if peer is None or not peer.is_open:
+            self._failed(REFUSED)  # it went away in this very turn
             return
-        engine.counters.forwarded += len(requests)
-        peer.link.serve(_terms(self.bundle), requests, NO_LANE, self._answered, self.deadline_s, writes=True)
+        replied = partial(self.core.answer, self.bundle)
+        group = Group(groups, route, peer, replied, self._failed, requests.size, len(requests))
+        self.deadline_s = groups.send_many(group, _terms(self.bundle), requests)
 
-    def _answered(self, replies: Any, clock: int = 0) -> None:
-        if self.is_waiting:
-            assert self.peer is not None
-            source = self.engine, self.bundle.route, self.peer
-            hear(source, replies, clock, self._finish, self._take_apart)
-
-    def _finish(self, replies: Any) -> None:
-        if self.is_waiting:
-            self.core.answer(self._end(), replies)
-
-    def _end(self) -> Bundle:
-        bundle = self.bundle
-        self.is_waiting = False
-        self.engine.load.end(bundle.requests.size, len(bundle.requests))
-        del self.bundle  # its deadline keeps this object for a while
-        return bundle
-
-    def _take_apart(self, unknown: str | None) -> None:
-        bundle = self._end()
-        for client, part, requests in bundle.each():
-            portion = Portion(self.engine, self.core, client, client.session)
-            portion.go_on(self, bundle.route, part, requests, unknown)
-
-    def expire(self) -> None:
-        """Report what did not run in time, and writes that may have happened."""
-        if self.is_waiting:
-            assert self.peer is not None
-            self._take_apart(f"UNKNOWN {self.peer.name} did not answer in time; the write may have happened")
+    def _failed(self, failure: Failure) -> None:
+        for client, part, requests in self.bundle.each():
+            lanes = client.session.lanes
+            lane, order = lanes.of(self.bundle.route), lanes.count + 1
+            lanes.count += len(requests)
+            apart = self.forwarder.take_apart(
+                client.session,
+                lane,
+                requests,
+                failure,
+                order=order,
+                deadline_s=self.deadline_s,
+                whole=Portion(self.core, client),
+                at=part,
+            )
+            lane.go_on()
+            apart.ready()
 
 
 @define(eq=False)
 class Compared:
     """Reads that ran here, whose replies wait until a quorum has equal records."""
 
-    engine: Engine
+    forwarder: Forwarder
     core: Core
     bundle: Bundle
     replies: PackedList = field(init=False)
@@ -134,7 +118,7 @@ class Compared:
 
     def begin(self) -> None:
         """Run the reads, and ask the other replicas for digests."""
-        engine, bundle = self.engine, self.bundle
+        forwarder, bundle = self.forwarder, self.bundle
         route, (level, _, _) = bundle.route, _terms(bundle)
         compared = route.compared(level)
         read = self.core.read(bundle)
@@ -145,8 +129,8 @@ class Compared:
         if route.batch.effects:
             route.batch.is_urgent = True  # else what was just written would seem to differ
         self.missing = len(keys) * len(compared)
-        engine.load.begin(bundle.requests.size, len(bundle.requests))
-        engine.watch(self)
+        forwarder.load.begin(bundle.requests.size, len(bundle.requests))
+        forwarder.deadlines.watch(self, forwarder.turn.mono_s)
         for at, (asked, digest) in enumerate(zip(keys, digests, strict=True)):
             asked, answered = raw(asked), partial(self._compared, at)
             for peer in compared:
@@ -170,7 +154,7 @@ class Compared:
             self._end()
 
     def _end(self) -> None:
-        self.engine.load.end(self.bundle.requests.size, len(self.bundle.requests))
+        self.forwarder.load.end(self.bundle.requests.size, len(self.bundle.requests))
         del self.bundle, self.replies  # its deadline keeps this object for a while
 
     def _hurry(self) -> None:
@@ -185,12 +169,12 @@ class Compared:
     def _answer_each(self, unconfirmed: Container[int]) -> None:
         """Answer the clients one by one; repeat unconfirmed reads, each with its own comparison and
         repair."""
-        engine, bundle, start = self.engine, self.bundle, 0
+        forwarder, bundle, start = self.forwarder, self.bundle, 0
         terms = _terms(bundle)
         for at, (client, part, requests) in enumerate(bundle.each()):
             if at in unconfirmed:
-                portion = Portion(engine, self.core, client, client.session)
-                run_each(engine, portion, part, terms, requests).ready()
+                portion = Portion(self.core, client)
+                run_each(forwarder.router, portion, part, terms, requests).ready()
             else:
                 self.core.have(client, part, self.replies[start : start + len(requests)])
             start += len(requests)
@@ -209,22 +193,8 @@ class Compared:
 class Portion:
     """One client's requests from a bundle that was split."""
 
-    engine: Engine
     core: Core
     native: NativeClient
-    client: Client
-
-    def go_on(
-        self, sent: Sent, route: Route, part: int, requests: list[list[bytes]], unknown: str | None
-    ) -> None:
-        """Send each request by itself, and report writes that may have happened as unknown."""
-        lanes = self.client.lanes
-        lane = lanes.of(route)
-        group = Group(self, part, route, lane, lanes.count + 1, requests, sent.peer, sent.deadline_s)  # type: ignore[arg-type]
-        lanes.count += len(requests)
-        lane.sent(sent.peer)
-        self.engine.load.begin(0)
-        group.take_apart(unknown)
 
     def have(self, at: int, replies: Replies) -> None:
         """Give the client its replies."""

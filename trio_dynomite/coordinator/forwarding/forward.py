@@ -1,36 +1,44 @@
 """Forward a request to the node that serves it, or let it wait until one can.
 
 A write goes to the key's primary, a read to the nearest replica that may answer. If it was not sent, or came
-back undone, it is tried elsewhere until its deadline; a read is also tried again after a lost connection. A
-write without a reply is never repeated: its client gets UNKNOWN, but only when the write cannot run any more.
+back undone, it is tried elsewhere until its deadline (`group.py`).
 """
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Iterable
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, final_reply
+from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
 from trio_dynomite.coordinator.requests.internal_commands import AS
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
-from trio_dynomite.coordinator.requests.request import Request, run_late
+from trio_dynomite.coordinator.requests.request import Request, over_limit, run_late
 from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.link import LOST, NO_LANE
+from trio_dynomite.peers.link import NO_LANE, LanePlace
 from trio_dynomite.peers.peer import Liveness, Peer
-from trio_dynomite.protocol.calls import Command
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.counters import Counters
+    from trio_dynomite.coordinator.forwarding.group import GroupSender
+    from trio_dynomite.coordinator.forwarding.parking import Parking
+    from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.turn import Turn
 
 
 @define(eq=False)
 class Forward(Request):
     """A request that is forwarded, or waits."""
 
+    forwarder: Forwarder = field(kw_only=True)
     route: Route = field(kw_only=True)
     lane: Lane | None = field(default=None, init=False)
     """The client's lane; None: the request of another node, which keeps the order there."""
@@ -38,6 +46,8 @@ class Forward(Request):
     """Whether later requests must follow it or wait."""
     tried: list[Peer] = field(factory=list, init=False)
     """The peers that were asked since it last waited."""
+    _group: Group | None = field(default=None, init=False)
+    """Its attempt on another node, while there is one."""
     _stays: bool = field(default=False, init=False)
 
     def end(self) -> None:
@@ -53,7 +63,7 @@ class Forward(Request):
         """Run it here, or send it to the node that serves it. False: it must wait."""
         lane, route = self.lane, self.route
         assert lane is not None
-        if self.engine.turn.mono_s >= self.deadline_s:
+        if self.forwarder.turn.mono_s >= self.deadline_s:
             self.expire()
             return True
         if route.is_retired:
@@ -73,14 +83,14 @@ class Forward(Request):
         if self.row.write:
             target = self._primary()
         else:
-            target = self.route.nearest_reader(self.engine.node.rack, self.tried)
+            target = self.route.nearest_reader(self.forwarder.rack, self.tried)
         if target is not None:
             self._send(lane, target)
             return True
         if may_wait(self.route):
-            self.engine.parking.wait(lane)
+            self.forwarder.parking.wait(lane)
             return False
-        self.engine.counters.refused += 1
+        self.forwarder.counters.refused += 1
         self.done(refusal(self.route, self.row, self))
         return True
 
@@ -100,9 +110,9 @@ class Forward(Request):
     def _run(self, lanes: Lanes) -> bool:
         """Submit it again: it can run here, or its keys have another route."""
         self.lanes, self._stays = lanes, False
-        run_late(self.engine, self, self._submit)
+        run_late(self.forwarder.router.keyspace.clock, self, self._submit)
         if self._stays and self.lane is not None:
-            self.engine.parking.wait(self.lane)
+            self.forwarder.parking.wait(self.lane)
         return not self._stays
 
     def _submit(self) -> bytes | None:
@@ -110,15 +120,15 @@ class Forward(Request):
 
         A part of a split request keeps its route while that is valid."""
         if self.row.spread is Spread.KEY or self.route.is_retired:
-            return self.engine.submit(self.row, self.args, self)
-        return self.engine.submit_to(self.route, self.row, self.args, self)
+            return self.forwarder.router.submit(self.row, self.args, self)
+        return self.forwarder.router.submit_to(self.route, self.row, self.args, self)
 
     def resume(self) -> None:
         """Go on: the records are here."""
         if self.is_waiting and self.lane is not None:
             self.lane.came_back(self)
         elif self.is_waiting:
-            run_late(self.engine, self, self._submit)
+            run_late(self.forwarder.router.keyspace.clock, self, self._submit)
 
     def wait_again(self, route: Route) -> None:
         """Wait on: it was submitted again and cannot run yet."""
@@ -133,119 +143,155 @@ class Forward(Request):
     # With another node
 
     def _send(self, lane: Lane, peer: Peer) -> None:
-        self.engine.counters.forwarded += 1
-        if not self.row.write and self.route.is_replica and not self.route.serves:
-            self.engine.written_keys.read_elsewhere(self.row, self.args)
-        self.is_ordered = self.row.write or lane.under_way > 0
+        forwarder, writes = self.forwarder, self.row.write
+        if not writes and self.route.is_replica and not self.route.serves:
+            forwarder.on_read_elsewhere(self.row, self.args)
+        self.is_ordered, place = writes or lane.under_way > 0, NO_LANE
         if self.is_ordered:
-            lane.sent(peer)
-            lane.number = lane.number or self.engine.next_number()
             lane.is_held = lane.is_held or peer in self.tried
+            place = forwarder.enter(lane, peer)
         self.tried.append(peer)
-        link, until_s = peer.link, self.deadline_s
-        assert link is not None
+        self._group = group = Group(forwarder.groups, self.route, peer, self._replied, self._failed)
         terms = (self.read_level, self.write_level, self.resp)
-        if peer.takes_groups:
-            place = (lane.number, lane.again, lane.is_held) if self.is_ordered else NO_LANE
-            link.serve(terms, [self.args], place, self._answered, until_s, writes=self.row.write)
-        else:
-            link.ask(Command(*terms, self.args), self._answered, until_s if self.row.write else 0.0)
+        forwarder.groups.send_one(group, terms, self.args, place, self.deadline_s, writes=writes)
 
-    def _answered(self, replies: Any, clock: int = 0) -> None:
-        if not self.is_waiting:
-            return
-        assert self.lane is not None
-        peer = self.tried[-1]
-        if replies is LOST and self.row.write:
-            self.done(error(f"UNKNOWN the connection to {peer.name} ended; the write may have happened"))
-        elif replies is LOST or replies is None:
+    def _replied(self, replies: list[bytes]) -> None:
+        self._group = None
+        self.done(replies[0])
+
+    def _failed(self, failure: Failure) -> None:
+        self._group, reply = None, final_reply(failure, is_write=self.row.write)
+        if reply is not None:
+            self.done(reply)
+        elif self.is_waiting and self.lane is not None:
             self.lane.came_back(self)
-        elif clock and self.route.is_replica:
-            source, reply = (peer.node.id, self.route.number), replies[0]
-            self.engine.read_your_writes.when_here(
-                source, clock, self.engine.turn.mono_s, lambda: self.done(reply)
-            )
-        else:
-            self.done(replies[0])
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""
-        if not self.row.write:
-            self.done(error("TIMEOUT no replica answered in time"))
-        elif self.is_ordered and self.tried:
-            self.done(
-                error(f"UNKNOWN {self.tried[-1].name} did not answer in time; the write may have happened")
-            )
+        if self._group is not None:
+            self._group.expire()
+        elif self.is_waiting:
+            self._failed(NotRun("no primary became ready in time", is_late=True))
+
+
+@define(eq=False)
+class Forwarder:
+    """Queues the requests of one node that cannot run here now."""
+
+    router: Router
+    groups: GroupSender
+    parking: Parking
+    load: Load
+    deadlines: Deadlines
+    turn: Turn
+    counters: Counters
+    rack: str
+    """This node's, which reads prefer."""
+    on_read_elsewhere: Callable[[Row, list[bytes]], None]
+    """Called with a read that another replica answers, although this node has a copy."""
+    _lanes: int = 0
+    """The last number that was given to a lane."""
+
+    def submit(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+    ) -> bytes | None:
+        """Forward a request or let it wait. Return an error immediately if neither is possible.
+
+        `blocks`: the caller sends nothing more before it has the reply."""
+        if not row.write and caller.lanes and caller.lanes.is_watching:
+            return self.router.submit_to(route, AS, [AS.name.encode(), b"", *args], caller)
+        if (
+            caller.lanes is not None
+            and not may_wait(route)
+            and (route.primary is None if row.write else not route.readers())
+        ):
+            self.counters.refused += 1
+            return refusal(route, row, caller)
+        self.wait(route, row, args, caller, blocks=blocks)
+        return None
+
+    def wait(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+    ) -> None:
+        """Queue a request until a node can serve it. Requests of other nodes are returned undone."""
+        if isinstance(caller, Forward) and caller.args is args and caller.lane is not None:
+            caller.wait_again(route)
+        elif caller.lanes is None:
+            caller.wait().done(None)  # type: ignore[arg-type]
         else:
-            self.done(nothing_done("no primary became ready in time"))
+            request = self._request_of(route, row, args, caller, blocks=blocks)
+            assert request.lane is not None
+            request.lane.add(request)
 
+    def until_agreed(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Queue a request until the replicas agree on a new ring. Return an error if too many wait."""
+        full = over_limit(self.load, caller)
+        if full is None:
+            self.wait(route, row, args, caller)
+        return full
 
-def submit(
-    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
-) -> bytes | None:
-    """Forward a request or let it wait. Return an error immediately if neither is possible.
+    def hold(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
+        """Make a request wait on this node, until `resume`, while its records are fetched."""
+        if isinstance(caller, Forward) and caller.args is args:
+            request = caller
+        else:
+            request = self._request_of(route, row, args, caller, blocks=not row.has_one_key)
+        if request.lane is not None and row.write:
+            request.is_ordered = True
+            request.lane.sent(None)
+        return request
 
-    `blocks`: the caller sends nothing more before it has the reply."""
-    if not row.write and caller.lanes and caller.lanes.is_watching:
-        return engine.submit_to(route, AS, [AS.name.encode(), b"", *args], caller)
-    if (
-        caller.lanes is not None
-        and not may_wait(route)
-        and (route.primary is None if row.write else not route.readers())
-    ):
-        engine.counters.refused += 1
-        return refusal(route, row, caller)
-    wait(engine, route, row, args, caller, blocks=blocks)
-    return None
+    def _request_of(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool
+    ) -> Forward:
+        waiter = caller.block() if blocks else caller.wait(None if row.write else route)
+        request = Forward.of(caller, row, args, waiter, route=route, forwarder=self)
+        request.begin(self.load, self.deadlines, self.turn.mono_s)
+        if caller.lanes is not None:
+            lanes = Lanes() if caller.lanes is NO_LANES else caller.lanes
+            lanes.count += 1
+            request.lane, request.order = lanes.of(route), lanes.count
+            if isinstance(caller, Request) and caller.order:
+                request.order = caller.order  # a part of one that was given before others
+        return request
 
+    def enter(self, lane: Lane, peer: Peer) -> LanePlace:
+        """Count a group that is sent in order, and return its place in the lane."""
+        lane.sent(peer)
+        if not lane.number:
+            lane.number = self._lanes = self._lanes + 1
+        return lane.number, lane.again, lane.is_held
 
-def wait(
-    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
-) -> None:
-    """Queue a request until a node can serve it. Requests of other nodes are returned undone."""
-    if isinstance(caller, Forward) and caller.args is args and caller.lane is not None:
-        caller.wait_again(route)
-    elif caller.lanes is None:
-        caller.wait().done(None)  # type: ignore[arg-type]
-    else:
-        request = _request_of(engine, route, row, args, caller, blocks=blocks)
-        assert request.lane is not None
-        request.lane.add(request)
+    def take_apart(
+        self,
+        client: Caller,
+        lane: Lane,
+        requests: Iterable[list[bytes]],
+        failure: Failure,
+        *,
+        order: int,
+        deadline_s: float,
+        whole: Whole,
+        at: int,
+    ) -> Part:
+        """Queue one by one those requests of a failed group that may be sent again; `order` is the first's.
 
-
-def until_agreed(engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-    """Queue a request until the replicas agree on a new ring. Return an error if too many wait."""
-    full = engine.over_limit(caller)
-    if full is None:
-        wait(engine, route, row, args, caller)
-    return full
-
-
-def hold(engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller) -> Forward:
-    """Make a request wait on this node, until `resume`, while its records are fetched."""
-    if isinstance(caller, Forward) and caller.args is args:
-        request = caller
-    else:
-        request = _request_of(engine, route, row, args, caller, blocks=not row.has_one_key)
-    if request.lane is not None and row.write:
-        request.is_ordered = True
-        request.lane.sent(None)
-    return request
-
-
-def _request_of(
-    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool
-) -> Forward:
-    waiter = caller.block() if blocks else caller.wait(None if row.write else route)
-    request = Forward.of(caller, engine, row, args, waiter, route=route)
-    request.begin()
-    if caller.lanes is not None:
-        lanes = Lanes() if caller.lanes is NO_LANES else caller.lanes
-        lanes.count += 1
-        request.lane, request.order = lanes.of(route), lanes.count
-        if isinstance(caller, Request) and caller.order:
-            request.order = caller.order  # a part of one that was given before others
-    return request
+        Part `at` of `whole` gets all replies, after the caller has let the lane go on and called `ready`."""
+        apart = Part(whole, at)
+        terms = (client.read_level, client.write_level, client.resp, lane.client)
+        for number, args in enumerate(requests):
+            row = row_of(args)
+            reply = final_reply(failure, is_write=row.write)
+            apart.replies.append(reply or b"")
+            if reply is None:
+                apart.missing += 1
+                request = Forward(
+                    row, args, *terms, Member(apart, number, args), route=lane.route, forwarder=self
+                )
+                request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
+                request.begin(self.load, self.deadlines, self.turn.mono_s)
+                lane.put(request)
+        return apart
 
 
 def may_wait(route: Route) -> bool:

@@ -10,18 +10,21 @@ from __future__ import annotations
 from collections import deque
 from heapq import heappop, heappush
 from math import exp, inf
-from typing import TYPE_CHECKING
+from typing import Protocol
 
 from attrs import define, field
-
-if TYPE_CHECKING:
-    from trio_dynomite.coordinator.requests.request import Operation
-
 
 _MEMORY_S = 5.0
 _PAUSE_S = 1.0
 """One pause counts as this much at most, since it may not happen again."""
 _SHARE_MAX = 0.8
+
+
+class Operation(Protocol):
+    """Something under way that has a deadline."""
+
+    def expire(self) -> None:
+        """End the operation at its deadline; ignored if it has ended already."""
 
 
 @define

@@ -7,8 +7,9 @@ many requests wait, new ones are refused before anything is done.
 
 from __future__ import annotations
 
-from attrs import define
+from attrs import define, field
 
+from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.protocol.replies import error
 
 
@@ -18,6 +19,7 @@ class Load:
 
     in_flight_max: int
     waiting_bytes_max: int
+    counters: Counters = field(factory=Counters)
     in_flight: int = 0
     """Requests that wait for another node."""
     waiting_bytes: int = 0
@@ -42,6 +44,13 @@ class Load:
     def has_room(self) -> bool:
         """Whether another request may wait."""
         return self.in_flight < self.in_flight_max and self.waiting_bytes < self.waiting_bytes_max
+
+    def over_limit(self, count: int = 1) -> bytes | None:
+        """Count `count` requests as refused and return their error, if too many wait."""
+        if self.has_room:
+            return None
+        self.counters.refused += count
+        return self.refusal()
 
     def refusal(self) -> bytes:
         """Return the error for a request over the limit."""

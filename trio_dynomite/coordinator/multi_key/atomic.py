@@ -18,53 +18,53 @@ from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, VE
 from trio_dynomite.protocol.replies import array, error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
 
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
 
 
-def submit(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Route a command with several keys, or with keys in places of their own."""
-    routes = routes_of(engine, row.keys(args))
-    if len(routes) > 1 or reads_more_keys(engine, row, args):
+    routes = routes_of(router, row.keys(args))
+    if len(routes) > 1 or reads_more_keys(router, row, args):
         if row.gather is How.NO:
             return CROSS_SLOT
-        return Gather.start(engine, row, args, caller)
+        return Gather.start(router, row, args, caller)
     if not routes:  # it has no keys, and may use none
-        return engine.executor.execute(row, args, caller.resp)
-    return engine.submit_to(routes[0], row, args, caller)
+        return router.executor.execute(row, args, caller.resp)
+    return router.submit_to(routes[0], row, args, caller)
 
 
-def reads_more_keys(engine: Engine, row: Row, args: list[bytes]) -> bool:
+def reads_more_keys(router: Router, row: Row, args: list[bytes]) -> bool:
     """Whether the command may read further keys, not yet known, that may have other primaries."""
-    if row.more_keys is None or len(engine.table.routes) == 1:
+    if row.more_keys is None or len(router.table.routes) == 1:
         return False
     return any([b"*" in word for word in args[2:]])
 
 
-def routes_of(engine: Engine, keys: list[bytes]) -> list[Route]:
+def routes_of(router: Router, keys: list[bytes]) -> list[Route]:
     """Return the routes of some keys, each once, in order. Without keys: the only route, if there is just
     one."""
     if not keys:
-        return engine.table.routes if len(engine.table.routes) == 1 else []
-    return list(dict.fromkeys(map(engine.table.of_key, keys)))
+        return router.table.routes if len(router.table.routes) == 1 else []
+    return list(dict.fromkeys(map(router.table.of_key, keys)))
 
 
-def may_touch(engine: Engine, row: Row, args: list[bytes]) -> str | None:
+def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
     """Return why a script that runs here may not call this command; None if it may."""
-    if all(engine.table.of_key(key) is engine.executor.route for key in row.keys(args)):
-        return _why_patterns_are_refused(engine, row, args)
+    if all(router.table.of_key(key) is router.executor.route for key in row.keys(args)):
+        return _why_patterns_are_refused(router, row, args)
     return "ERR Attempted to access a non local key in a cluster node"
 
 
-def _why_patterns_are_refused(engine: Engine, row: Row, args: list[bytes]) -> str | None:
+def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> str | None:
     """Return why SORT's patterns cannot be used in a script or transaction, whose keys must have one
     primary."""
-    if not reads_more_keys(engine, row, args):
+    if not reads_more_keys(router, row, args):
         return None
-    position_of = engine.table.view.partitioner.position
+    position_of = router.table.view.partitioner.position
     for word, pattern in patterns(args):
         places = {position_of(key) for key in (args[1], *(pattern.replace(b"*", x, 1) for x in (b"0", b"1")))}
         if len(places) > 1:
@@ -75,20 +75,20 @@ def _why_patterns_are_refused(engine: Engine, row: Row, args: list[bytes]) -> st
     return None
 
 
-def versions(engine: Engine, keys: list[bytes], caller: Caller) -> bytes | None:
+def versions(router: Router, keys: list[bytes], caller: Caller) -> bytes | None:
     """Return the version of each key as an array of integers, 0 for an absent key.
 
     Until its transaction, the caller reads from primaries, since another copy may be older than the version.
     """
     if caller.lanes is not None:
-        for route in routes_of(engine, keys):
+        for route in routes_of(router, keys):
             caller.lanes.of(route)
         caller.lanes.is_watching = True
-    return scatter.submit(engine, VERSIONS, [VERSIONS.name.encode(), *keys], caller)
+    return scatter.submit(router, VERSIONS, [VERSIONS.name.encode(), *keys], caller)
 
 
 def submit_transaction(
-    engine: Engine,
+    router: Router,
     commands: list[tuple[Row | None, list[bytes] | bytes]],
     watched: list[tuple[bytes, int]],
     caller: Caller,
@@ -104,10 +104,10 @@ def submit_transaction(
         refusal = None
         if row is not None and isinstance(args, list):
             keys += row.keys(args)
-            refusal = _why_patterns_are_refused(engine, row, args)
+            refusal = _why_patterns_are_refused(router, row, args)
         requests.append(args if refusal is None else error(refusal))
     packed = pack_transaction(watched, requests)
     request = [TRANSACTION.name.encode(), packed, *dict.fromkeys(keys)]
     if not keys and all(row is None for row, _ in commands):
         return array([args for _, args in commands if isinstance(args, bytes)])
-    return submit(engine, TRANSACTION, request, caller)
+    return submit(router, TRANSACTION, request, caller)

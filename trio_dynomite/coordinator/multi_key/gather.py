@@ -26,8 +26,8 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
@@ -38,6 +38,7 @@ class Gather(Request):
 
     Its route is that of the key that it writes; None: it writes nothing."""
 
+    router: Router = field(kw_only=True)
     guests: dict[bytes, Record] = field(factory=dict)
     failure: bytes | None = None
     asked: set[bytes] = field(factory=set)
@@ -46,19 +47,19 @@ class Gather(Request):
     """Requests without a reply."""
 
     @classmethod
-    def start(cls, engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+    def start(cls, router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Fetch the missing keys, then run."""
         keys = row.keys(args)
         target = {How.ALL_BUT_FIRST: keys[0], How.ALL_BUT_LAST: keys[-1]}.get(row.gather)
-        route = None if target is None else engine.table.of_key(target)
+        route = None if target is None else router.table.of_key(target)
         if route is not None and not route.is_ready:
-            return engine.elsewhere(route, row, args, caller, blocks=True)
-        gather = cls.of(caller, engine, row, args, NOBODY)
+            return router.elsewhere(route, row, args, caller, blocks=True)
+        gather = cls.of(caller, row, args, NOBODY, router=router)
         gather.route = route
         if gather._is_complete(keys):
             return gather._run(caller)
         # What follows a write must find it: it waits until the write, which takes a while, is done.
-        gather.waiter = caller.wait(engine.table.of_key(keys[0])) if route is None else caller.block()
+        gather.waiter = caller.wait(router.table.of_key(keys[0])) if route is None else caller.block()
         return None
 
     def _is_complete(self, keys: list[bytes]) -> bool:
@@ -76,13 +77,13 @@ class Gather(Request):
     def _is_here(self) -> bool:
         """Whether our own records of the keys are in memory; if not, it goes on when they are."""
         own = [key for key in self.asked if key not in self.guests]
-        return self.failure is not None or self.engine.store.when_here(own, self._go_on)
+        return self.failure is not None or self.router.keyspace.store.when_here(own, self._go_on)
 
     def _fetch(self, keys: list[bytes]) -> None:
         groups: dict[Route, list[bytes]] = {}
         for key in dict.fromkeys(keys):
             self.asked.add(key)
-            groups.setdefault(self.engine.table.of_key(key), []).append(key)
+            groups.setdefault(self.router.table.of_key(key), []).append(key)
         for route, some in groups.items():
             row = self._asking(route)
             if row is not None:
@@ -104,9 +105,9 @@ class Gather(Request):
         args = [row.name.encode(), *keys]
         fetched = ReplyTo(partial(self._fetched, keys, row is not PROBE))
         levels = (self.read_level, self.write_level)
-        fetch = Request(self.engine, row, args, *levels, 2, NO_LANES, fetched)
+        fetch = Request(row, args, *levels, 2, NO_LANES, fetched)
         self.missing += 1
-        reply = self.engine.submit_to(route, row, args, fetch)
+        reply = self.router.submit_to(route, row, args, fetch)
         if reply is not None:
             fetched.done(reply)
 
@@ -124,8 +125,8 @@ class Gather(Request):
         more_keys = self.row.more_keys
         if more_keys is None or self.failure is not None:
             return []
-        with Guests(self.engine.keyspace, self.guests):
-            keys = more_keys(self.engine.keyspace, self.args)
+        with Guests(self.router.keyspace, self.guests):
+            keys = more_keys(self.router.keyspace, self.args)
         return [key for key in keys if key not in self.asked]
 
     def _one_less(self) -> None:
@@ -136,16 +137,16 @@ class Gather(Request):
 
     def _go_on(self) -> None:
         if self.waiter is not NOBODY and self._is_here() and self._is_complete(self._led_to()):
-            run_late(self.engine, self.waiter, lambda: self._run(self))
+            run_late(self.router.keyspace.clock, self.waiter, lambda: self._run(self))
 
     def _run(self, caller: Caller) -> bytes | None:
         if self.failure is not None:
             return self.failure
-        engine = self.engine
-        with Guests(engine.keyspace, self.guests):
+        router = self.router
+        with Guests(router.keyspace, self.guests):
             if self.route is None:
-                return engine.executor.execute(self.row, self.args, self.resp)
-            return engine.submit_to(self.route, self.row, self.args, caller)
+                return router.executor.execute(self.row, self.args, self.resp)
+            return router.submit_to(self.route, self.row, self.args, caller)
 
 
 @define

@@ -20,8 +20,8 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, integer, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
 
 
@@ -93,23 +93,23 @@ class Scatter:
         return array([placed[at] for at in sorted(placed)])
 
 
-def submit(engine: Engine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Split a command by the routes of its keys. With one route, it stays whole."""
     if (len(args) - row.first) % row.step:
         # Before it is split: the whole pairs of an MSET must not be written when one lacks its value.
         return error(wrong_arity(row.name))
-    groups = _group(engine, row, args)
+    groups = _group(router, row, args)
     if len(groups) == 1:
-        return engine.submit_to(next(iter(groups)), row, args, caller)
+        return router.submit_to(next(iter(groups)), row, args, caller)
     if row.write and (reason := shortfall_of(groups, caller.write_level)) is not None:
         return nothing_done(reason)
     scatter = Scatter(row, caller, missing=len(groups))
     for route, keys_at in groups.items():
         some = _part_args(row, args, keys_at)
-        part = Part.of(caller, engine, row, some, NOBODY, whole=scatter, keys_at=keys_at)
+        part = Part.of(caller, row, some, NOBODY, whole=scatter, keys_at=keys_at)
         part.order = caller.order if isinstance(caller, Request) else 0
         scatter.parts.append(part)
-        reply = engine.submit_to(route, row, some, part)
+        reply = router.submit_to(route, row, some, part)
         if reply is not None:
             part.done(reply)
     if not scatter.missing and (joined := scatter.joined()) is not None:
@@ -127,9 +127,9 @@ def shortfall_of(routes: Iterable[Route], level: Level) -> str | None:
     )
 
 
-def _group(engine: Engine, row: Row, args: list[bytes]) -> dict[Route, list[int]]:
+def _group(router: Router, row: Row, args: list[bytes]) -> dict[Route, list[int]]:
     groups: dict[Route, list[int]] = {}
-    of_key = engine.table.of_key
+    of_key = router.table.of_key
     for at, key in enumerate(row.keys(args)):
         groups.setdefault(of_key(key), []).append(at)
     return groups

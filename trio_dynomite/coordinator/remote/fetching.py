@@ -12,11 +12,11 @@ from attrs import define, field
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.forwarding import forward
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.remote import modules
 from trio_dynomite.coordinator.remote.cache_warmup import CacheWarmup
 from trio_dynomite.coordinator.remote.read_through import PASSABLE, read_through
+from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.replies import error
@@ -99,7 +99,7 @@ class FetchingEngine(Engine):
             reply = Engine.submit_to(self, route, row, args, caller)
             store.overwritten(args[1])
             return reply
-        full = self.over_limit(caller)
+        full = over_limit(self.load, caller)
         if full is not None:
             return full
         if row.name in PASSABLE and not caller.read_level and _may_pass(store, missing[0]):
@@ -138,7 +138,7 @@ class FetchingEngine(Engine):
     ) -> None:
         """Submit a request again when the records of these keys are here."""
         self.held += 1
-        request = forward.hold(self, route, row, args, caller)
+        request = self.forwarder.hold(route, row, args, caller)
         store.fetch(missing, lambda: self._fetched(request))
 
     def _fetched(self, request: Forward) -> None:

@@ -14,7 +14,6 @@ from attrs import define, evolve, field
 
 from trio_dynomite.commands.dump.dump import decode, put_loaded
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.replication.quorum import VerifiedWrite
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, run_late
 from trio_dynomite.coordinator.routing.routes import VERIFIED
 from trio_dynomite.data.record import COUNTS, is_live
@@ -49,6 +48,7 @@ _OWN = frozenset(["string", "hash", "set", "zset", "list", "stream"])
 class ModuleWrite(Request):
     """One such command. It is also the caller of the write that follows."""
 
+    engine: Engine = field(kw_only=True)
     store: ListedStore = field(kw_only=True)
     route: Route = field(kw_only=True)
     term: int = field(kw_only=True)
@@ -68,13 +68,14 @@ class ModuleWrite(Request):
         waiter = caller.wait() if len(row.keys(args)) == 1 else caller.block()
         levels = (caller.read_level, caller.write_level)
         write = cls(
-            *(engine, row, args, *levels, caller.resp, caller.lanes, waiter),
+            *(row, args, *levels, caller.resp, caller.lanes, waiter),
+            engine=engine,
             store=store,
             route=route,
             term=route.term,
             keys=list(dict.fromkeys(row.keys(args))),
         )
-        write.begin()
+        write.begin(engine.load, engine.deadlines, engine.turn.mono_s)
         store.lock(write.keys, write._send)
 
     def _send(self) -> None:
@@ -134,7 +135,7 @@ class ModuleWrite(Request):
     # What it has made
 
     def _replicate(self, outcome: Outcome) -> None:
-        run_late(self.engine, self.waiter, lambda: self._written(outcome))
+        run_late(self.engine.keyspace.clock, self.waiter, lambda: self._written(outcome))
 
     def _written(self, outcome: Outcome) -> bytes | None:
         """Write the changed keys. Return the reply, or None if it comes later."""
@@ -147,7 +148,7 @@ class ModuleWrite(Request):
             return self._unknown("another node may have been primary meanwhile")
         need = route.acks[self.write_level]
         if need == VERIFIED and self._can_verify():
-            return VerifiedWrite.start(engine, route, row, self.args, self)
+            return engine.quorums.write(route, row, self.args, self)
         reply = engine.executor.execute(row, self.args, self.resp, route, route.batch)
         if engine.store.written:
             engine.written_keys.notice()

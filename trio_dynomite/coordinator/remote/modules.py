@@ -16,7 +16,6 @@ from attrs import define, field
 from trio_dynomite.commands.module_rows import knows_its_keys
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.forwarding import forward
 from trio_dynomite.coordinator.remote.module_writes import ModuleWrite
 from trio_dynomite.coordinator.replication.quorum import nobody_to_compare_with
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
@@ -65,7 +64,7 @@ def submit_to(
     is_held = (lanes := caller.lanes) and lanes.hold(route)
     if is_held or not (route.is_ready if row.write else route.serves):
         return engine.elsewhere(route, row, args, caller)
-    refusal = refuse(engine, row, args) or engine.over_limit()
+    refusal = refuse(engine, row, args) or engine.load.over_limit()
     if refusal is not None:
         return refusal
     if row.write:
@@ -75,7 +74,7 @@ def submit_to(
 
 def ask_here(engine: FetchingEngine, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Let this node's server answer a command without keys."""
-    refusal = refuse(engine, row, args) or engine.over_limit()
+    refusal = refuse(engine, row, args) or engine.load.over_limit()
     if refusal is None:
         ModuleRead.start(engine, None, row, args, caller, [])
     return refusal
@@ -90,7 +89,7 @@ def _write(engine: FetchingEngine, route: Route, row: Row, args: list[bytes], ca
         reason = nobody_to_compare_with(caller.write_level)
     if need < 0 and (need != VERIFIED or reason is not None):
         if route.is_changing:
-            return forward.until_agreed(engine, route, row, args, caller)
+            return engine.forwarder.until_agreed(route, row, args, caller)
         engine.counters.refused += 1
         return nothing_done(reason or "the level cannot be reached")
     missing = store.missing(row.keys(args))
@@ -121,6 +120,7 @@ def _store_of(engine: FetchingEngine) -> ListedStore:
 class ModuleRead(Request):
     """A read that this node's server is answering."""
 
+    engine: FetchingEngine = field(kw_only=True)
     store: ListedStore = field(kw_only=True)
     keys: list[bytes] = field(kw_only=True)
     seen: int = 0
@@ -143,11 +143,12 @@ class ModuleRead(Request):
         levels = (caller.read_level, caller.write_level)
         waiter = caller.wait(route) if len(keys) < _SEVERAL else caller.block()
         read = cls(
-            *(engine, row, args, *levels, caller.resp, caller.lanes, waiter, route),
+            *(row, args, *levels, caller.resp, caller.lanes, waiter, route),
+            engine=engine,
             store=_store_of(engine),
             keys=keys,
         )
-        read.begin()
+        read.begin(engine.load, engine.deadlines, engine.turn.mono_s)
         read._ask()
 
     @property
@@ -253,7 +254,7 @@ class ModuleRead(Request):
 
     def _step(self, then: Callable[[bytes | None], None]) -> Request:
         """Make the caller of a part of this read, whose reply goes to `then`."""
-        return Request.of(self, self.engine, self.row, self.args, ReplyTo(then))
+        return Request.of(self, self.row, self.args, ReplyTo(then))
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""

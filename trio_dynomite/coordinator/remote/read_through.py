@@ -43,6 +43,6 @@ class ReadThrough(Request):
 
 def read_through(engine: Engine, store: ListedStore, row: Row, args: list[bytes], caller: Caller) -> None:
     """Let the server answer a command."""
-    read = ReadThrough.of(caller, engine, row, args, caller.wait())
-    read.begin()
+    read = ReadThrough.of(caller, row, args, caller.wait())
+    read.begin(engine.load, engine.deadlines, engine.turn.mono_s)
     store.pass_on(args, read.replied)

@@ -24,18 +24,33 @@ from trio_dynomite.peers.packed import encode_effects
 from trio_dynomite.peers.peer import Peer
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.counters import Counters
+    from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.peers.replica import Replica
+    from trio_dynomite.turn import Turn
 
 _LARGE_BYTES = 16 << 10
 """A value of this size in memory costs more to exchange than a request to the primary."""
 
 
 @define(eq=False)
+class Comparing:
+    """What the comparisons of one node work with."""
+
+    replica: Replica
+    load: Load
+    deadlines: Deadlines
+    turn: Turn
+    counters: Counters
+
+
+@define(eq=False)
 class Comparison:
     """Gives this node and enough other replicas the same records of some keys."""
 
-    engine: Engine
+    comparing: Comparing
     route: Route
     level: Level
     keys: list[bytes]
@@ -59,9 +74,9 @@ class Comparison:
         """Ask these replicas for digests."""
         self.waiter = waiter
         self.size = len(self.reply)
-        self.engine.load.begin(self.size)
-        self.deadline_s = self.engine.watch(self)
-        self.engine.store.pin(self.keys)
+        self.comparing.load.begin(self.size)
+        self.deadline_s = self.comparing.deadlines.watch(self, self.comparing.turn.mono_s)
+        self.comparing.replica.store.pin(self.keys)
         self._ask_all(compared)
 
     def _ask_all(self, compared: list[Peer]) -> None:
@@ -120,25 +135,25 @@ class Comparison:
     def _all_compared(self) -> None:
         if not self.differing:
             self._agreed()
-        elif (primary := self._primary_link()) is not None and self._has_large_value():
+        elif (primary := self._reading_primary()) is not None and self._has_large_value():
             self.leave_to_primary(primary)
         else:
             self._repair()
 
-    def _primary_link(self) -> Link | None:
-        """Return the link to the primary, if that is another node and answers reads."""
+    def _reading_primary(self) -> Peer | None:
+        """Return the primary, if that is another node and answers reads."""
         route, primary = self.route, self.route.primary
-        return primary.link if primary is not None and route.is_away and route.knows(primary) else None
+        return primary if primary is not None and route.is_away and route.knows(primary) else None
 
     def _has_large_value(self) -> bool:
-        return max(map(self.engine.replica.weight_of, self.keys)) > _LARGE_BYTES
+        return max(map(self.comparing.replica.weight_of, self.keys)) > _LARGE_BYTES
 
-    def leave_to_primary(self, link: Link) -> None:
+    def leave_to_primary(self, primary: Peer) -> None:
         """Leave a large value that differs to the primary. By default it is repaired here all the same."""
         self._repair()
 
     def _repair(self) -> None:
-        self.engine.counters.read_repairs += 1
+        self.comparing.counters.read_repairs += 1
         self.waiting_for = len(self.differing)
         for peer in self.differing:
             if peer.link is None:
@@ -169,12 +184,12 @@ class Comparison:
         if answer is LOST:
             self._fail(f"{self.level.name}: a replica went away during a repair")
             return
-        self.engine.replica.merge_records(answer.effects)
+        self.comparing.replica.merge_records(answer.effects)
         self._one_less(self._send_back)
 
     def _send_back(self) -> None:
         """Send the merged records to all replicas that were asked."""
-        effects = self.engine.replica.records_of(self.keys)
+        effects = self.comparing.replica.records_of(self.keys)
         self.reply = self.answer()
         links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]
         batch = Batch(effects, on_done=self._sent_back)
@@ -184,7 +199,7 @@ class Comparison:
             self._send(links, batch)
 
     def _send(self, links: list[Link], batch: Batch) -> None:
-        origin = self.engine.node.id
+        origin = self.comparing.replica.node.id
         body = encode_effects(origin, batch.effects)
         for link in links:
             link.send_effects(body, batch, origin, batch.effects)
@@ -227,6 +242,6 @@ class Comparison:
 
     def _end(self) -> None:
         self.is_over = True
-        self.engine.load.end(self.size)
+        self.comparing.load.end(self.size)
         self.reply = b""  # its deadline keeps this object for a while
-        self.engine.store.unpin(self.keys)
+        self.comparing.replica.store.unpin(self.keys)

@@ -5,31 +5,34 @@ These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUOR
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.forwarding import forward
-from trio_dynomite.coordinator.replication.comparison import Comparison
+from trio_dynomite.coordinator.forwarding.group import Group
+from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
-from trio_dynomite.coordinator.requests.request import Request
+from trio_dynomite.coordinator.requests.request import Request, over_limit
 from trio_dynomite.model import Level
 from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.link import LOST, NO_LANE, Link
+from trio_dynomite.peers.link import NO_LANE
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.execute import Executor
+    from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.peers.peer import Peer
 
 
 @define(eq=False)
 class QuorumRead(Comparison):
     """A read whose reply must agree with a quorum."""
 
+    quorums: Quorums = field(kw_only=True)
     row: Row = field(kw_only=True)
     args: list[bytes] = field(kw_only=True)
     resp: int = field(kw_only=True)
@@ -38,42 +41,34 @@ class QuorumRead(Comparison):
     """The digest of the records that the reply was made from."""
     has_asked_primary: bool = False
 
-    @classmethod
-    def start(cls, engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Read here, and ask the other replicas."""
-        keys = row.keys(args)
-        read = cls(
-            engine, route, caller.read_level, keys, row=row, args=args, resp=caller.resp, lanes=caller.lanes
-        )
-        read.reply = read.answer()
-        compared = route.compared(read.level)
-        if not compared:
-            return read.reply
-        read.begin(caller.wait(route), compared)
-        return None
-
     def answer(self) -> bytes:
         """Run the command on this node's records."""
-        reply = self.engine.executor.execute(self.row, self.args, self.resp, self.route)
-        self.seen = self.engine.replica.digest_of(self._what)
+        reply = self.quorums.executor.execute(self.row, self.args, self.resp, self.route)
+        self.seen = self.comparing.replica.digest_of(self._what)
         return reply
 
-    def leave_to_primary(self, link: Link) -> None:
+    def leave_to_primary(self, primary: Peer) -> None:
         """Have the primary serve the read at the same level, unless that has failed before."""
         # An internal command such as PROBE must bring this node's copy up to date.
         if self.has_asked_primary or self.args[0] in INTERNAL:
             self._repair()
             return
         self.has_asked_primary = True
-        self.engine.counters.forwarded += 1
-        self.engine.written_keys.read_elsewhere(self.row, self.args)
-        terms = (self.level, self.level, self.resp)
-        link.serve(terms, [self.args], NO_LANE, self._primary_answered, self.deadline_s, writes=False)
+        forwarder, terms = self.quorums.forwarder, (self.level, self.level, self.resp)
+        forwarder.on_read_elsewhere(self.row, self.args)
+        group = Group(
+            forwarder.groups,
+            self.route,
+            primary,
+            self._primary_answered,
+            lambda failure: self._primary_answered(None),
+        )
+        forwarder.groups.send_one(group, terms, self.args, NO_LANE, self.deadline_s, writes=False)
 
-    def _primary_answered(self, replies: Any, clock: int = 0) -> None:
+    def _primary_answered(self, replies: list[bytes] | None) -> None:
         if self.is_over:
             return
-        if replies is not LOST and replies is not None and not is_error(replies[0]):
+        if replies is not None and not is_error(replies[0]):
             self._finish(replies[0])
         elif self.route.serves and not self.route.is_changing:
             self._compare_again()
@@ -84,8 +79,8 @@ class QuorumRead(Comparison):
         """Route the read again."""
         self._end()
         terms = (self.level, self.level, self.resp, self.lanes)
-        again = Request(self.engine, self.row, self.args, *terms, self.waiter)
-        self.engine.parking.call(lambda: forward.wait(self.engine, self.route, self.row, self.args, again))
+        again, forwarder = Request(self.row, self.args, *terms, self.waiter), self.quorums.forwarder
+        forwarder.parking.call(lambda: forwarder.wait(self.route, self.row, self.args, again))
 
     def is_reply_of(self, digest: int) -> bool:
         """Compare with the digest at the time of the read. Writes later in that turn are in the digest, not
@@ -100,29 +95,6 @@ class QuorumRead(Comparison):
 def nobody_to_compare_with(level: Level) -> str:
     """Return why a write at this level is refused."""
     return f"{level.name} needs replicas that serve reads to compare with"
-
-
-def confirm(
-    engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller, reply: bytes
-) -> bytes | None:
-    """Compare replicas before answering a write that changed nothing (DEL, SETNX, a transaction that only
-    reads).
-
-    They are asked even if they have acknowledged everything: this machine may have been paused, with its
-    clocks, and another node may be primary by now."""
-    if engine.keyspace.may_block:
-        return reply
-    if route.read_shortfall[caller.write_level] is not None:
-        return nothing_done(nobody_to_compare_with(caller.write_level))
-    compared = route.compared(caller.write_level)
-    if not compared:
-        return reply
-    if (full := engine.over_limit(caller)) is not None:
-        return full
-    confirmation = Confirmation(engine, route, caller.write_level, row.keys(args), term=route.term)
-    confirmation.reply = reply
-    confirmation.begin(caller.wait(), compared)
-    return None
 
 
 @define(eq=False)
@@ -165,26 +137,6 @@ class Confirmation(WriteReply):
 class VerifiedWrite(WriteReply):
     """A write whose reply means that a quorum (in each datacenter) has equal records."""
 
-    @classmethod
-    def start(cls, engine: Engine, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Execute the write, send its effects to the replicas that the level needs, and compare."""
-        if route.read_shortfall[caller.write_level] is not None:
-            return nothing_done(nobody_to_compare_with(caller.write_level))
-        everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
-        batch = route.direct if everywhere else route.batch
-        reply = engine.executor.execute(row, args, caller.resp, route, batch)
-        if not reply:
-            return reply
-        if not batch.effects:
-            return confirm(engine, route, row, args, caller, reply)
-        write = cls(engine, route, caller.write_level, row.keys(args), term=route.term)
-        compared = route.compared(write.level)
-        if not compared:
-            return reply
-        write.reply = reply
-        write.begin(caller.wait(), compared)
-        return None
-
     def failure(self, reason: str) -> bytes:
         """Return an error: the write was executed on this node at least."""
         return error(f"UNKNOWN {reason}; the write may be kept")
@@ -192,3 +144,76 @@ class VerifiedWrite(WriteReply):
     def _finish(self, reply: bytes) -> None:
         """Answer, if no other node was primary meanwhile: equal records could be those of the other one."""
         super()._finish(self._if_still_primary(reply))
+
+
+@define(eq=False)
+class Quorums:
+    """Starts these requests on one node. Each method returns the reply, or None if it comes later."""
+
+    comparing: Comparing
+    executor: Executor
+    forwarder: Forwarder
+
+    def read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Read here, and ask the other replicas."""
+        keys = row.keys(args)
+        read = QuorumRead(
+            self.comparing,
+            route,
+            caller.read_level,
+            keys,
+            row=row,
+            args=args,
+            resp=caller.resp,
+            lanes=caller.lanes,
+            quorums=self,
+        )
+        read.reply = read.answer()
+        compared = route.compared(read.level)
+        if not compared:
+            return read.reply
+        read.begin(caller.wait(route), compared)
+        return None
+
+    def write(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Execute the write, send its effects to the replicas that the level needs, and compare."""
+        if route.read_shortfall[caller.write_level] is not None:
+            return nothing_done(nobody_to_compare_with(caller.write_level))
+        everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
+        batch = route.direct if everywhere else route.batch
+        reply = self.executor.execute(row, args, caller.resp, route, batch)
+        if not reply:
+            return reply
+        if not batch.effects:
+            return self.confirm(route, row, args, caller, reply)
+        write = VerifiedWrite(self.comparing, route, caller.write_level, row.keys(args), term=route.term)
+        compared = route.compared(write.level)
+        if not compared:
+            return reply
+        write.reply = reply
+        write.begin(caller.wait(), compared)
+        return None
+
+    def confirm(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, reply: bytes
+    ) -> bytes | None:
+        """Compare replicas before answering a write that changed nothing (DEL, SETNX, a transaction that only
+        reads).
+
+        They are asked even if they have acknowledged everything: this machine may have been paused, with its
+        clocks, and another node may be primary by now."""
+        if self.executor.keyspace.may_block:
+            return reply
+        if route.read_shortfall[caller.write_level] is not None:
+            return nothing_done(nobody_to_compare_with(caller.write_level))
+        compared = route.compared(caller.write_level)
+        if not compared:
+            return reply
+        if (full := over_limit(self.comparing.load, caller)) is not None:
+            return full
+        confirmation = Confirmation(
+            self.comparing, route, caller.write_level, row.keys(args), term=route.term
+        )
+        confirmation.reply = reply
+        confirmation.begin(caller.wait(), compared)
+        return None

@@ -11,15 +11,14 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.coordinator.replication.comparison import Comparison
+from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
 from trio_dynomite.model import Level
 from trio_dynomite.peers.peer import Peer
 
 if TYPE_CHECKING:
+    from trio_dynomite.commands.keyspace import Chance
     from trio_dynomite.commands.row import Row
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.peers.link import Link
 
 UNDER_WAY_MAX = 100
 
@@ -28,7 +27,8 @@ UNDER_WAY_MAX = 100
 class ReadRepair:
     """Chooses the reads of one node to compare; waits for each comparison."""
 
-    engine: Engine
+    comparing: Comparing
+    rng: Chance
     chance: float
     """The probability that a read is compared."""
     compared: int = 0
@@ -36,15 +36,14 @@ class ReadRepair:
 
     def sample(self, route: Route, row: Row, args: list[bytes]) -> None:
         """Compare the replicas of the keys that this command reads, if chance says so."""
-        engine = self.engine
-        if engine.keyspace.rng.random() >= self.chance or self.under_way >= UNDER_WAY_MAX:
+        if self.rng.random() >= self.chance or self.under_way >= UNDER_WAY_MAX:
             return
         keys = row.keys(args)
         peers = [peer for peer in route.copies if peer.is_serving]
-        if keys and peers and engine.over_limit() is None:
+        if keys and peers and self.comparing.load.over_limit() is None:
             self.compared += 1
             self.under_way += 1
-            Background(engine, route, Level.DC_ONE, keys).begin(self, peers)
+            Background(self.comparing, route, Level.DC_ONE, keys).begin(self, peers)
 
     def done(self, reply: bytes) -> None:
         """Count a comparison that has ended."""
@@ -67,7 +66,7 @@ class Background(Comparison):
         """Leave the keys to anti-entropy."""
         return b""
 
-    def leave_to_primary(self, link: Link) -> None:
+    def leave_to_primary(self, primary: Peer) -> None:
         """Leave the keys to the primary's own comparisons, and to anti-entropy."""
         self._finish(b"")
 

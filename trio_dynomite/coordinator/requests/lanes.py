@@ -9,16 +9,32 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import deque
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.forwarding.forward import Forward
-    from trio_dynomite.coordinator.forwarding.pipeline import Group
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.peers.link import Link
     from trio_dynomite.peers.peer import Peer
+
+
+class Ordered(Protocol):
+    """A request, or a group of them, that may be under way in a lane."""
+
+    is_ordered: bool
+    """Whether later requests must follow it or wait."""
+
+
+class Waiting(Ordered, Protocol):
+    """A request that waits for its turn in a lane."""
+
+    order: int
+    is_waiting: bool
+    tried: list[Peer]
+
+    def go(self) -> bool:
+        """Run it or send it. False: it must wait."""
 
 
 @define(eq=False)
@@ -39,7 +55,7 @@ class Lane:
     """The connection on which they were sent."""
     under_way: int = 0
     """Ordered requests without a reply."""
-    waiting: deque[Forward] = field(factory=deque)
+    waiting: deque[Waiting] = field(factory=deque)
     _is_broken: bool = False
     """A request under way came back undone, so all later ones will."""
     _is_going: bool = False
@@ -49,12 +65,12 @@ class Lane:
         """Whether later requests must follow these, or wait."""
         return bool(self.under_way or self.waiting)
 
-    def add(self, request: Forward) -> None:
+    def add(self, request: Waiting) -> None:
         """Let a request go when its turn comes."""
         self.put(request)
         self.go_on()
 
-    def put(self, request: Forward) -> None:
+    def put(self, request: Waiting) -> None:
         """Insert a request in its place."""
         if self.waiting and self.waiting[-1].order > request.order:
             insort(self.waiting, request, key=lambda one: one.order)
@@ -94,7 +110,7 @@ class Lane:
         self.under_way += 1
         self.peer, self.link = peer, None if peer is None else peer.link
 
-    def came_back(self, request: Forward) -> None:
+    def came_back(self, request: Waiting) -> None:
         """Queue a request that came back undone."""
         if request.is_ordered:
             self._is_broken = True
@@ -102,19 +118,11 @@ class Lane:
         self.put(request)
         self.go_on()
 
-    def left(self, request: Forward | Group) -> None:
-        """A request has its reply, or will get it elsewhere."""
+    def left(self, request: Ordered, *, is_undone: bool = False) -> None:
+        """A request or group is no longer under way. `is_undone`: it came back, and was queued again."""
         if request.is_ordered:
+            self._is_broken = self._is_broken or is_undone
             self._one_less(request)
-        self.go_on()
-        self._look_back()
-
-    def taken_apart(self, group: Group, requests: list[Forward], *, is_undone: bool) -> None:
-        """Queue the remaining requests of a group one by one, before later ones."""
-        self._is_broken = self._is_broken or is_undone
-        self._one_less(group)
-        for request in requests:
-            self.put(request)
         self.go_on()
         self._look_back()
 
@@ -126,7 +134,7 @@ class Lane:
             for lane in list(self.client.values()):
                 lane.go_on()
 
-    def _one_less(self, request: Forward | Group) -> None:
+    def _one_less(self, request: Ordered) -> None:
         request.is_ordered = False
         self.under_way -= 1
         if not self.under_way:

@@ -5,19 +5,20 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
-from attrs import define, frozen
+from attrs import define, field, frozen
 
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.model import Level
 from trio_dynomite.peers.acceptor import Answer
 from trio_dynomite.peers.batch import Batch, Waiter
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.data.stamp import HybridClock
 
 
 class Caller(Protocol):
@@ -62,20 +63,12 @@ class Caller(Protocol):
         """Count a part of a read that waits (1), or that has its answer (-1)."""
 
 
-class Operation(Protocol):
-    """Something under way that has a deadline."""
-
-    def expire(self) -> None:
-        """End the operation at its deadline; ignored if it has ended already."""
-
-
 @define(eq=False)
 class Request:
     """A request that waits, from `begin` to its reply. It is also the caller of the commands that it causes.
 
     Whoever takes its waiter with `wait` answers instead: the request then waits no more."""
 
-    engine: Engine
     row: Row
     args: list[bytes]
     read_level: Level
@@ -93,6 +86,7 @@ class Request:
     size: int = 0
     """Bytes of the arguments, while it waits."""
     is_waiting: bool = False
+    _load: Load = field(init=False)
     database: ClassVar[int] = 0
     """Commands on all keys are never forwarded, so this is unused."""
 
@@ -101,29 +95,28 @@ class Request:
         """None: a request names its keys."""
 
     @classmethod
-    def of(
-        cls, caller: Caller, engine: Engine, row: Row, args: list[bytes], waiter: Waiter, **more: Any
-    ) -> Self:
+    def of(cls, caller: Caller, row: Row, args: list[bytes], waiter: Waiter, **more: Any) -> Self:
         """Make the request of `caller`, with its levels and protocol."""
         deadline_s = caller.deadline_s if isinstance(caller, Request) else 0.0
         terms = (caller.read_level, caller.write_level, caller.resp, caller.lanes)
-        return cls(engine, row, args, *terms, waiter, deadline_s=deadline_s, **more)
+        return cls(row, args, *terms, waiter, deadline_s=deadline_s, **more)
 
     # Beginning and end
 
-    def begin(self) -> None:
+    def begin(self, load: Load, deadlines: Deadlines, now_s: float) -> None:
         """Start to wait: count the request and set its deadline."""
         if not self.is_waiting:
             self.is_waiting = True
             self.size = sum(map(len, self.args))
-            self.engine.load.begin(self.size)
-            self.deadline_s = self.engine.watch(self, self.deadline_s)
+            self._load = load
+            load.begin(self.size)
+            self.deadline_s = deadlines.watch(self, now_s, self.deadline_s)
 
     def end(self) -> None:
         """Stop waiting."""
         if self.is_waiting:
             self.is_waiting = False
-            self.engine.load.end(self.size)
+            self._load.end(self.size)
 
     def done(self, reply: bytes) -> None:
         """Pass on the reply."""
@@ -176,11 +169,9 @@ class ReplyTo:
         self.answer(reply)
 
 
-def ask(engine: Engine, row: Row, args: list[bytes], levels: tuple[Level, Level], waiter: Waiter) -> None:
-    """Submit a command of this node itself; `waiter` gets the reply."""
-    reply = engine.submit(row, args, Request(engine, row, args, *levels, 2, NO_LANES, waiter))
-    if reply is not None:
-        waiter.done(reply)
+def over_limit(load: Load, caller: Caller) -> bytes | None:
+    """Return an error if too many requests wait, unless this caller waits already."""
+    return None if isinstance(caller, Request) and caller.is_waiting else load.over_limit()
 
 
 def made(waiter: Waiter, clock: int) -> None:
@@ -193,9 +184,8 @@ def made(waiter: Waiter, clock: int) -> None:
         waiter.clock = clock
 
 
-def run_late(engine: Engine, waiter: Waiter, run: Callable[[], bytes | None]) -> None:
+def run_late(clock: HybridClock, waiter: Waiter, run: Callable[[], bytes | None]) -> None:
     """Run a request that another node may have sent in an earlier turn, and note its effects."""
-    clock = engine.keyspace.clock
     before = clock.last
     reply = run()
     if clock.last != before:

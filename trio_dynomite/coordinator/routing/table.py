@@ -6,10 +6,10 @@ from binascii import crc_hqx
 from bisect import bisect_left
 from collections.abc import Callable, Mapping
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.coordinator.routing.transition import Formers, unsynced
+from trio_dynomite.coordinator.routing.transition import Former, unsynced
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
 from trio_dynomite.peers.own_state import OwnState
@@ -79,6 +79,53 @@ class RouteTable:
         size = self.view.partitioner.ring_size // SLOTS
         is_whole = self.view.range_at(slot * size) is self.view.range_at(slot * size + size - 1)
         return list(self.of_slot(slot).everywhere()) if is_whole else []
+
+
+@define(eq=False)
+class Formers:
+    """Finds the former replicas of each placement in a new view."""
+
+    view: View
+    before: RouteTable
+    peers: Mapping[str, Peer]
+    me: str
+    local: str
+    _overlaps: dict[Placement, dict[Route, None]] = field(factory=dict)
+    _went_to: dict[Route, set[Placement]] = field(factory=dict)
+    """The new placements of each former route."""
+    _made: dict[Placement, Former] = field(factory=dict)
+
+    def __attrs_post_init__(self) -> None:
+        former = self.before.view
+        for range_ in self.view.ranges:
+            found = self._overlaps.setdefault(range_.placement, {})
+            at = bisect_left(former.bounds, range_.first)
+            while at < len(former.ranges) and former.ranges[at].first <= range_.last:
+                route = self.before.of_position(former.ranges[at].first)
+                found[route] = None
+                self._went_to.setdefault(route, set()).add(range_.placement)
+                at += 1
+
+    def same(self, placement: Placement) -> Route | None:
+        """Return the former route with the same replicas and the same keys, if there is one."""
+        overlaps = list(self._overlaps[placement])
+        is_same = len(overlaps) == 1 and self._went_to[overlaps[0]] == {placement}
+        return overlaps[0] if is_same and overlaps[0].placement == placement else None
+
+    def of(self, placement: Placement) -> tuple[Former, ...]:
+        """Return the other former replicas of a placement, including those of changes that have not ended."""
+        found: dict[Placement, Former] = {}
+        for route in self._overlaps[placement]:
+            found.update({former.placement: former for former in route.formers})
+        for route in self._overlaps[placement]:
+            found[route.placement] = self._former(route.placement)
+        replicas = set(placement.all)
+        return tuple(former for former in found.values() if set(former.placement.all) != replicas)
+
+    def _former(self, placement: Placement) -> Former:
+        if placement not in self._made:
+            self._made[placement] = Former(placement, self.local, self.me, self.peers)
+        return self._made[placement]
 
 
 def make_routes(

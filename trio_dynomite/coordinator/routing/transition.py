@@ -9,18 +9,15 @@ immediately, and for reads after its initial sync. When no replica is cold, the 
 
 from __future__ import annotations
 
-from bisect import bisect_left
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.coordinator.routing.levels import quorum
-from trio_dynomite.topology.view import Placement, View
+from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.peers.peer import Peer
 
 
@@ -68,53 +65,6 @@ class Former:
         reachable = [peer for peer in self.others if peer.is_open]
         agreeing = sum([peer.agrees(number) for peer in reachable])
         return agreeing >= min(len(reachable), self.need)
-
-
-@define(eq=False)
-class Formers:
-    """Finds the former replicas of each placement in a new view."""
-
-    view: View
-    before: RouteTable
-    peers: Mapping[str, Peer]
-    me: str
-    local: str
-    _overlaps: dict[Placement, dict[Route, None]] = field(factory=dict)
-    _went_to: dict[Route, set[Placement]] = field(factory=dict)
-    """The new placements of each former route."""
-    _made: dict[Placement, Former] = field(factory=dict)
-
-    def __attrs_post_init__(self) -> None:
-        former = self.before.view
-        for range_ in self.view.ranges:
-            found = self._overlaps.setdefault(range_.placement, {})
-            at = bisect_left(former.bounds, range_.first)
-            while at < len(former.ranges) and former.ranges[at].first <= range_.last:
-                route = self.before.of_position(former.ranges[at].first)
-                found[route] = None
-                self._went_to.setdefault(route, set()).add(range_.placement)
-                at += 1
-
-    def same(self, placement: Placement) -> Route | None:
-        """Return the former route with the same replicas and the same keys, if there is one."""
-        overlaps = list(self._overlaps[placement])
-        is_same = len(overlaps) == 1 and self._went_to[overlaps[0]] == {placement}
-        return overlaps[0] if is_same and overlaps[0].placement == placement else None
-
-    def of(self, placement: Placement) -> tuple[Former, ...]:
-        """Return the other former replicas of a placement, including those of changes that have not ended."""
-        found: dict[Placement, Former] = {}
-        for route in self._overlaps[placement]:
-            found.update({former.placement: former for former in route.formers})
-        for route in self._overlaps[placement]:
-            found[route.placement] = self._former(route.placement)
-        replicas = set(placement.all)
-        return tuple(former for former in found.values() if set(former.placement.all) != replicas)
-
-    def _former(self, placement: Placement) -> Former:
-        if placement not in self._made:
-            self._made[placement] = Former(placement, self.local, self.me, self.peers)
-        return self._made[placement]
 
 
 def unsynced(placement: Placement, former: tuple[Former, ...]) -> frozenset[str]:

@@ -10,7 +10,8 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.commands.table import TABLE
-from trio_dynomite.coordinator.requests.request import ReplyTo, ask
+from trio_dynomite.coordinator.requests.request import ReplyTo
+from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.protocol.memcached import RequestReader
 from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.protocol.replies import is_error

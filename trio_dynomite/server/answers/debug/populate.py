@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING
 from attrs import define
 
 from trio_dynomite.commands.table import TABLE
-from trio_dynomite.coordinator.requests.request import ask
+from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.protocol.replies import OK, is_error
 
 if TYPE_CHECKING:

@@ -1,0 +1,43 @@
+"""What the parts of the coordinator need of the engine to submit a command, or a part of one."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+from trio_dynomite.coordinator.requests.lanes import NO_LANES
+from trio_dynomite.coordinator.requests.request import Caller, Request
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.execute import Executor
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.model import Level
+    from trio_dynomite.peers.batch import Waiter
+    from trio_dynomite.storage.keyspace import StoreKeyspace
+
+
+class Router(Protocol):
+    """Decides where commands run. Its methods return the reply, or None if that comes later."""
+
+    table: RouteTable
+    keyspace: StoreKeyspace
+    executor: Executor
+
+    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command."""
+
+    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command whose keys all belong to `route`."""
+
+    def elsewhere(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, *, blocks: bool = False
+    ) -> bytes | None:
+        """Forward a command, or let it wait."""
+
+
+def ask(router: Router, row: Row, args: list[bytes], levels: tuple[Level, Level], waiter: Waiter) -> None:
+    """Submit a command of this node itself; `waiter` gets the reply."""
+    reply = router.submit(row, args, Request(row, args, *levels, 2, NO_LANES, waiter))
+    if reply is not None:
+        waiter.done(reply)
