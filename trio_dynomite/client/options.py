@@ -131,7 +131,9 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
 
     `dynos` and `rediss` use TLS, `redis` has Redis's default port, and `unix:///path?db=0` is a socket.
     `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager."""
-    parts = urlsplit(url)
+    # Recent versions of `urlsplit` refuse an address in brackets beside other hosts.
+    head = url.partition("?")[0]
+    parts = urlsplit(head.replace("[", "%5B").replace("]", "%5D") + url[len(head) :])
     if parts.scheme not in _SCHEMES:
         raise DataError(f"the URL begins with none of {', '.join(f'{scheme}://' for scheme in _SCHEMES)}")
     given: dict[str, Any] = {name: _value(name, value) for name, value in parse_qsl(parts.query)}
@@ -143,6 +145,7 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
     if parts.scheme == "unix":
         return Options(seeds=((unquote(parts.path), 0),), **_known(given | dict(settings)))
     port = _SCHEMES[parts.scheme]
+    where = where.replace("%5B", "[").replace("%5D", "]")
     addresses = tuple(_address(part, port) for part in (where or "localhost").split(","))
     if parts.scheme.startswith("dyno+"):
         begin, path = parts.scheme.removeprefix("dyno+"), parts.path.rstrip("/") or _TOKEN_MAP
