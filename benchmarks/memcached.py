@@ -24,7 +24,7 @@ from benchmarks.scenarios import Share
 from benchmarks.servers import START_S, Server, StartError
 from benchmarks.slots import primary_tag
 from benchmarks.wire import Client
-from trio_dynomite.testing.local import LocalCluster, free_ports
+from trio_dynomite.testing.local import LocalCluster, held_ports
 
 VALUE = b"x" * 32
 _PREPARED = 8192
@@ -106,14 +106,14 @@ class Requests:
 @contextlib.contextmanager
 def memcached() -> Iterator[Server]:
     """Debian's memcached, with memory for all keys and its other defaults."""
-    (port,) = free_ports(1)
-    argv = ["memcached", "-u", "root", "-l", _HOST, "-p", str(port), "-U", "0", "-m", "1024"]
-    with subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
-        try:
-            _await(port)
-            yield Server(name="memcached", pid=process.pid, port=port)
-        finally:
-            process.terminate()
+    with held_ports(1) as (port,):
+        argv = ["memcached", "-u", "root", "-l", _HOST, "-p", str(port), "-U", "0", "-m", "1024"]
+        with subprocess.Popen(argv, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL) as process:
+            try:
+                _await(port)
+                yield Server(name="memcached", pid=process.pid, port=port)
+            finally:
+                process.terminate()
 
 
 def _await(port: int) -> None:

@@ -16,7 +16,7 @@ from attrs import frozen
 
 from benchmarks.scenarios import Shape
 from benchmarks.wire import Client, ReplyError, parse_info
-from trio_dynomite.testing.local import HOST, LocalCluster, free_ports, wait_until
+from trio_dynomite.testing.local import HOST, LocalCluster, held_ports, wait_until
 
 START_S = 60.0
 STOP_S = 10.0
@@ -59,7 +59,7 @@ def redis() -> Iterator[Server]:
 def valkeys(shape: Shape) -> Iterator[list[Server]]:
     """The Valkey to compare `shape` with: one server, or a cluster with a replica for each primary."""
     if shape.primaries > 1:
-        with _valkey_cluster() as members:
+        with held_ports(4 * VALKEY_PRIMARIES) as ports, _valkey_cluster(ports) as members:
             yield members
     else:
         with _alone("valkey", _valkey()) as server:
@@ -68,16 +68,15 @@ def valkeys(shape: Shape) -> Iterator[list[Server]]:
 
 @contextlib.contextmanager
 def _alone(name: str, program: str) -> Iterator[Server]:
-    (port,) = free_ports(1)
-    command = Command(name=name, port=port, argv=(program, "--port", str(port), *IN_MEMORY))
-    with running([command]) as servers:
-        yield servers[0]
+    with held_ports(1) as (port,):
+        command = Command(name=name, port=port, argv=(program, "--port", str(port), *IN_MEMORY))
+        with running([command]) as servers:
+            yield servers[0]
 
 
 @contextlib.contextmanager
-def _valkey_cluster() -> Iterator[list[Server]]:
-    """A Valkey cluster of three primaries with one replica each."""
-    ports = free_ports(4 * VALKEY_PRIMARIES)
+def _valkey_cluster(ports: list[int]) -> Iterator[list[Server]]:
+    """A Valkey cluster of three primaries with one replica each. Each server takes two of the ports."""
     commands = []
     for port, bus in zip(ports[::2], ports[1::2], strict=True):
         name = f"valkey-{port}"

@@ -17,7 +17,7 @@ from benchmarks.operations import GET, SET, Operation
 from benchmarks.servers import IN_MEMORY, Command, Server, running
 from benchmarks.tables import Cells
 from benchmarks.wire import Client, parse_info
-from trio_dynomite.testing.local import LocalCluster, free_ports
+from trio_dynomite.testing.local import LocalCluster, held_ports
 
 SETTLE_S = 0.7
 """Seconds until the load generator has opened all its connections."""
@@ -109,16 +109,16 @@ def sides() -> Iterator[tuple[Side, Side, Path]]:
     authority.cert_pem.write_to_path(folder / "ca.pem")
     made.cert_chain_pems[0].write_to_path(folder / "node.pem")
     made.private_key_pem.write_to_path(folder / "node.key")
-    port, tls_port = free_ports(2)
-    files = {"--tls-cert-file": "node.pem", "--tls-key-file": "node.key", "--tls-ca-cert-file": "ca.pem"}
-    argv = ["redis-server", "--port", str(port), *IN_MEMORY]
-    argv += ["--tls-port", str(tls_port), "--tls-auth-clients", "no"]
-    argv += [word for option, name in files.items() for word in (option, str(folder / name))]
-    command = Command(name="redis-server", port=port, argv=tuple(argv))
-    with cluster, running([command]) as (redis,):
-        ours = Server(name="trio-dynomite", pid=node.pid, port=node.port)
-        with_tls = Side(server=redis, tls_port=tls_port), Side(server=ours, tls_port=node.tls_port)
-        yield *with_tls, folder / "ca.pem"
+    with held_ports(2) as (port, tls_port):
+        files = {"--tls-cert-file": "node.pem", "--tls-key-file": "node.key", "--tls-ca-cert-file": "ca.pem"}
+        argv = ["redis-server", "--port", str(port), *IN_MEMORY]
+        argv += ["--tls-port", str(tls_port), "--tls-auth-clients", "no"]
+        argv += [word for option, name in files.items() for word in (option, str(folder / name))]
+        command = Command(name="redis-server", port=port, argv=tuple(argv))
+        with cluster, running([command]) as (redis,):
+            ours = Server(name="trio-dynomite", pid=node.pid, port=node.port)
+            with_tls = Side(server=redis, tls_port=tls_port), Side(server=ours, tls_port=node.tls_port)
+            yield *with_tls, folder / "ca.pem"
 
 
 def cells(found: list[Secured]) -> Cells:

@@ -5,11 +5,14 @@ import gc
 import os
 import signal
 from collections.abc import Generator, Iterator
+from contextlib import ExitStack
 
 import pytest
 
 from tests.engines import MAKERS, MakeStore
 from tests.search import TIMES
+from tests.servers import HoldPorts
+from trio_dynomite.testing.local import held_ports
 from trio_dynomite.testing.small_ring import small_ring
 
 TIMEOUT_S = 240.0 * max(TIMES, 1)
@@ -57,9 +60,19 @@ def pytest_exception_interact(node: pytest.Item | pytest.Collector) -> None:
 
 
 def pytest_collection_finish() -> None:
-    """The collector need not look at all modules and tests again and again."""
+    """The collector need not look at all modules and tests again and again.
+
+    Nor at each store while it is made, which takes a fifth of the time of unit tests."""
     gc.collect()
     gc.freeze()
+    gc.set_threshold(200_000, 4, 4)
+
+
+@pytest.fixture
+def hold_ports() -> Iterator[HoldPorts]:
+    """Gives consecutive ports, which nothing else can take until the test ends."""
+    with ExitStack() as stack:
+        yield lambda count: stack.enter_context(held_ports(count))
 
 
 @pytest.fixture

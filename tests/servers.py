@@ -12,8 +12,7 @@ import shutil
 import socket
 import subprocess
 import tempfile
-import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cache
 from pathlib import Path
@@ -21,11 +20,14 @@ from pathlib import Path
 import pytest
 
 from benchmarks.servers import installed
+from trio_dynomite.testing.local import HOST, wait_until
 
 CHOSEN = os.environ.get("TRIO_DYNOMITE__REDIS__SERVER", "")
 VALKEY, REDIS, REDIS_8, MEMCACHED = "valkey", "redis", "redis8", "memcached"
 KINDS = ["chosen"] if CHOSEN else [VALKEY, REDIS]
 """Of servers that speak Redis's protocol."""
+HoldPorts = Callable[[int], list[int]]
+"""The fixture `hold_ports`."""
 
 
 def binary_of(kind: str) -> str:
@@ -77,8 +79,11 @@ def shared(kind: str) -> str:
 def connected(path: str) -> socket.socket:
     """A connection to a server that may be starting."""
     wire = socket.socket(socket.AF_UNIX)
-    for _ in range(500):
-        if wire.connect_ex(path) == 0:
-            return wire
-        time.sleep(0.01)
-    raise AssertionError(f"nothing listens at {path}")
+    wait_until(lambda: wire.connect_ex(path) == 0, f"a server listens at {path}")
+    return wire
+
+
+def listens(port: int) -> bool:
+    """Whether a server takes connections at this port of 127.0.0.1."""
+    with socket.socket() as probe:
+        return probe.connect_ex((HOST, port)) == 0

@@ -11,8 +11,6 @@ Known differences, kept out of the comparison on purpose:
 
 import re
 import socket
-import subprocess
-import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -25,7 +23,7 @@ from hypothesis import strategies as st
 from tests.conformance.acl_requests import GOOD_RULES, NAMES, REQUESTS, RULES
 from tests.conformance.acl_subject import AclServer, AclSession
 from tests.search import settings_for
-from tests.servers import VALKEY, binary_of
+from tests.servers import VALKEY, connected, started
 from trio_dynomite.commands.table import find
 from trio_dynomite.server import permission
 from trio_dynomite.server.answers import authentication
@@ -54,33 +52,12 @@ class Line:
 
 @pytest.fixture(scope="module")
 def path(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    folder = tmp_path_factory.mktemp("valkey")
-    path = str(folder / "socket")
-    words = [
-        binary_of(VALKEY),
-        "--port",
-        "0",
-        "--unixsocket",
-        path,
-        "--save",
-        "",
-        "--databases",
-        "1",
-    ]
-    with subprocess.Popen([*words, "--dir", str(folder)], stdout=subprocess.DEVNULL) as server:
-        try:
-            yield path
-        finally:
-            server.terminate()
+    with started(VALKEY, tmp_path_factory.mktemp("valkey"), "--databases", "1") as path:
+        yield path
 
 
 def connect(path: str) -> Line:
-    wire = socket.socket(socket.AF_UNIX)
-    for _ in range(500):
-        if wire.connect_ex(path) == 0:
-            break
-        time.sleep(0.01)
-    line = Line(wire)
+    line = Line(connected(path))
     # The server decides who this is when it accepts the connection: not after the next change of users.
     assert line("RESET") == b"+RESET\r\n"
     return line

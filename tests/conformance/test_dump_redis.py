@@ -1,17 +1,13 @@
 """DUMP and RESTORE between us and Redis, which is older than the Valkey of the other oracles."""
 
-import shutil
-import socket
-import subprocess
-import time
 from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 
 from tests.conformance.dump_requests import READ, Request, look, payload
 from tests.conformance.oracle import Connection
 from tests.conformance.subjects import memory_subject
+from tests.servers import REDIS, connected, started
 
 VALUES: dict[str, list[Request]] = {
     "string": [(b"SET", b"key", b"value")],
@@ -31,19 +27,8 @@ VALUES: dict[str, list[Request]] = {
 
 @pytest.fixture(scope="module")
 def redis(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Connection]:
-    binary = shutil.which("redis-server")
-    if binary is None:
-        pytest.skip("there is no redis-server")
-    path = Path(tmp_path_factory.mktemp("redis")) / "socket"
-    options = ["--port", "0", "--unixsocket", str(path), "--save", "", "--dir", str(path.parent)]
-    with subprocess.Popen([binary, *options], stdout=subprocess.DEVNULL) as server:
-        with socket.socket(socket.AF_UNIX) as wire:
-            for _ in range(500):
-                if wire.connect_ex(str(path)) == 0:
-                    break
-                time.sleep(0.01)
-            yield Connection(wire)
-        server.terminate()
+    with started(REDIS, tmp_path_factory.mktemp("redis")) as path, connected(path) as wire:
+        yield Connection(wire)
 
 
 @pytest.mark.parametrize("name", VALUES)

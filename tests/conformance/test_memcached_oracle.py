@@ -9,7 +9,6 @@ import re
 import shutil
 import socket
 import subprocess
-import time
 from collections.abc import Iterator
 
 import pytest
@@ -19,8 +18,9 @@ from hypothesis import strategies as st
 
 from tests.conformance.memcached_requests import CLASSIC, MESS, META, ODD, conversations
 from tests.search import settings_for
+from tests.servers import listens
 from tests.unit.server.memcached_subject import Alone
-from trio_dynomite.testing.local import HOST, free_ports
+from trio_dynomite.testing.local import HOST, held_ports, wait_until
 
 pytestmark = [
     pytest.mark.skipif(shutil.which("memcached") is None, reason="needs Debian's memcached"),
@@ -32,18 +32,14 @@ quickly = settings_for(120)
 
 @pytest.fixture(scope="module")
 def port() -> Iterator[int]:
-    (port,) = free_ports(1)
-    command = ["memcached", "-u", "root", "-l", HOST, "-p", str(port), "-U", "0"]
-    with subprocess.Popen(command, stderr=subprocess.DEVNULL) as server:
-        try:
-            for _ in range(500):
-                with socket.socket() as probe:
-                    if probe.connect_ex((HOST, port)) == 0:
-                        break
-                time.sleep(0.01)
-            yield port
-        finally:
-            server.terminate()
+    with held_ports(1) as (port,):
+        command = ["memcached", "-u", "root", "-l", HOST, "-p", str(port), "-U", "0"]
+        with subprocess.Popen(command, stderr=subprocess.DEVNULL) as server:
+            try:
+                wait_until(lambda: listens(port), "memcached listens")
+                yield port
+            finally:
+                server.terminate()
 
 
 @define

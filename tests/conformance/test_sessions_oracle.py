@@ -4,8 +4,10 @@ Subscriptions, transactions, tracking and muted replies change what a command an
 Two clients of a node of ours and two of a real server do the same, and each must be sent the same.
 """
 
+import fcntl
 import select
 import socket
+import termios
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -17,7 +19,9 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from tests.search import settings_for
+from tests.servers import connected
 from tests.unit.server.answers_subject import Client, Subject, make_subject
+from trio_dynomite.testing.local import PATIENCE_S
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 few = settings_for(60)
@@ -121,6 +125,9 @@ class Pair:
     def send(self, words: list[str]) -> None:
         self.ours.session.received(hiredis.pack_command(tuple(words)))  # type: ignore[arg-type]
         self.theirs.sendall(hiredis.pack_command(tuple(words)))  # type: ignore[arg-type]
+        # Without a reply, the other client's next command could overtake it. Valkey runs what it has read.
+        while not self.ours.wire.sent and any(fcntl.ioctl(self.theirs, termios.TIOCOUTQ, bytes(4))):
+            time.sleep(0.001)
 
     def hear(self, patience_s: float) -> None:
         """Take what both were sent; Valkey has so long to send as much as we did."""
@@ -149,11 +156,7 @@ def turn(subject: Subject) -> None:
 @pytest.fixture
 def wires(server_path: str, resp: int) -> Iterator[list[socket.socket]]:
     with ExitStack() as stack:
-        wires = [stack.enter_context(socket.socket(socket.AF_UNIX)) for _ in range(3)]
-        for wire in wires:
-            while wire.connect_ex(server_path):
-                time.sleep(0.01)
-        yield wires
+        yield [stack.enter_context(connected(server_path)) for _ in range(3)]
 
 
 def begin(wires: list[socket.socket], resp: int) -> list[Pair]:
@@ -215,12 +218,9 @@ def test_two_clients_are_sent_the_same(
     pairs = begin(wires, resp)
     for at, (who, words) in enumerate(conversation):
         pairs[who].send(words.split())
-        if not pairs[who].ours.wire.sent:
-            # No reply tells when Valkey has run it, and the next command may come to it another way.
-            time.sleep(0.005)
         turn(Subject(pairs[0].ours.session.server))
         for pair in pairs:
-            pair.hear(1.0)
+            pair.hear(PATIENCE_S)
             done = [f"{number}> {request}" for number, request in conversation[: at + 1]]
             assert pair.theirs_said[: len(pair.ours_said)] == pair.ours_said, done
     time.sleep(0.002)

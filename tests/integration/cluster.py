@@ -12,7 +12,7 @@ from redis.backoff import NoBackoff
 from redis.cluster import ClusterNode, RedisCluster
 from redis.retry import Retry
 
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 ONE, QUORUM, SAFE, EACH = "DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM"
 
@@ -25,7 +25,7 @@ def client(node: LocalNode, level: str | None = None, **options: Any) -> Iterato
         node.port,
         single_connection_client=True,
         retry=Retry(NoBackoff(), 0),
-        **{"socket_timeout": 10, **options},
+        **{"socket_timeout": PATIENCE_S, **options},
     )
     try:
         if level is not None:
@@ -54,7 +54,7 @@ def has_given_up(node: LocalNode, peer: LocalNode) -> bool:
     return "liveness=down" in node.info("dynomite")[f"peer_{peer.name}"].split(",")
 
 
-def set_all(node: LocalNode, values: Mapping[str, bytes | int], timeout_s: float = 15.0) -> None:
+def set_all(node: LocalNode, values: Mapping[str, bytes | int], timeout_s: float = PATIENCE_S) -> None:
     """Set every key, again where nobody knows whether it was done: on a busy machine that happens."""
     left, until_s, said = dict(values), time.monotonic() + timeout_s, set[str]()
     with client(node) as connected:
@@ -84,9 +84,14 @@ def key_led_by(
     return next(key for key in keys if primary_of(cluster, key, asked) is node)
 
 
-def wait_read(client: Any, key: str, value: bytes | None, timeout_s: float = 15.0) -> None:
+def wait_read(client: Any, key: str, value: bytes | None, timeout_s: float = PATIENCE_S) -> None:
     """Wait until a GET gives `value`."""
     wait_until(lambda: client.get(key) == value, f"{key} is {value!r}", timeout_s=timeout_s)
+
+
+def assert_ttl(ttl: int, given: int, began_s: float) -> None:
+    """`ttl` is what can be left of `given` seconds that were set after the time `began_s`."""
+    assert given - (time.time() - began_s) - 1 <= ttl <= given
 
 
 @define(eq=False)
@@ -121,7 +126,7 @@ class Writers:
     def __exit__(self, *_: object) -> None:
         self._ending.set()
         for thread in self._threads:
-            thread.join(30)
+            thread.join(PATIENCE_S)
             assert not thread.is_alive(), "a writer hangs"
 
     def done(self) -> int:
@@ -129,7 +134,7 @@ class Writers:
         with self._lock:
             return len(self.acknowledged) + sum(self.counted.values())
 
-    def wait_more(self, count: int = 300, timeout_s: float = 20.0) -> None:
+    def wait_more(self, count: int = 300, timeout_s: float = PATIENCE_S) -> None:
         """Wait until `count` more writes were acknowledged."""
         goal = self.done() + count
         wait_until(lambda: self.done() >= goal, f"{count} more writes: {self}", timeout_s=timeout_s)
@@ -201,7 +206,7 @@ def batches(items: list[str], size: int) -> Iterator[list[str]]:
         yield items[start : start + size]
 
 
-def wait_converged(cluster: LocalCluster, writers: Writers, timeout_s: float = 20.0) -> None:
+def wait_converged(cluster: LocalCluster, writers: Writers, timeout_s: float = PATIENCE_S) -> None:
     """Wait until every node alone (DC_ONE reads its own copy) has every acknowledged write."""
     for node in cluster:
 

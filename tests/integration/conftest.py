@@ -5,6 +5,7 @@ from contextlib import ExitStack
 
 import pytest
 
+from tests.clusters import PatientCluster
 from tests.integration import forking
 from trio_dynomite.testing import local
 from trio_dynomite.testing.local import LocalCluster, Sections
@@ -26,8 +27,10 @@ def new_interpreters(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
-    """Three racks in one datacenter, for the tests of one module that leave it whole."""
-    with LocalCluster() as cluster:
+    """Three racks in one datacenter, for the tests of one module.
+
+    A test that stops a node, changes a setting or reads a log makes a cluster of its own instead."""
+    with PatientCluster() as cluster:
         yield cluster
 
 
@@ -45,7 +48,7 @@ def make_cluster() -> Iterator[MakeCluster]:
             *,
             start: bool = True,
         ) -> LocalCluster:
-            cluster = LocalCluster(layout, sections)
+            cluster = PatientCluster(layout, sections)
             if start:
                 return stack.enter_context(cluster)
             stack.callback(cluster.end)

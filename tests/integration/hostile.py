@@ -12,23 +12,11 @@ from typing import Any
 
 from attrs import define, field
 
+from benchmarks.proc import cpu_s
 from tests.integration.cluster import client
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 MB = 1 << 20
-PATIENCE_S = 20.0
-START_S = 60.0
-"""For a cluster, on a machine with much else to do."""
-
-
-@contextmanager
-def running(cluster: LocalCluster) -> Iterator[LocalCluster]:
-    """The cluster, while it runs."""
-    try:
-        cluster.start(START_S)
-        yield cluster
-    finally:
-        cluster.end()
 
 
 def resident(node: LocalNode) -> int:
@@ -55,6 +43,7 @@ class Bystander:
     key: str = "bystander"
     connect: Callable[[LocalNode], AbstractContextManager[Any]] = client
     took_s: list[float] = field(factory=list)
+    """The CPU time that the node spent before each pair of replies. Other programs do not add to it."""
     errors: list[str] = field(factory=list)
     _ending: threading.Event = field(factory=threading.Event)
 
@@ -62,10 +51,10 @@ class Bystander:
         try:
             with self.connect(self.node) as connected:
                 while not self._ending.is_set():
-                    began = time.monotonic()
+                    began_s = cpu_s(self.node.pid)
                     connected.set(self.key, "x")
                     assert connected.get(self.key) == b"x"
-                    self.took_s.append(time.monotonic() - began)
+                    self.took_s.append(cpu_s(self.node.pid) - began_s)
                     self._ending.wait(0.005)
         except Exception as error:  # a thread's end must not go unseen
             self.errors.append(repr(error))

@@ -8,7 +8,8 @@ from pathlib import Path
 
 from attrs import define, field
 
-from trio_dynomite.testing.local import HOST, LocalNode, free_ports, wait_until
+from tests.clusters import PATIENT
+from trio_dynomite.testing.local import HOST, LocalNode, held_ports, wait_stable
 
 WARM_UP = "1s"
 
@@ -42,7 +43,7 @@ class SeededNodes:
         """A node with its ports, without a configuration yet."""
         directory = self.directory / name
         directory.mkdir()
-        client, peer, admin = free_ports(3)
+        client, peer, admin = self._stack.enter_context(held_ports(3))
         node = LocalNode(name, "dc1", rack, client, peer, admin, directory, self._parent_fd, host=host)
         self.nodes[name] = node
         return node
@@ -50,9 +51,10 @@ class SeededNodes:
     def configure(self, name: str, seeds: str, *lines: str) -> LocalNode:
         """Write a node's configuration; `seeds` is what stands there in TOML, `lines` more about the node."""
         node = self.nodes[name]
+        patient = [f'{setting} = "{value}"' for setting, value in PATIENT["timeouts"].items()]
         text = [
             *("[cluster]", 'name = "seeded"', f"seeds = {seeds}", ""),
-            *("[timeouts]", f'warm_up = "{WARM_UP}"', self.sections, ""),
+            *("[timeouts]", f'warm_up = "{WARM_UP}"', *patient, self.sections, ""),
             *("[[nodes]]", f'name = "{name}"', f'rack = "{node.rack}"', f'host = "{node.host}"'),
             *(
                 f"client_port = {node.port}",
@@ -66,20 +68,10 @@ class SeededNodes:
 
     def wait_joined(self, *names: str) -> None:
         """Wait until all of these see each other, and have one ring with all of them in it."""
-        wanted = names or tuple(self.nodes)
-        for name in wanted:
-            self.nodes[name].wait_ready()
-        for name in wanted:
-            others = [other for other in wanted if other != name]
-            node = self.nodes[name]
-            wait_until(lambda node=node, others=others: all(map(node.sees, others)), f"{name} sees {others}")
-        wait_until(lambda: self._is_one_ring(wanted), "all have one ring, and know what is in it")
-
-    def _is_one_ring(self, names: tuple[str, ...]) -> bool:
-        told = [self.nodes[name].info("dynomite") for name in names]
-        return len({one["ring"] for one in told}) == 1 and all(
-            (one["is_warm"], one["ranges_changing"]) == ("1", "0") for one in told
-        )
+        wanted = [self.nodes[name] for name in names or self.nodes]
+        for node in wanted:
+            node.wait_ready()
+        wait_stable(wanted)
 
 
 def seed(*nodes: LocalNode) -> str:

@@ -6,6 +6,7 @@ Run as a program it keeps a managed server in a directory, says its process id, 
 """
 
 import os
+import signal
 import sys
 from collections.abc import Callable
 from functools import partial
@@ -28,9 +29,7 @@ from trio_dynomite.storage.servers.managed import ManagedServer
 from trio_dynomite.storage.servers.pipe import ServerPipe
 from trio_dynomite.storage.servers.programs import MemcachedOptions, RedisOptions
 from trio_dynomite.storage.servers.versions import memcached_mistake, redis_mistake
-from trio_dynomite.testing.local import LocalNode
-
-SILENT_AFTER_S = 0.6
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 
 def ask(kind: str) -> bytes:
@@ -68,13 +67,18 @@ class Events:
 
     async def wait(self, word: str, times: int = 1) -> None:
         """Wait until `word` was there so often."""
-        with trio.fail_after(10):
+        with trio.fail_after(PATIENCE_S):
             while sum(word in event for event in self.seen) < times:
                 await trio.sleep(0.01)
 
 
 def connection(
-    hub: Hub, kind: str, endpoint: Endpoint | Callable[[], Endpoint], events: Events, **options: Any
+    hub: Hub,
+    kind: str,
+    endpoint: Endpoint | Callable[[], Endpoint],
+    events: Events,
+    silent_after_s: float = PATIENCE_S,
+    **options: Any,
 ) -> Connection:
     """A connection to a server of this kind."""
     is_memcached = kind == MEMCACHED
@@ -97,8 +101,8 @@ def connection(
         on_up=on_up,
         on_down=lambda reason: events.seen.append(f"down: {reason}"),
         log=events.log,
-        connect_timeout_s=1.0,
-        silent_after_s=SILENT_AFTER_S,
+        connect_timeout_s=PATIENCE_S,
+        silent_after_s=silent_after_s,
         output_max=1 << 28,
     )
 
@@ -109,7 +113,7 @@ async def asked(hub: Hub, connection: Connection, request: bytes) -> Any:
     pipe = connection.pipe
     assert pipe is not None
     hub.turn(lambda: pipe.send(request, replies.append))
-    with trio.fail_after(10):
+    with trio.fail_after(PATIENCE_S):
         while not replies:
             await trio.sleep(0.001)
     return replies[0]
@@ -134,6 +138,23 @@ def facts(node: LocalNode) -> dict[str, str]:
 
 def server_of(node: LocalNode) -> int:
     return int(facts(node)["pid"])
+
+
+def wait_replaced(node: LocalNode, server: int) -> None:
+    """Wait until the node serves with another server than the process `server`."""
+
+    def is_replaced() -> bool:
+        now = facts(node)
+        return now.get("up") == "1" and now["pid"] != str(server)
+
+    wait_until(is_replaced, f"{node.name} has a new server")
+
+
+def kill_server(node: LocalNode) -> int:
+    """Kill the node's server, and return its process id."""
+    server = server_of(node)
+    os.kill(server, signal.SIGKILL)
+    return server
 
 
 if __name__ == "__main__":

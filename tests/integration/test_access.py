@@ -8,7 +8,7 @@ import redis
 
 from tests.integration.cluster import client
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalNode
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode
 
 pytestmark = pytest.mark.integration
 
@@ -71,7 +71,7 @@ def test_who_has_not_logged_in_cannot_make_the_node_keep_much(node: LocalNode) -
         (b"*11\r\n", b"-ERR Protocol error: unauthenticated multibulk length\r\n"),
         (b"*2\r\n$4\r\nAUTH\r\n$1000000\r\n", b"-ERR Protocol error: unauthenticated bulk length\r\n"),
     ):
-        with socket.create_connection((node.host, node.port), 5) as wire:
+        with socket.create_connection((node.host, node.port), PATIENCE_S) as wire:
             wire.sendall(sent)
             assert wire.recv(1000) == said
             assert wire.recv(1000) == b""

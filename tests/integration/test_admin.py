@@ -6,21 +6,30 @@ from collections.abc import Iterator
 import httpx
 import pytest
 
+from tests.clusters import PatientCluster, wait_logged
 from tests.integration.admin_port import base, get
 from tests.integration.cluster import QUORUM, client
+from tests.integration.conftest import MakeCluster
 from trio_dynomite.admin.application import ENDPOINTS
-from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
 TOKEN = "a token"
 BEARER = {"Authorization": f"Bearer {TOKEN}"}
+SECTIONS = {"admin": {"token": TOKEN}}
 
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
-    with LocalCluster(sections={"admin": {"token": TOKEN}}) as cluster:
+    with PatientCluster(sections=SECTIONS) as cluster:
         yield cluster
+
+
+@pytest.fixture
+def own_cluster(make_cluster: MakeCluster) -> LocalCluster:
+    """For a test that changes something."""
+    return make_cluster(sections=SECTIONS)
 
 
 def post(
@@ -31,9 +40,9 @@ def post(
     )
 
 
-def test_every_path_answers_as_it_says(cluster: LocalCluster) -> None:
+def test_every_path_answers_as_it_says(own_cluster: LocalCluster) -> None:
     """Those that are asked with GET; `test_changes_do_what_the_commands_do` has the others."""
-    node = cluster["node2"]
+    node = own_cluster["node2"]
     known = {"name": "dashboard.css", "key": "user:42", "factor": "1", "level": "6", "peer": "all"}
     refused = {"backup": 409, "takesnapshot": 409}  # this cluster keeps no snapshots
     for one in [one for part in ENDPOINTS.values() for one in part if one.method == "GET"]:
@@ -47,8 +56,8 @@ def test_every_path_answers_as_it_says(cluster: LocalCluster) -> None:
             assert httpx.get(base(node) + one.path.format(**given), timeout=20).status_code == 401
 
 
-def test_dynomites_paths_have_its_formats(cluster: LocalCluster) -> None:
-    node = cluster["node1"]
+def test_dynomites_paths_have_its_formats(own_cluster: LocalCluster) -> None:
+    node = own_cluster["node1"]
     assert get(node, "/get_consistency").text == "Read Consistency: DC_ONE\r\nWrite Consistency: DC_ONE\r\n"
     assert get(node, "/set_consistency/write/dc_quorum", **BEARER).text == "OK\r\n"
     assert node.command("CONFIG", "GET", "write-consistency")[1] == b"DC_QUORUM"
@@ -61,8 +70,8 @@ def test_dynomites_paths_have_its_formats(cluster: LocalCluster) -> None:
     assert get(node, "/info").json()["dyn_o_mite"]["client_read_requests"] > client_reads
 
 
-def test_a_node_out_of_service_is_alive_and_not_ready(cluster: LocalCluster) -> None:
-    node = cluster["node1"]
+def test_a_node_out_of_service_is_alive_and_not_ready(own_cluster: LocalCluster) -> None:
+    node = own_cluster["node1"]
     assert get(node, "/readyz").json() == {"ready": True, "state": "NORMAL"}
 
     drained = post(node, "/api/drain").json()
@@ -72,7 +81,7 @@ def test_a_node_out_of_service_is_alive_and_not_ready(cluster: LocalCluster) -> 
     assert told.status_code == 503
     assert "other nodes serve" in told.json()["reason"]
 
-    with client(node, QUORUM) as here, client(cluster["node2"], QUORUM) as there:
+    with client(node, QUORUM) as here, client(own_cluster["node2"], QUORUM) as there:
         for number in range(50):
             assert here.set(f"drained:{number}", number)
             assert there.get(f"drained:{number}") == b"%d" % number
@@ -81,14 +90,14 @@ def test_a_node_out_of_service_is_alive_and_not_ready(cluster: LocalCluster) -> 
         assert [here.get(f"drained:{number}") for number in range(50)] == [b"%d" % n for n in range(50)]
 
 
-def test_a_node_that_compares_everything_serves_again_by_itself(cluster: LocalCluster) -> None:
-    node = cluster["node2"]
+def test_a_node_that_compares_everything_serves_again_by_itself(own_cluster: LocalCluster) -> None:
+    node = own_cluster["node2"]
     assert post(node, "/api/state", {"state": "WRITES_ONLY"}).json() == {"state": "WRITES_ONLY"}
     wait_until(lambda: get(node, "/readyz").status_code == 200, "it serves again")
 
 
-def test_changes_do_what_the_commands_do(cluster: LocalCluster) -> None:
-    node = cluster["node3"]
+def test_changes_do_what_the_commands_do(own_cluster: LocalCluster) -> None:
+    node = own_cluster["node3"]
     assert post(node, "/api/consistency", {"read": "dc_quorum"}).json() == {
         "read": "DC_QUORUM",
         "write": "DC_ONE",
@@ -100,7 +109,6 @@ def test_changes_do_what_the_commands_do(cluster: LocalCluster) -> None:
     assert post(node, "/api/log-level", {"level": "info"}).json() == {"level": "info"}
     fixed = post(node, "/api/forget", {"node": "node1"})
     assert (fixed.status_code, "cluster.seeds" in fixed.json()["error"]) == (409, True)
-    assert node.command("CONFIG", "SET", "read-consistency", "DC_ONE") == b"OK"
 
 
 @pytest.mark.parametrize(
@@ -156,7 +164,7 @@ def test_a_malformed_request_ends_no_other_connection(cluster: LocalCluster) -> 
     node = cluster["node1"]
     with httpx.Client(base_url=base(node)) as other:
         assert other.get("/livez").status_code == 200
-        with socket.create_connection((HOST, node.admin_port), 20) as malformed:
+        with socket.create_connection((HOST, node.admin_port), PATIENCE_S) as malformed:
             malformed.sendall(
                 b"GET / HTTP/1.1\r\nHost: localhost\r\nUpgrade: h2c\r\nHTTP2-Settings: A\r\n\r\n"
             )
@@ -170,33 +178,33 @@ def test_long_and_slow_requests_end(cluster: LocalCluster) -> None:
     long = httpx.post(base(node) + "/api/drain", content=b"x" * 100_000, headers=BEARER, timeout=20)
     assert long.status_code == 413
     assert get(node, "/livez", Cookie="x" * 200_000).status_code in (400, 431)
-    with socket.create_connection((HOST, node.admin_port), 20) as slow:
+    with socket.create_connection((HOST, node.admin_port), PATIENCE_S) as slow:
         slow.sendall(b"GET /livez HTTP/1.1\r\nHost: localhost\r\n")
         assert slow.recv(1) == b""
     assert get(node, "/livez").status_code == 200
 
 
-def test_a_node_stops_though_connections_are_open(cluster: LocalCluster) -> None:
-    node = cluster["node3"]
+def test_a_node_stops_though_connections_are_open(own_cluster: LocalCluster) -> None:
+    node = own_cluster["node3"]
     with (
         httpx.Client(base_url=base(node)) as idle,
         socket.create_connection((HOST, node.admin_port)) as silent,
     ):
         assert idle.get("/livez").status_code == 200
-        assert node.stop(timeout_s=5) == 0
-        silent.settimeout(5)
+        assert node.stop() == 0
+        silent.settimeout(PATIENCE_S)
         assert silent.recv(1) == b""
-    cluster.start()
+    assert "stopped before it had finished" not in node.log_text()
 
 
-def test_a_port_that_is_taken_is_served_once_it_is_free(cluster: LocalCluster) -> None:
-    node = cluster["node3"]
+def test_a_port_that_is_taken_is_served_once_it_is_free(own_cluster: LocalCluster) -> None:
+    node = own_cluster["node3"]
     node.stop()
     with socket.socket() as other:
         other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         other.bind((HOST, node.admin_port))
         other.listen()
-        cluster.start()
-        wait_until(lambda: "no admin port yet" in node.log_text(), "the node warns")
-    wait_until(lambda: "the admin port is served now" in node.log_text(), "the node has the port")
+        own_cluster.start()
+        wait_logged(node, "no admin port yet")
+    wait_logged(node, "the admin port is served now")
     assert get(node, "/readyz").status_code == 200

@@ -10,10 +10,11 @@ import httpx
 import pytest
 import trio
 
+from tests.clusters import PatientCluster, wait_logged
 from tests.integration.admin_port import base, get
 from trio_dynomite.launch import command_line
 from trio_dynomite.seeds.fetch import fetch
-from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -34,9 +35,9 @@ HIDDEN = "0\r\n\r\nGET /livez HTTP/1.1\r\nHost: localhost\r\n\r\n"
 OPEN = ("/livez", "/readyz", "/health", "/ping", "/", "/page/token.js")
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def node() -> Iterator[LocalNode]:
-    with LocalCluster({"dc1": [1]}, {"admin": {"token": "old", "tokens": TOKENS}}) as cluster:
+    with PatientCluster({"dc1": [1]}, {"admin": {"token": "old", "tokens": TOKENS}}) as cluster:
         yield cluster["node1"]
 
 
@@ -72,7 +73,6 @@ def test_health_checks_and_the_page_need_none(node: LocalNode) -> None:
     httpx.post(base(node) + "/api/drain", json={}, headers=bearer("do"), timeout=20)
     assert get(node, "/readyz").json() == {"ready": False, "state": "STANDBY"}
     assert "reason" in get(node, "/readyz", **bearer("see")).json()
-    httpx.post(base(node) + "/api/state", json={"state": "NORMAL"}, headers=bearer("do"), timeout=20)
 
 
 def test_only_operators_change_something_and_the_log_names_them(node: LocalNode) -> None:
@@ -116,7 +116,7 @@ def test_tokens_change_without_a_restart(node: LocalNode) -> None:
         file.write_text(text)
         node.send_signal(signal.SIGHUP)
         wait_until(lambda status=status: read() == status, "it counts")  # type: ignore[misc]
-    wait_until(lambda: "admin.wrong_token" in node.log_text(), "it is logged")
+    wait_logged(node, "admin.wrong_token")
 
 
 @pytest.mark.parametrize(
@@ -136,7 +136,7 @@ def test_tokens_change_without_a_restart(node: LocalNode) -> None:
     ],
 )
 def test_no_request_hides_another(node: LocalNode, headers: str) -> None:
-    with socket.create_connection((HOST, node.admin_port), 20) as wire:
+    with socket.create_connection((HOST, node.admin_port), PATIENCE_S) as wire:
         wire.sendall(f"POST /livez HTTP/1.1\r\nHost: localhost\r\n{headers}\r\n\r\n{HIDDEN}".encode())
         heard = b""
         while data := wire.recv(1 << 16):

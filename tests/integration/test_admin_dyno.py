@@ -6,6 +6,7 @@ from pathlib import Path
 import httpx
 import pytest
 
+from tests.clusters import PatientCluster
 from tests.integration.others import java
 from tests.integration.seeded import SeededNodes, seed
 from trio_dynomite.testing.local import HOST, LocalCluster
@@ -19,7 +20,7 @@ KEYS = 100
 def cluster() -> Iterator[LocalCluster]:
     """Two racks of two nodes, placed as Dynomite does, each at an address of its own: Dyno tells hosts apart
     by their names. It takes those racks for a datacenter's whose names contain the datacenter's."""
-    cluster = LocalCluster({"dc1": [2, 2]}, {"cluster": {"name": "local", "partitioner": "murmur"}})
+    cluster = PatientCluster({"dc1": [2, 2]}, {"cluster": {"name": "local", "partitioner": "murmur"}})
     file = cluster.directory / "cluster.toml"
     text = file.read_text(encoding="utf-8").replace('"rack', '"dc1-')
     for number, node in enumerate(cluster, 1):

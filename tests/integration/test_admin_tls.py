@@ -2,30 +2,32 @@
 
 import socket
 import ssl
-from collections.abc import Iterator
 from contextlib import ExitStack
 
 import httpx
 import pytest
 
+from tests.clusters import wait_logged
 from tests.integration.certificates import certify
+from tests.integration.conftest import MakeCluster
+from tests.servers import HoldPorts
 from trio_dynomite.admin.serving import CONNECTIONS_MAX
-from trio_dynomite.testing.local import HOST, LocalCluster, free_ports, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster
 
 pytestmark = pytest.mark.integration
 
 Beside = tuple[LocalCluster, int, str]
 
 
-@pytest.fixture(scope="module")
-def beside() -> Iterator[Beside]:
+@pytest.fixture
+def beside(make_cluster: MakeCluster, hold_ports: HoldPorts) -> Beside:
     """A node with a second port, that port, and what to trust."""
-    cluster, (port,) = LocalCluster({"dc1": [1]}, {"tls": {}}), free_ports(1)
+    cluster, (port, client_port) = make_cluster({"dc1": [1]}, {"tls": {}}, start=False), hold_ports(2)
     cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__ADMIN_TLS_PORT"] = str(port)
-    cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__CLIENT_TLS_PORT"] = str(free_ports(1)[0])
+    cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__CLIENT_TLS_PORT"] = str(client_port)
     trusted = certify(cluster)
-    with cluster:
-        yield cluster, port, trusted
+    cluster.start()
+    return cluster, port, trusted
 
 
 def get(port: int, trusted: str, path: str = "/readyz") -> httpx.Response:
@@ -57,7 +59,7 @@ def test_clients_who_never_agree_take_no_place(beside: Beside) -> None:
     _, port, trusted = beside
     with ExitStack() as silent:
         for _ in range(CONNECTIONS_MAX + 20):
-            silent.enter_context(socket.create_connection((HOST, port), 20))
+            silent.enter_context(socket.create_connection((HOST, port), PATIENCE_S))
         for _ in range(3):
             assert get(port, trusted).status_code == 200
 
@@ -69,6 +71,6 @@ def test_new_connections_have_the_new_certificate(beside: Beside) -> None:
         assert kept.get("/livez").status_code == 200
         certify(cluster)
         cluster["node1"].send_signal(1)  # SIGHUP
-        wait_until(lambda: "new certificates are in use" in cluster["node1"].log_text(), "they are read")
+        wait_logged(cluster["node1"], "new certificates are in use")
         assert get(port, trusted).status_code == 200
         assert kept.get("/livez").status_code == 200

@@ -11,8 +11,10 @@ import trio
 from attrs import define, field
 from redis.cluster import RedisCluster
 
+from tests.clusters import PatientCluster
 from tests.integration.cluster import QUORUM, client
-from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, free_ports, wait_until
+from tests.servers import HoldPorts
+from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -77,9 +79,9 @@ async def _pump(source: trio.SocketStream, target: trio.SocketStream, scope: tri
 
 
 @asynccontextmanager
-async def forwarded(nodes: list[LocalNode]) -> AsyncIterator[dict[str, Forwarder]]:
+async def forwarded(nodes: list[LocalNode], hold_ports: HoldPorts) -> AsyncIterator[dict[str, Forwarder]]:
     """A forwarder for the client port and one for the peer port of each: `node1.client`, `node1.peer`."""
-    fronts = iter(free_ports(2 * len(nodes)))
+    fronts = iter(hold_ports(2 * len(nodes)))
     forwarders = {}
     for node in nodes:
         forwarders[f"{node.name}.client"] = Forwarder(next(fronts), node.port)
@@ -122,10 +124,10 @@ def members_alive(node: LocalNode) -> bool:
     return node.info("stats")["gossip_alive"] == "3"
 
 
-async def test_peers_and_clients_use_the_ports_that_are_announced() -> None:
-    cluster = LocalCluster()
+async def test_peers_and_clients_use_the_ports_that_are_announced(hold_ports: HoldPorts) -> None:
+    cluster = PatientCluster()
     try:
-        async with forwarded(list(cluster)) as forwarders:
+        async with forwarded(list(cluster), hold_ports) as forwarders:
             announce(cluster, forwarders)
             await trio.to_thread.run_sync(cluster.start)
             ports = {forwarders[f"{node.name}.client"].port for node in cluster}

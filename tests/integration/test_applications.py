@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.clusters import PatientCluster
 from tests.integration import others
 from tests.integration.cluster import QUORUM
 from trio_dynomite.testing.local import LocalCluster
@@ -24,7 +25,7 @@ def cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
         "cluster": {"name": "applications", "primaries": request.param},
         "consistency": {"read": QUORUM, "write": QUORUM},
     }
-    with LocalCluster(sections=sections) as cluster:
+    with PatientCluster(sections=sections) as cluster:
         yield cluster
 
 

@@ -12,11 +12,13 @@ import redis as redis_py
 from benchmarks.scenarios import Shape
 from benchmarks.servers import redis, valkeys
 from benchmarks.wire import Client, parse_info
+from tests.clusters import SUSPICIOUS
+from tests.integration.conftest import MakeCluster
 from tests.unit.client.drivers import every_driver, run, together
 from trio_dynomite.client.errors import ClientError, OutcomeUnknown
 from trio_dynomite.client.link import Link
 from trio_dynomite.model import Level
-from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 from trio_dynomite.topology.partitioner import redis_slot
 
 pytestmark = pytest.mark.integration
@@ -77,8 +79,8 @@ def strike(cluster: LocalCluster, how: str) -> LocalNode:
 
 
 @every_driver
-def test_a_program_goes_on_while_nodes_die_and_hang(cluster: LocalCluster, driver: str) -> None:
-    cluster.wait_connected(60)
+def test_a_program_goes_on_while_nodes_die_and_hang(make_cluster: MakeCluster, driver: str) -> None:
+    cluster = make_cluster(sections=SUSPICIOUS)
 
     async def program(db: Any) -> None:
         await db.at("DC_EACH_SAFE_QUORUM").mset({key: key for key in KEYS})
@@ -91,7 +93,7 @@ def test_a_program_goes_on_while_nodes_die_and_hang(cluster: LocalCluster, drive
                     node = strike(cluster, how)
                     await load.more()
                     node.start() if how == "kill" else node.thaw()
-                    node.wait_ready(60)
+                    node.wait_ready()
                     await load.more()
             finally:
                 load.is_over = True
@@ -108,21 +110,20 @@ def test_a_program_goes_on_while_nodes_die_and_hang(cluster: LocalCluster, drive
     run(driver, url_of(cluster), program, decode_responses=True)
 
 
-def test_a_subscription_moves_and_says_so(cluster: LocalCluster) -> None:
-    cluster.wait_connected(60)
+def test_a_subscription_moves_and_says_so(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster()
 
     async def program(db: Any) -> None:
         async with db.subscribe("news") as news:
             port = news._link.node.address[1]
             next(node for node in cluster if node.port == port).kill()
-            gap = await news.next_message(20)
+            gap = await news.next_message(PATIENCE_S)
             assert gap.is_gap
             await db.publish("news", "hello")
-            message = await news.next_message(20)
+            message = await news.next_message(PATIENCE_S)
             assert (message.channel, message.data) == ("news", "hello")
 
     run("trio", url_of(cluster), program, decode_responses=True)
-    cluster.start(60)
 
 
 @pytest.fixture(scope="module")

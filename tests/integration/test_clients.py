@@ -14,6 +14,7 @@ from typing import Any
 import pytest
 from attrs import frozen
 
+from tests.clusters import PatientCluster
 from tests.integration import others
 from tests.integration.cluster import QUORUM, wait_missed
 from tests.integration.conftest import MakeCluster
@@ -74,7 +75,7 @@ Told = dict[str, str | None]
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
     """At a quorum level, so that what one node took the others give."""
-    with LocalCluster(sections=AT_QUORUM) as cluster:
+    with PatientCluster(sections=AT_QUORUM) as cluster:
         yield cluster
 
 

@@ -59,5 +59,5 @@ def test_nothing_is_lost_or_doubled_while_primaries_die(make_cluster: MakeCluste
                 work.wait_more(30)
             victim.start()
             victim.wait_ready()
-        cluster.wait_connected()
+        cluster.wait_stable()
     assert_accounted(works, others[0])

@@ -10,9 +10,10 @@ import pytest
 import redis
 from redis.cluster import RedisCluster
 
+from tests.clusters import PatientCluster
 from tests.integration.cluster import QUORUM, key_led_by, primary_of, redis_cluster
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -33,7 +34,7 @@ KEYS = [f"direct:{number}" for number in range(200)]
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
     """At a quorum level, so that a read after a write is sure whichever copy is asked."""
-    with LocalCluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}}) as cluster:
+    with PatientCluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}}) as cluster:
         yield cluster
 
 
@@ -102,14 +103,14 @@ async def test_plain_coredis_on_trio(cluster: LocalCluster) -> None:
 def test_a_cluster_client_goes_on_when_a_primary_dies(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
     victim = cluster["node2"]
-    with redis_cluster(cluster["node1"], socket_timeout=5) as connected:
+    with redis_cluster(cluster["node1"], socket_timeout=PATIENCE_S) as connected:
         for number, key in enumerate(KEYS):
             connected.set(key, number)
         victim.kill()
         goes_on(connected, b"killed")
         victim.start()
         victim.wait_ready()
-        cluster.wait_connected()
+        cluster.wait_stable()
         goes_on(connected, b"back")
 
 
@@ -122,7 +123,7 @@ def goes_on(connected: RedisCluster, word: bytes) -> None:
         except redis.RedisError:
             return False
 
-    wait_until(all_written, f"every key is {word!r}", timeout_s=20)
+    wait_until(all_written, f"every key is {word!r}")
 
 
 # ---- redis-cli ----------------------------------------------------------------------------------------

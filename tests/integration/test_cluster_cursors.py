@@ -19,7 +19,8 @@ from redis.backoff import NoBackoff
 from redis.exceptions import RedisError
 from redis.retry import Retry
 
-from trio_dynomite.testing.local import LocalCluster, wait_until
+from tests.clusters import PatientCluster
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -90,7 +91,7 @@ class Clients:
                 node.host,
                 node.port,
                 decode_responses=True,
-                socket_timeout=10,
+                socket_timeout=PATIENCE_S,
                 retry=Retry(NoBackoff(), 0),
             )
             for node in self.cluster
@@ -99,7 +100,7 @@ class Clients:
     def any(self, act: Callable[[Any], Any]) -> Any:
         """What `act` gives at a node drawn by chance. While one takes a dead one's place, none may answer
         for a moment."""
-        deadline_s = time.monotonic() + 20
+        deadline_s = time.monotonic() + PATIENCE_S
         while time.monotonic() < deadline_s:
             with suppress(RedisError):
                 return act(self.clients[self.rng.choice(sorted(self.clients))])
@@ -113,7 +114,7 @@ class Clients:
 
 @pytest.fixture
 def cluster() -> Iterator[LocalCluster]:
-    with LocalCluster({"dc1": [1, 1, 1]}) as cluster:
+    with PatientCluster({"dc1": [1, 1, 1]}) as cluster:
         yield cluster
 
 

@@ -6,8 +6,9 @@ from collections.abc import Iterator
 import pytest
 import redis
 
+from tests.clusters import PatientCluster
 from tests.integration.certificates import certify
-from trio_dynomite.testing.local import LocalCluster
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster
 
 compat = pytest.importorskip("trio_dynomite.client.compat", exc_type=ImportError)
 
@@ -16,7 +17,7 @@ pytestmark = pytest.mark.integration
 
 @pytest.fixture(scope="module")
 def secure() -> Iterator[tuple[LocalCluster, str]]:
-    cluster = LocalCluster(sections={"tls": {}})
+    cluster = PatientCluster(sections={"tls": {}})
     trusted = certify(cluster)
     with cluster:
         yield cluster, trusted
@@ -46,7 +47,7 @@ def test_commands_and_subscriptions_of_compat_use_tls(secure: tuple[LocalCluster
     try:
         assert connected.pipeline().set("compat", "1").get("compat").execute() == [True, b"1"]
         subscriber.subscribe("news")
-        assert subscriber.get_message(timeout=10)["type"] == "subscribe"
+        assert subscriber.get_message(timeout=PATIENCE_S)["type"] == "subscribe"
         assert subscriber.connection.port in [node.tls_port for node in cluster]
     finally:
         subscriber.close()

@@ -6,8 +6,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.clusters import wait_logged
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import LocalCluster, LocalNode
 
 pytestmark = pytest.mark.integration
 
@@ -64,7 +65,7 @@ def test_what_was_written_is_what_the_file_said_when_it_is_read_again(make_clust
     node.command("CONFIG", "SET", "timeout", 700)
 
     node.send_signal(1)
-    wait_until(lambda: "configuration read again" in node.log_text(), "the node has read its file")
+    wait_logged(node, "configuration read again")
     assert config_get(node, "timeout") == "700"
 
     node.command("CONFIG", "SET", "timeout", 0)

@@ -1,14 +1,18 @@
 """Two datacenters: what one writes the other reads, also after it was cut off and wrote alone."""
 
+import time
+
 import pytest
 import redis
 
+from tests.clusters import SUSPICIOUS
 from tests.integration.cluster import (
     EACH,
     ONE,
     QUORUM,
     SAFE,
     Writers,
+    assert_ttl,
     client,
     set_level,
     wait_converged,
@@ -32,6 +36,7 @@ def test_what_one_datacenter_writes_the_other_reads(make_cluster: MakeCluster) -
     west, east = nodes_of(cluster, "dc1"), nodes_of(cluster, "dc2")
     with client(west[0], QUORUM) as writer:
         writer.mset({f"w:{number}": number for number in range(200)})
+        began_s = time.time()
         writer.set("short", "x", ex=100)
         writer.incrby("count", 5)
         writer.append("text", "abc")
@@ -43,7 +48,7 @@ def test_what_one_datacenter_writes_the_other_reads(make_cluster: MakeCluster) -
             wait_read(reader, "count", b"5")
             wait_read(reader, "text", b"abcdef")
             wait_read(reader, "short", b"x")
-            assert 95 < reader.ttl("short") <= 100
+            assert_ttl(reader.ttl("short"), 100, began_s)
 
 
 def test_a_write_in_each_datacenter_is_read_at_once_in_the_other(make_cluster: MakeCluster) -> None:
@@ -85,7 +90,7 @@ def test_a_datacenter_that_was_cut_off_converges(make_cluster: MakeCluster) -> N
         node.start()
     for node in east:
         node.wait_ready()
-    cluster.wait_connected()
+    cluster.wait_stable()
     wait_converged(cluster, writers)
     for node in cluster:
         with client(node, ONE) as reader:
@@ -115,7 +120,7 @@ def refusal(writer: redis.Redis) -> str:
 
 
 def test_a_frozen_datacenter_does_not_hold_up_the_other(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(LAYOUT, {"timeouts": {"down_after": "1s"}})
+    cluster = make_cluster(LAYOUT, SUSPICIOUS)
     west, east = nodes_of(cluster, "dc1"), nodes_of(cluster, "dc2")
     with Writers(west, QUORUM) as writers:
         writers.wait_more()

@@ -12,7 +12,7 @@ import trustme
 from attrs import define, evolve
 
 from tests.integration.storage_servers import asked
-from tests.servers import program
+from tests.servers import HoldPorts, program
 from trio_dynomite.config import Memcached, Redis, Settings, Storage, kinds
 from trio_dynomite.errors import ConfigError, DynomiteError
 from trio_dynomite.hub.hub import Hub
@@ -22,7 +22,7 @@ from trio_dynomite.node.storage_session import Wishes, connection_to, facts_of, 
 from trio_dynomite.storage.servers.connection import Connection
 from trio_dynomite.storage.servers.handshake import Step, failed, packed
 from trio_dynomite.storage.servers.managed import ManagedServer
-from trio_dynomite.testing.local import free_ports
+from trio_dynomite.testing.local import PATIENCE_S
 
 pytestmark = pytest.mark.integration
 ON_REDIS, ON_MEMCACHED = Storage(engine=kinds.REDIS), Storage(engine=kinds.MEMCACHED)
@@ -88,7 +88,7 @@ async def run_while(hub: Hub, store: Datastore, what: object) -> None:
     """Run hub and datastore until `what`, an async function, is done."""
     async with trio.open_nursery() as nursery:
         await nursery.start(hub.run)
-        with trio.fail_after(10):
+        with trio.fail_after(PATIENCE_S):
             await nursery.start(store.run)
             await what()  # type: ignore[operator]
         nursery.cancel_scope.cancel()
@@ -154,7 +154,7 @@ async def test_a_program_that_is_none_ends_the_node_in_words(
 ) -> None:
     settings = Settings(storage=ON_REDIS, redis=Redis(server=shutil.which("sh") or ""), nodes=())
     store = datastore_of(settings, tmp_path, hub, wishes)
-    with trio.fail_after(10), pytest.raises(ExceptionGroup) as raised:
+    with trio.fail_after(PATIENCE_S), pytest.raises(ExceptionGroup) as raised:
         await store.run()
     assert raised.group_contains(DynomiteError, match="needed is Redis 7 or 8, or Valkey 7.2 to 9")
 
@@ -172,9 +172,9 @@ def authority(tmp_path: Path) -> trustme.CA:
 
 
 @pytest.fixture
-def secured(authority: trustme.CA, tmp_path: Path) -> Iterator[Endpoint]:
+def secured(authority: trustme.CA, tmp_path: Path, hold_ports: HoldPorts) -> Iterator[Endpoint]:
     """A Redis that speaks TLS only, with a password."""
-    (port,) = free_ports(1)
+    (port,) = hold_ports(1)
     command = [
         *(need("redis"), "--port", "0", "--tls-port", str(port), "--bind", "127.0.0.1"),
         *("--tls-cert-file", "db.pem", "--tls-key-file", "db.key", "--tls-ca-cert-file", "ca.pem"),

@@ -13,10 +13,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.servers import HoldPorts
+from trio_dynomite.testing.local import PATIENCE_S
+
 pytestmark = pytest.mark.integration
 
 TOP = Path(__file__).parents[2]
-PATIENCE_S = 60.0
 
 
 ON_TERMINAL = """
@@ -92,8 +94,11 @@ def terminals() -> Iterator[list[Terminal]]:
         terminal.end()
 
 
-def test_a_new_user_starts_reads_writes_kills_and_stops(tmp_path: Path, terminals: list[Terminal]) -> None:
-    subprocess.run(program("init", "--nodes", "2"), cwd=tmp_path, env=environment(), check=True)
+def test_a_new_user_starts_reads_writes_kills_and_stops(
+    tmp_path: Path, terminals: list[Terminal], hold_ports: HoldPorts
+) -> None:
+    init = program("init", "--nodes", "2", "--port", str(hold_ports(20)[0]))
+    subprocess.run(init, cwd=tmp_path, env=environment(), check=True)
     terminals.append(terminal := Terminal(tmp_path, *program()))
     write, read = (terminal.wait_for(rf"{what}: +(.+)\n")[1] for what in ("Write", "Read"))
     terminal.wait_for(r"Stop: +Ctrl-C\n")

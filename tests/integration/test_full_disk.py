@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 import redis
 
+from tests.clusters import wait_logged, whole_log
 from tests.integration.cluster import ONE, client
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.testing.local import LocalNode, wait_until
@@ -57,7 +58,8 @@ def test_writes_are_refused_before_the_disk_is_full(
     assert node.info("persistence")["storage_failure"]
     filler.unlink()
     wait_until(lambda: node.command("SET", "after", "1") == b"OK", "it heals")
-    assert node.log_text().count("disk.full") == node.log_text().count("disk.healed") == 1
+    log = wait_logged(node, "disk.healed")
+    assert log.count("disk.full") == log.count("disk.healed") == 1
 
 
 @pytest.mark.parametrize("engine", ["rocksdb", "redis"])
@@ -74,13 +76,13 @@ def test_a_write_that_fails_is_done_when_there_is_room(
             with suppress(redis.ConnectionError):  # where it comes out after the turn, nobody is told
                 connected.execute_command("SET", f"during:{number}", "x" * 100_000)
     wait_refused(node)
-    lives = node.log_text().count("node.state state=NORMAL")
+    lives = whole_log(node).count("node.state state=NORMAL")
     held = int(node.command("DBSIZE"))
     assert node.command("GET", "before") == b"kept"
     assert node.command("GET", "during:0") == b"x" * 100_000
     filler.unlink()
     wait_until(lambda: node.command("SET", "after", "1") == b"OK", "it heals")
-    assert node.log_text().count("node.state state=NORMAL") == lives == 1
+    assert whole_log(node).count("node.state state=NORMAL") == lives == 1
     node.kill()
     node.start()
     node.wait_ready()

@@ -1,7 +1,6 @@
 """Gossip between real processes: a death is known, a short pause is none, a stop is said, garbage is nil."""
 
 import socket
-import time
 
 import pytest
 
@@ -10,6 +9,9 @@ from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
+SLOW_TO_BURY = {"gossip": {"suspicion_multiplier": 200}}
+"""A suspect has a minute to refute the suspicion."""
+
 
 def held(node: LocalNode) -> dict[str, int]:
     """How many members `node` holds for what."""
@@ -17,10 +19,10 @@ def held(node: LocalNode) -> dict[str, int]:
     return {status: int(info[f"gossip_{status}"]) for status in ("alive", "suspect", "dead", "left")}
 
 
-def wait_held(node: LocalNode, timeout_s: float = 10.0, **wanted: int) -> None:
+def wait_held(node: LocalNode, **wanted: int) -> None:
     """Wait until `node` holds so many for that, and nobody for anything else."""
     expected = {"alive": 0, "suspect": 0, "dead": 0, "left": 0} | wanted
-    wait_until(lambda: held(node) == expected, f"{node.name} holds {expected}", timeout_s=timeout_s)
+    wait_until(lambda: held(node) == expected, f"{node.name} holds {expected}")
 
 
 def test_a_killed_node_is_dead_to_the_others_and_back_when_it_is(make_cluster: MakeCluster) -> None:
@@ -28,7 +30,7 @@ def test_a_killed_node_is_dead_to_the_others_and_back_when_it_is(make_cluster: M
     others = [cluster["node1"], cluster["node2"]]
     cluster["node3"].kill()
     for node in others:
-        wait_held(node, 8.0, alive=2, dead=1)
+        wait_held(node, alive=2, dead=1)
     cluster["node3"].start()
     cluster["node3"].wait_ready()
     for node in cluster:
@@ -36,20 +38,20 @@ def test_a_killed_node_is_dead_to_the_others_and_back_when_it_is(make_cluster: M
 
 
 def test_a_node_that_is_stopped_has_left(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster()
+    cluster = make_cluster(sections=SLOW_TO_BURY)
     assert cluster["node3"].stop() == 0
     for node in (cluster["node1"], cluster["node2"]):
         wait_held(node, alive=2, left=1)
         assert "gossip.died" not in node.log_text()
 
 
-def test_a_pause_of_one_and_a_half_seconds_is_no_death(make_cluster: MakeCluster) -> None:
-    # By default that is just not too long (the simulation has it exactly); a busy machine makes it longer.
-    cluster = make_cluster(sections={"gossip": {"suspicion_multiplier": 7}})
+def test_a_paused_node_refutes_the_suspicion(make_cluster: MakeCluster) -> None:
+    """The simulator checks how long the pause may be with the default settings."""
+    cluster = make_cluster(sections=SLOW_TO_BURY)
     paused = cluster["node2"]
     paused.freeze()
-    # The length of the pause is what is tested.
-    time.sleep(1.5)
+    for node in (cluster["node1"], cluster["node3"]):
+        wait_held(node, alive=2, suspect=1)
     paused.thaw()
     for node in cluster:
         wait_held(node, alive=3)

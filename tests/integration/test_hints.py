@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clusters import wait_logged
 from tests.integration.cluster import QUORUM, Writers, assert_kept, wait_converged, wait_missed
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.testing.local import LocalNode, wait_until
@@ -48,15 +49,15 @@ def test_hints_outlive_the_nodes_that_keep_them(make_cluster: MakeCluster, tmp_p
         keeper.wait_ready()
     assert hints(keepers[0]) >= kept[0] > 0
     assert 0 < hints(keepers[1]) < kept[1]
-    assert "hints.damaged" in keepers[1].log_text()
+    wait_logged(keepers[1], "hints.damaged")
     assert int(keepers[1].info("stats")["hints_log_unread_bytes"]) > 0
     away.start()
     away.wait_ready()
-    cluster.wait_connected()
+    cluster.wait_stable()
     wait_converged(cluster, writers)
     assert_kept(writers, away, QUORUM)
     for keeper in keepers:
         wait_until(lambda keeper=keeper: not hints(keeper), "all hints are delivered")  # type: ignore[misc]
         assert not files(tmp_path, keeper, away)
         assert int(keeper.info("stats")["hints_delivered"]) > 0
-        assert "hints.restored" in keeper.log_text()
+        wait_logged(keeper, "hints.restored")

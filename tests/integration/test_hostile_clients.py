@@ -90,13 +90,12 @@ def test_a_client_that_says_no_more_still_gets_its_replies(make_cluster: MakeClu
 
 
 def test_a_value_of_100_mb(make_cluster: MakeCluster) -> None:
-    # On a busy machine, the primary may need more than the usual 2 s for such a value (docs/limits.md).
-    cluster = make_cluster(sections={"timeouts": {"request": "20s", "down_after": "10s"}})
+    cluster = make_cluster()
     value = os.urandom(MB) * 100
     with Bystander(cluster["node3"]).watching():
-        with client(cluster["node1"], QUORUM, socket_timeout=30) as connected:
+        with client(cluster["node1"], QUORUM) as connected:
             assert connected.set("huge", value)
-        with client(cluster["node2"], QUORUM, socket_timeout=30) as connected:
+        with client(cluster["node2"], QUORUM) as connected:
             assert connected.strlen("huge") == len(value)
             assert connected.get("huge") == value
             assert connected.delete("huge") == 1

@@ -11,15 +11,16 @@ from shutil import which
 
 import pytest
 
+from tests.clusters import PatientCluster
 from tests.integration.cluster import client
-from trio_dynomite.testing.local import HOST, LocalCluster, free_ports, wait_until
+from tests.servers import listens
+from trio_dynomite.testing.local import HOST, PATIENCE_S, held_ports, wait_until
 
 pytestmark = [
     pytest.mark.integration,
     pytest.mark.skipif(which("redis-server") is None, reason="redis-server is not installed"),
 ]
 
-PATIENCE_S = 2.0
 MARK = b"*2\r\n$4\r\nECHO\r\n$8\r\n<marker>\r\n"
 MARKED = b"$8\r\n<marker>\r\n"
 """Comes back when the connection has lived through what was sent before."""
@@ -74,13 +75,25 @@ PIPELINE = (
 
 @pytest.fixture(scope="module")
 def redis_port() -> Iterator[int]:
-    (port,) = free_ports(1)
-    with subprocess.Popen(
-        ["redis-server", "--port", str(port), "--bind", HOST, "--save", "", "--proto-max-bulk-len", "512mb"],
-        stdout=subprocess.DEVNULL,
-    ) as server:
+    with (
+        held_ports(1) as (port,),
+        subprocess.Popen(
+            [
+                "redis-server",
+                "--port",
+                str(port),
+                "--bind",
+                HOST,
+                "--save",
+                "",
+                "--proto-max-bulk-len",
+                "512mb",
+            ],
+            stdout=subprocess.DEVNULL,
+        ) as server,
+    ):
         try:
-            wait_until(lambda: is_open(port), "redis-server listens")
+            wait_until(lambda: listens(port), "redis-server listens")
             yield port
         finally:
             server.terminate()
@@ -88,13 +101,8 @@ def redis_port() -> Iterator[int]:
 
 @pytest.fixture(scope="module")
 def node_port() -> Iterator[int]:
-    with LocalCluster({"dc1": [1]}) as cluster:
+    with PatientCluster({"dc1": [1]}) as cluster:
         yield cluster["node1"].port
-
-
-def is_open(port: int) -> bool:
-    with socket.socket() as probe:
-        return probe.connect_ex((HOST, port)) == 0
 
 
 def talk(port: int, *pieces: bytes) -> bytes:

@@ -18,12 +18,13 @@ from attrs import define, field, frozen
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from tests.clusters import PatientCluster, wait_logged
 from tests.integration.certificates import certify, certify_client
 from tests.integration.cluster import key_led_by
-from tests.integration.hostile import PATIENCE_S, Bystander, command, resident, running
+from tests.integration.hostile import Bystander, command, resident
 from trio_dynomite.hub.handshakes import WAITING_MAX
 from trio_dynomite.hub.tls import client_context
-from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -84,12 +85,12 @@ class Subject:
         return int(self.node.info("stats")[f"tls_handshakes_{name}"])
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def subject() -> Iterator[Subject]:
     authority = trustme.CA()
-    cluster = LocalCluster({"dc1": [1, 1]}, {"tls": {"client_certificates": "required"}})
+    cluster = PatientCluster({"dc1": [1, 1]}, {"tls": {"client_certificates": "required"}})
     trusted = certify(cluster, authority)
-    with running(cluster):
+    with cluster:
         yield Subject(cluster, trusted, *certify_client(cluster.directory, authority))
 
 
@@ -180,7 +181,7 @@ def test_old_versions_are_refused_by_name(subject: Subject, version: ssl.TLSVers
         sock.sendall(Wire(sock, context).hello())
         said = heard(sock)
     assert (said[0], said[-1]) == (ALERT, PROTOCOL_VERSION)
-    assert "unsupported protocol" in subject.node.log_text()
+    wait_logged(subject.node, "unsupported protocol")
 
 
 def test_other_certificates_are_refused_by_name(subject: Subject) -> None:
@@ -193,9 +194,8 @@ def test_other_certificates_are_refused_by_name(subject: Subject) -> None:
             with closing(Wire(call(subject.node), context)) as wire, pytest.raises(ssl.SSLError) as refused:
                 wire.agree()
             assert reason in str(refused.value).lower().replace("_", " ")
-    log = subject.node.log_text()
-    assert "peer did not return a certificate" in log
-    assert "the certificate is not trusted" in log
+    wait_logged(subject.node, "peer did not return a certificate")
+    wait_logged(subject.node, "the certificate is not trusted")
 
 
 def test_garbage_ends_a_handshake(subject: Subject) -> None:
@@ -254,7 +254,7 @@ def test_thousands_who_never_agree_take_little_and_shut_nobody_out(subject: Subj
         assert files_of(node) < files + WAITING_MAX + BESIDE
         assert resident(node) < size + GROWTH_MAX
         # None of them has hung up.
-        wait_until(lambda: subject.fact("waiting") == 0, "their time is over", timeout_s=40)
+        wait_until(lambda: subject.fact("waiting") == 0, "their time is over")
     wait_until(lambda: files_of(node) <= files + 5, "nothing stays open")
 
 

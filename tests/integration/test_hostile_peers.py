@@ -13,8 +13,10 @@ from typing import Any
 import pytest
 import trustme
 
+from tests.clusters import SUSPICIOUS, PatientCluster, whole_log
 from tests.integration.certificates import certify, certify_client
-from tests.integration.hostile import PATIENCE_S, Bystander, running
+from tests.integration.conftest import MakeCluster
+from tests.integration.hostile import Bystander
 from trio_dynomite.hub.tls import client_context
 from trio_dynomite.membership.member import Member, encode_member
 from trio_dynomite.membership.messages import Kind as Datagram
@@ -25,7 +27,7 @@ from trio_dynomite.peers.proof import MAGIC, NONCE_BYTES, Proof, ProofError, key
 from trio_dynomite.peers.refusals import ADDRESSES_MAX, REASONS_MAX
 from trio_dynomite.peers.strangers import STRANGERS_MAX
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
-from trio_dynomite.testing.local import HOST, LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -41,7 +43,7 @@ NO = bytes(32)
 @pytest.fixture
 def guarded() -> Iterator[LocalCluster]:
     """Two nodes with a secret. Each test has new ones, since a node logs only its first refusals."""
-    with running(LocalCluster({"dc1": [1, 1]}, {"peers": {"secret": SECRET.decode()}})) as cluster:
+    with PatientCluster({"dc1": [1, 1]}, {"peers": {"secret": SECRET.decode()}}) as cluster:
         yield cluster
 
 
@@ -51,9 +53,9 @@ AUTHORITY = trustme.CA()
 @pytest.fixture
 def secure() -> Iterator[LocalCluster]:
     """Two nodes with certificates, too."""
-    cluster = LocalCluster({"dc1": [1, 1]}, {"peers": {"secret": SECRET.decode(), "tls": "all"}})
+    cluster = PatientCluster({"dc1": [1, 1]}, {"peers": {"secret": SECRET.decode(), "tls": "all"}})
     certify(cluster, AUTHORITY)
-    with running(cluster):
+    with cluster:
         yield cluster
 
 
@@ -98,9 +100,8 @@ def unharmed(cluster: LocalCluster) -> Iterator[None]:
 
 def refusals(node: LocalNode, seen: int) -> list[str]:
     """What the log has of strangers, but for its first `seen` characters."""
-    return [
-        line for line in node.log_text()[seen:].splitlines() if "peer.refused" in line or "_error" in line
-    ]
+    lines = whole_log(node)[seen:].splitlines()
+    return [line for line in lines if "peer.refused" in line or "_error" in line]
 
 
 def call(node: LocalNode, source: str = HOST) -> socket.socket:
@@ -266,7 +267,15 @@ def test_who_says_nothing_shuts_nobody_else_out(guarded: LocalCluster) -> None:
             lambda: int(node.info("stats")["peer_connections_closed"]) >= closed + MANY - room, "room is made"
         )
         prove(slow, SECRET)
-        assert all(heard(wire) == b"" for wire in wires), "they have as long as a peer may be silent"
+
+
+def test_silent_strangers_have_as_long_as_a_peer(make_cluster: MakeCluster) -> None:
+    node = make_cluster({"dc1": [1]}, {"peers": {"secret": SECRET.decode()}, **SUSPICIOUS})["node1"]
+    with ExitStack() as stack:
+        wires = [stack.enter_context(closing(call(node))) for _ in range(STRANGERS_MAX)]
+        for wire in wires:
+            wire.sendall(MAGIC[:2])
+        assert all(heard(wire) == b"" for wire in wires)
 
 
 def datagrams(wire: socket.socket) -> int:

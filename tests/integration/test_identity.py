@@ -8,28 +8,29 @@ from attrs import evolve
 
 from tests.integration.cluster import QUORUM, client
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalNode, free_ports, wait_until
+from tests.servers import HoldPorts
+from trio_dynomite.testing.local import LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
 
-def twin(node: LocalNode, directory: Path) -> LocalNode:
+def twin(node: LocalNode, directory: Path, ports: list[int]) -> LocalNode:
     """The same node on another machine: with the same file, and at other ports."""
     shutil.copy(node.directory / "cluster.toml", directory)
-    kinds, ports = ("CLIENT", "PEER", "MEMCACHED"), free_ports(3)
+    kinds = ("CLIENT", "PEER", "MEMCACHED")
     place = f"TRIO_DYNOMITE__NODES__{node.name.upper()}__"
     variables = {f"{place}{kind}_PORT": str(port) for kind, port in zip(kinds, ports, strict=True)}
     return evolve(node, directory=directory, port=ports[0], process=None, ready_fd=-1, variables=variables)
 
 
 def test_a_second_node_with_one_name_ends_and_the_others_go_on(
-    make_cluster: MakeCluster, tmp_path: Path
+    make_cluster: MakeCluster, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
     cluster = make_cluster()
     wait_until(
         lambda: len({node.info("dynomite")["cluster_id"] for node in cluster} - {""}) == 1, "one number"
     )
-    second = twin(cluster["node2"], tmp_path)
+    second = twin(cluster["node2"], tmp_path, hold_ports(3))
     try:
         second.start()
         assert second.process is not None

@@ -64,7 +64,7 @@ def address(cluster: LocalCluster) -> str:
 
 
 def empty(cluster: LocalCluster) -> None:
-    assert cluster["node1"].command("FLUSHALL", timeout_s=30) == b"OK"
+    assert cluster["node1"].command("FLUSHALL") == b"OK"
 
 
 def check_everything(cluster: LocalCluster) -> None:

@@ -11,9 +11,10 @@ from pathlib import Path
 
 import pytest
 
+from trio_dynomite.testing.local import PATIENCE_S
+
 PROGRAM = Path(__file__).with_name("launched_node.py")
 TOP = PROGRAM.parents[2]
-PATIENCE_S = 20.0
 
 pytestmark = pytest.mark.integration
 

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.storage_servers import facts, server_of
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from tests.clusters import PatientCluster, wait_logged
+from tests.integration.storage_servers import facts, kill_server, server_of, wait_replaced
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 from trio_dynomite.testing.processes import freeze, is_alive
 
 pytestmark = pytest.mark.integration
@@ -23,23 +24,30 @@ def engine() -> str:
 
 
 @pytest.fixture
-def node(tmp_path: Path, engine: str) -> Iterator[LocalNode]:
+def settings() -> dict[str, object]:
+    """The engine's section, unless a test says otherwise."""
+    return {}
+
+
+notices_silence = pytest.mark.parametrize("settings", [{"silent_after": "2s"}], ids=["2s"])
+
+
+@pytest.fixture
+def node(tmp_path: Path, engine: str, settings: dict[str, object]) -> Iterator[LocalNode]:
     """A node with a server of its own."""
-    sections = {"storage": {"engine": engine, "path": str(tmp_path)}, engine: {"silent_after": "0.6s"}}
-    with LocalCluster({"dc1": [1]}, sections) as cluster:
+    sections = {"storage": {"engine": engine, "path": str(tmp_path)}, engine: settings}
+    with PatientCluster({"dc1": [1]}, sections) as cluster:
         yield cluster["node1"]
 
 
 @pytest.mark.parametrize("engine", ["memcached", "redis"])
 def test_a_crashed_server_is_told_and_replaced(node: LocalNode, engine: str) -> None:
     assert node.command("SET", "key", "value") == b"OK"
-    first = server_of(node)
-    os.kill(first, signal.SIGKILL)
-    # The node counts the crash before it stops to serve for it.
-    again = {"crashes": "1", "up": "1"}
-    wait_until(lambda: again.items() <= facts(node).items(), "the node serves again")
+    first = kill_server(node)
+    wait_replaced(node, first)
+    wait_logged(node, "the storage server is lost")
     told = facts(node)
-    assert (told["starts"], told["up"], told["keeps_crashing"]) == ("2", "1", "0")
+    assert (told["starts"], told["crashes"], told["up"], told["keeps_crashing"]) == ("2", "1", "1", "0")
     assert told["last_end"].startswith("signal SIGKILL")
     assert server_of(node) != first
     assert node.command("GET", "key") == (b"value" if engine == "redis" else None)
@@ -56,7 +64,7 @@ def test_a_clean_stop_is_not_logged_as_a_lost_server(node: LocalNode) -> None:
 
 @pytest.mark.parametrize("engine", ["redis"])
 def test_no_loop_holds_where_a_write_waits_for_its_record(node: LocalNode, engine: str) -> None:
-    with socket.create_connection((node.host, node.port), 5) as wire:
+    with socket.create_connection((node.host, node.port), PATIENCE_S) as wire:
         wire.sendall(b"HELLO 3\r\nCLIENT TRACKING ON BCAST NOLOOP\r\nINCR own\r\n")
         told = b""
         while b":1\r\n" not in told:
@@ -67,11 +75,13 @@ def test_no_loop_holds_where_a_write_waits_for_its_record(node: LocalNode, engin
         assert b"own" not in told
 
 
+@notices_silence
 def test_a_server_that_stood_still_has_what_it_had(node: LocalNode) -> None:
     assert node.command("SET", "key", "value") == b"OK"
     server = server_of(node)
     freeze(server)
-    wait_until(lambda: "is lost" in node.log_text(), "the node notices")
+    wait_until(lambda: not facts(node), "the node stops serving")
+    wait_logged(node, "the storage server is lost")
     os.kill(server, signal.SIGCONT)
     wait_until(lambda: facts(node).get("up") == "1", "the node serves again")
     assert server_of(node) == server
@@ -82,7 +92,7 @@ def test_it_ends_with_its_node(node: LocalNode) -> None:
     server = server_of(node)
     node.send_signal(signal.SIGTERM)
     assert node.process is not None
-    assert node.process.wait(10) == 0
+    assert node.process.wait(PATIENCE_S) == 0
     assert not is_alive(server)
     node.start()
     node.wait_ready()
@@ -91,12 +101,13 @@ def test_it_ends_with_its_node(node: LocalNode) -> None:
     wait_until(lambda: not is_alive(server), "the kernel ends it")
 
 
+@notices_silence
 def test_a_node_that_waits_for_its_server_can_be_stopped(node: LocalNode) -> None:
     freeze(server_of(node))
-    wait_until(lambda: "is lost" in node.log_text(), "the node notices")
+    wait_until(lambda: not facts(node), "the node stops serving")
     node.send_signal(signal.SIGTERM)
     assert node.process is not None
-    assert node.process.wait(15) == 0
+    assert node.process.wait(PATIENCE_S) == 0
 
 
 LOADS_FOR_LONG = """
@@ -124,7 +135,7 @@ def test_a_node_whose_server_still_loads_stops_at_once(tmp_path: Path) -> None:
         "storage": {"engine": "redis", "path": str(tmp_path)},
         "timeouts": {"stop": "30s"},
     }
-    cluster = LocalCluster({"dc1": [1]}, sections)
+    cluster = PatientCluster({"dc1": [1]}, sections)
     try:
         (node,) = cluster
         node.variables["TRIO_DYNOMITE__REDIS__SERVER"] = str(program)  # as it may be another for all tests

@@ -1,8 +1,10 @@
 """memcached's clients on real nodes: pymemcache (classic), meta-memcache (meta), sockets; a killed node."""
 
+import gc
 import shutil
 import socket
 import threading
+import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -22,22 +24,26 @@ from pymemcache.client.base import Client
 from pymemcache.client.hash import HashClient
 from pymemcache.exceptions import MemcacheServerError
 
-from tests.integration.cluster import QUORUM, client, key_led_by
+from tests.integration.cluster import QUORUM, assert_ttl, client, key_led_by
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 ACCESS = {"access": {"requirepass": "secret"}}
 
 
 def classic(node: LocalNode, **options: Any) -> Client:
-    return Client((node.host, node.memcached_port), **{"timeout": 10, "default_noreply": False} | options)
+    return Client(
+        (node.host, node.memcached_port), **{"timeout": PATIENCE_S, "default_noreply": False} | options
+    )
 
 
 def meta(*nodes: LocalNode) -> Any:
     return CacheClient.cache_client_from_servers(
         servers=[ServerAddress(node.host, node.memcached_port) for node in nodes],
-        connection_pool_factory_fn=connection_pool_factory_builder(connection_timeout=5, recv_timeout=10),
+        connection_pool_factory_fn=connection_pool_factory_builder(
+            connection_timeout=PATIENCE_S, recv_timeout=PATIENCE_S
+        ),
         serializer=MixedSerializer(),
     )
 
@@ -92,9 +98,10 @@ def test_the_keys_are_those_of_redis(cluster: LocalCluster, clients: list[Client
     with client(cluster["node2"], QUORUM) as over:
         over.set("shared", b"by redis")
         settled(lambda: clients[0].get("shared"), b"by redis")
+        began_s = time.time()
         clients[2].set("shared", b"by memcached", flags=9, expire=100)
         settled(lambda: over.get("shared"), b"by memcached")
-        assert 95 <= over.ttl("shared") <= 100
+        assert_ttl(over.ttl("shared"), 100, began_s)
         over.append("shared", b"!")
         settled(
             lambda: raw(cluster["node1"], b"get shared\r\n"), b"VALUE shared 9 13\r\nby memcached!\r\nEND\r\n"
@@ -106,7 +113,7 @@ def test_the_keys_are_those_of_redis(cluster: LocalCluster, clients: list[Client
 
 
 def raw(node: LocalNode, data: bytes) -> bytes:
-    with socket.create_connection((node.host, node.memcached_port), timeout=10) as wire:
+    with socket.create_connection((node.host, node.memcached_port), PATIENCE_S) as wire:
         wire.sendall(data + b"quit\r\n")
         said = b""
         while chunk := wire.recv(1 << 16):
@@ -122,7 +129,7 @@ def test_a_pipeline_is_answered_in_its_order(cluster: LocalCluster) -> None:
 
 
 def test_a_client_over_all_nodes(cluster: LocalCluster, clients: list[Client]) -> None:
-    over = HashClient([(node.host, node.memcached_port) for node in cluster], timeout=10)
+    over = HashClient([(node.host, node.memcached_port) for node in cluster], timeout=PATIENCE_S)
     keys = {f"hashed:{number}": b"%d" % number for number in range(100)}
     assert over.set_many(keys, noreply=False) == []
     assert over.get_many(list(keys)) == keys
@@ -139,6 +146,12 @@ def test_the_nodes_are_told_as_elasticache_does(cluster: LocalCluster) -> None:
 @pytest.mark.filterwarnings("ignore::pytest.PytestUnraisableExceptionWarning")
 class TestMeta:
     """meta-memcache has no way to close its connections. It takes versions of more than 32 bits for none."""
+
+    @pytest.fixture(autouse=True)
+    def _collected(self) -> Iterator[None]:
+        """The connections are collected while their warnings are ignored."""
+        yield
+        gc.collect()
 
     def test_values_counters_and_versions(self, cluster: LocalCluster) -> None:
         over = meta(cluster["node1"])
@@ -274,7 +287,7 @@ def test_passwords_and_permissions(make_cluster: MakeCluster) -> None:
     (node,) = cluster
     with redis.Redis(node.host, node.port, password="secret") as admin:
         admin.execute_command("ACL", "SETUSER", "app", "on", ">word", "~app:*", "+get", "+set")
-    with socket.create_connection((node.host, node.memcached_port), timeout=10) as wire:
+    with socket.create_connection((node.host, node.memcached_port), PATIENCE_S) as wire:
         wire.sendall(b"get k\r\n")
         assert wire.recv(100) == b"CLIENT_ERROR unauthenticated\r\n"
     login = b"set x 0 0 14\r\ndefault secret\r\n"

@@ -1,15 +1,16 @@
 """Three racks with a memcached below each node: strings are kept, the rest is refused in words."""
 
 import os
-import signal
 import subprocess
 from pathlib import Path
 from shutil import which
 
 import pytest
 
+from tests.clusters import whole_log
 from tests.integration.cluster import wait_missed
 from tests.integration.conftest import MakeCluster
+from tests.integration.storage_servers import kill_server, wait_replaced
 from trio_dynomite.testing.local import LocalCluster, wait_until
 
 pytestmark = [
@@ -23,7 +24,6 @@ def cluster(make_cluster: MakeCluster, tmp_path: Path) -> LocalCluster:
     sections = {
         "storage": {"engine": "memcached", "path": str(tmp_path)},
         "consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"},
-        "timeouts": {"down_after": "1s"},
     }
     return make_cluster(sections=sections)
 
@@ -73,7 +73,7 @@ def test_who_was_away_and_has_an_empty_memcached_hides_nothing(cluster: LocalClu
         assert first.command("SET", f"k:{number}", number) == b"OK"
     second.start()
     second.wait_ready()
-    cluster.wait_connected()
+    cluster.wait_stable()
     for node in (second, third):
         assert [node.command("GET", f"k:{number}") for number in range(200)] == [
             b"%d" % number for number in range(200)
@@ -88,14 +88,11 @@ def test_a_cache_that_lost_everything_is_filled_from_others_as_it_is_used(
     first, second, third = cluster
     for number in range(50):
         assert first.command("SET", f"k:{number}", number) == b"OK"
-    wait_until(lambda: third.command("GET", "k:49") == b"49", "all have it")
-    os.kill(int(second.info()["storage_server_pid"]), signal.SIGKILL)
-    wait_until(lambda: "is lost" in second.log_text(), "the node notices")
-    wait_until(lambda: first.sees("node2") and third.sees("node2"), "it is back")
-    cluster.wait_connected()
-    assert [second.command("GET", f"k:{number}") for number in range(50)] == [
-        b"%d" % number for number in range(50)
-    ]
+    keys, values = [f"k:{number}" for number in range(50)], [b"%d" % number for number in range(50)]
+    wait_until(lambda: all(node.command("MGET", *keys) == values for node in cluster), "all have them")
+    wait_replaced(second, kill_server(second))
+    cluster.wait_stable()
+    assert [second.command("GET", key) for key in keys] == values
     assert second.command("GET", "absent") is second.command("GET", "absent") is None
     assert [second.command("INCR", f"k:{number}") for number in range(50)] == list(range(1, 51))
     figures = second.info("persistence")
@@ -103,6 +100,7 @@ def test_a_cache_that_lost_everything_is_filled_from_others_as_it_is_used(
     assert int(figures["memcached_learned"]) >= 50
     first.kill()
     third.kill()
+    cluster.wait_stable()
     assert second.command("GET", "k:7") == b"8", "it keeps what it learned"
 
 
@@ -124,6 +122,6 @@ def test_a_value_for_which_memcached_has_no_room_is_gone_and_no_life_ends(
             assert node.command("SET", "k", "new") == b"OK"
             assert node.command("GET", "k") == b"new"
             assert node.info("persistence")["memcached_not_kept"] == "1"
-            assert node.log_text().count("storage server connected") == 1
+            assert whole_log(node).count("storage server connected") == 1
         finally:
             server.kill()

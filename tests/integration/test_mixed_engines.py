@@ -1,7 +1,5 @@
 """Racks of one cluster with different engines: they hold the same, whoever wrote and whoever was away."""
 
-import os
-import signal
 from pathlib import Path
 
 import pytest
@@ -9,9 +7,9 @@ import pytest
 from tests.integration.cluster import QUORUM, Writers, assert_kept, wait_converged, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.every_type import READS, WRITES
-from tests.integration.storage_servers import facts, server_of
+from tests.integration.storage_servers import kill_server, wait_replaced
 from trio_dynomite.launch import exits
-from trio_dynomite.testing.local import LocalCluster, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -20,9 +18,7 @@ ENGINES = {"node1": "memory", "node2": "rocksdb", "node3": "redis"}
 
 def mixed(make_cluster: MakeCluster, path: Path) -> LocalCluster:
     """A cluster whose file says nothing of engines: each node's environment does."""
-    cluster = make_cluster(
-        None, {"storage": {"path": str(path)}, "timeouts": {"down_after": "1s"}}, start=False
-    )
+    cluster = make_cluster(None, {"storage": {"path": str(path)}}, start=False)
     for name, engine in ENGINES.items():
         for node in cluster:
             node.variables[f"TRIO_DYNOMITE__NODES__{name.upper()}__STORAGE"] = engine
@@ -61,10 +57,9 @@ def test_a_server_that_is_killed_costs_nothing(make_cluster: MakeCluster, tmp_pa
     node = cluster["node3"]
     with Writers(list(cluster)) as writers:
         writers.wait_more(100)
-        os.kill(server_of(node), signal.SIGKILL)
-        wait_until(lambda: "is lost" in node.log_text(), "the node notices")
+        server = kill_server(node)
         writers.wait_more(100)
-        wait_until(lambda: facts(node).get("up") == "1", "the node is back")
+        wait_replaced(node, server)
         writers.wait_more(100)
     wait_converged(cluster, writers)
     for each in cluster:
@@ -82,5 +77,5 @@ def test_an_engine_that_cannot_be_had_is_a_mistake_in_words(
     }
     node.start()
     assert node.process is not None
-    assert node.process.wait(20) == exits.MISUSE
+    assert node.process.wait(PATIENCE_S) == exits.MISUSE
     assert "redis.server: '/opt/none' is not a program that can be run" in node.log_text()

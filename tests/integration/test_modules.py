@@ -1,7 +1,6 @@
 """Commands of modules on real clusters: a module of the tests' own, and the vector sets of Redis 8."""
 
 import os
-import signal
 import subprocess
 import threading
 from collections.abc import Iterator
@@ -13,13 +12,16 @@ import pytest
 import redis
 from redis.exceptions import ResponseError
 
+from tests.clusters import PatientCluster
 from tests.integration.cluster import EACH, ONE, QUORUM, SAFE, client, key_led_by, primary_of, wait_missed
+from tests.integration.conftest import MakeCluster
 from tests.integration.probe import TYPE, built
-from tests.integration.storage_servers import facts, program, server_of
+from tests.integration.storage_servers import kill_server, program, server_of, wait_replaced
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 LEVELS = (ONE, QUORUM, SAFE, EACH)
+FAR_S = 4_102_444_800
 
 
 def need(server: str) -> str:
@@ -37,19 +39,29 @@ def module(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture(scope="module", params=["redis", "valkey"])
+def server_path(request: pytest.FixtureRequest) -> str:
+    return need(request.param)
+
+
+@pytest.fixture(scope="module")
 def cluster(
-    request: pytest.FixtureRequest, module: Path, tmp_path_factory: pytest.TempPathFactory
+    server_path: str, module: Path, tmp_path_factory: pytest.TempPathFactory
 ) -> Iterator[LocalCluster]:
     """Three racks, each node with a server that has the module."""
-    with LocalCluster(None, sections(tmp_path_factory.mktemp("data"), need(request.param), module)) as made:
+    with PatientCluster(None, sections(tmp_path_factory.mktemp("data"), server_path, module)) as made:
         yield made
+
+
+@pytest.fixture
+def own_cluster(make_cluster: MakeCluster, server_path: str, module: Path, tmp_path: Path) -> LocalCluster:
+    """The same for one test."""
+    return make_cluster(None, sections(tmp_path, server_path, module))
 
 
 def sections(data: Path, server: str, *modules: Path) -> dict[str, dict[str, object]]:
     return {
         "storage": {"engine": "redis", "path": str(data)},
         "redis": {"server": server, "modules": [str(path) for path in modules]},
-        "timeouts": {"down_after": "1s"},
     }
 
 
@@ -205,29 +217,29 @@ def test_a_pipeline_is_answered_as_if_one_ran_after_the_other(cluster: LocalClus
                 pipeline.execute_command("PROBE.ADD", key, number)
                 pipeline.execute_command("PROBE.GET", key)
                 pipeline.type(key)
-                pipeline.expire(key, 100)
+                pipeline.expireat(key, FAR_S)
                 pipeline.execute_command("PROBE.ADD", key, 1)
-                pipeline.ttl(key)
+                pipeline.expiretime(key)
                 pipeline.delete(key)
                 pipeline.execute_command("PROBE.GET", key)
             said = pipeline.execute()
-        wanted = [[True, 1, n, n, TYPE, True, n + 1, 100, 1, None] for n in range(20)]
+        wanted = [[True, 1, n, n, TYPE, True, n + 1, FAR_S, 1, None] for n in range(20)]
         assert said == [reply for round_ in wanted for reply in round_]
 
 
-def test_events_are_told_of_it(cluster: LocalCluster) -> None:
-    node = primary_of(cluster, "heard")
+def test_events_are_told_of_it(own_cluster: LocalCluster) -> None:
+    node = primary_of(own_cluster, "heard")
     with client(node) as connected, client(node) as listener:
         connected.config_set("notify-keyspace-events", "EA")
         heard = listener.pubsub(ignore_subscribe_messages=True)
         heard.psubscribe("__keyevent@0__:*")
+        wait_until(lambda: connected.pubsub_numpat() == 1, "it has subscribed")
         connected.execute_command("PROBE.ADD", "heard", 1)
         messages = []
         while not messages or messages[-1]["data"] != b"heard":
             message = heard.get_message(timeout=5)
             messages += [message] if message else []
         assert messages[-1]["channel"] == b"__keyevent@0__:probe.add"
-        connected.config_set("notify-keyspace-events", "")
 
 
 class Adders:
@@ -258,7 +270,7 @@ class Adders:
 
     def more(self, count: int) -> None:
         wanted = sum(self.acknowledged.values()) + count
-        wait_until(lambda: sum(self.acknowledged.values()) >= wanted, f"{count} more", timeout_s=30)
+        wait_until(lambda: sum(self.acknowledged.values()) >= wanted, f"{count} more")
 
     def stop(self) -> None:
         self._ending.set()
@@ -266,16 +278,16 @@ class Adders:
             thread.join()
 
 
-def test_nothing_acknowledged_is_lost_when_servers_and_nodes_are_killed(cluster: LocalCluster) -> None:
+def test_nothing_acknowledged_is_lost_when_servers_and_nodes_are_killed(own_cluster: LocalCluster) -> None:
+    cluster = own_cluster
     keys = [key_led_by(cluster, node, "added") for node in cluster]
     adders = Adders(cluster, keys)
     try:
         adders.more(50)
         node = cluster["node3"]
-        os.kill(server_of(node), signal.SIGKILL)
-        wait_until(lambda: "is lost" in node.log_text(), "the node notices")
+        server = kill_server(node)
         adders.more(50)
-        wait_until(lambda: facts(node).get("up") == "1", "the node is back")
+        wait_replaced(node, server)
         adders.more(50)
         away = cluster["node2"]
         away.kill()
@@ -286,6 +298,7 @@ def test_nothing_acknowledged_is_lost_when_servers_and_nodes_are_killed(cluster:
         adders.more(50)
     finally:
         adders.stop()
+    cluster.wait_stable()
     for key in keys:
         with client(cluster["node1"], QUORUM) as connected:
             value = connected.execute_command("PROBE.GET", key)
@@ -334,16 +347,15 @@ def test_racks_that_cannot_run_it_hold_it(make_cluster: Any, module: Path, tmp_p
     payload = wait_equal(cluster, "DUMP", key)
     assert "unknown command" in refused(able, "PROBE.ADD", elsewhere, "1")
     assert "unknown command" in refused(cluster["node1"], "PROBE.GET", key)
-    os.kill(server_of(able), signal.SIGKILL)
-    wait_until(lambda: "is lost" in able.log_text(), "the node notices")
-    wait_until(lambda: facts(able).get("up") == "1", "the node is back")
+    server = kill_server(able)
+    wait_replaced(able, server)
+    cluster.wait_stable()
     assert able.command("PROBE.GET", key) == 5
     with client(cluster["node2"], QUORUM) as connected:
         assert connected.restore(elsewhere, 0, payload) in (True, b"OK")
     assert able.command("PROBE.GET", elsewhere) == 5
     cluster["node2"].stop()
-    cluster["node2"].start()
-    cluster["node2"].wait_ready()
+    cluster.start()
     assert cluster["node2"].command("DUMP", key) == payload
 
 
@@ -395,13 +407,13 @@ def test_a_server_that_dies_of_it_leaves_the_outcome_open(
 ) -> None:
     cluster = make_cluster(None, sections(tmp_path, need("redis"), module))
     node = cluster["node1"]
-    key = key_led_by(cluster, node, "dies")
+    key, server = key_led_by(cluster, node, "dies"), server_of(node)
     with client(cluster["node2"], QUORUM) as connected:
         assert connected.execute_command("PROBE.ADD", key, 1) == 1
         with pytest.raises(ResponseError, match="UNKNOWN"):
             connected.execute_command("PROBE.DIE", key, 1)
-        wait_until(lambda: "is lost" in node.log_text(), "the node notices")
-        wait_until(lambda: facts(node).get("up") == "1", "the node is back")
+    wait_replaced(node, server)
+    cluster.wait_stable()
     assert wait_equal(cluster, "PROBE.GET", key) in (1, 2)
 
 

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clusters import SUSPICIOUS
 from tests.integration.conftest import MakeCluster
 from tests.unit.cli.conftest import typed
 from tests.unit.cli.running import Typed
@@ -18,7 +19,8 @@ __all__ = ["typed"]
 def cluster(make_cluster: MakeCluster, tmp_path: Path) -> LocalCluster:
     storage = {"path": str(tmp_path), "snapshot_every": "1h"}
     levels = {"read": "DC_QUORUM", "write": "DC_QUORUM"}
-    return make_cluster(sections={"storage": storage, "admin": {"token": "secret"}, "consistency": levels})
+    sections = {"storage": storage, "admin": {"token": "secret"}, "consistency": levels}
+    return make_cluster(sections={**sections, **SUSPICIOUS})
 
 
 def test_a_night_of_an_operator(cluster: LocalCluster, typed: Typed, tmp_path: Path) -> None:

@@ -13,10 +13,11 @@ from typing import Any
 
 import pytest
 
+from tests.clusters import SUSPICIOUS, wait_logged
 from tests.integration.cluster import client, key_led_by, set_all, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.hostile import MB, Bystander, Peak, command, connect, resident, send_and_never_read
-from trio_dynomite.testing.local import LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -48,7 +49,7 @@ def small_disk(path: Path, size: str = "24m") -> Iterator[tuple[str, ...]]:
 
 
 def write_much(
-    node: LocalNode, seconds: float, enough: Callable[[int], object], timeout_s: float = 30
+    node: LocalNode, seconds: float, enough: Callable[[int], object], timeout_s: float = PATIENCE_S
 ) -> None:
     """Overwrite some keys with long values for a while, and until `enough` writes were acknowledged."""
     done, began_s = 0, time.monotonic()
@@ -73,7 +74,7 @@ def stuck_clients(node: LocalNode, stack: ExitStack) -> socket.socket:
 
 def never_finish(wire: socket.socket) -> bytes:
     """Send arguments until the node has enough; its last words."""
-    wire.settimeout(5)
+    wire.settimeout(PATIENCE_S)
     try:
         for _ in range(1000):
             wire.sendall(command(VALUE)[4:])
@@ -88,7 +89,7 @@ def never_finish(wire: socket.socket) -> bytes:
 def test_memory_and_pace_with_everything_stuck_at_once(make_cluster: MakeCluster, tmp_path: Path) -> None:
     sections = {
         "limits": LIMITS,
-        "timeouts": {"down_after": "1s"},
+        **SUSPICIOUS,
         "storage": {"path": str(tmp_path / "disk"), "reserve": 0},
     }
     with small_disk(tmp_path / "disk") as prefix:
@@ -111,9 +112,10 @@ def test_memory_and_pace_with_everything_stuck_at_once(make_cluster: MakeCluster
             healthy, 3.0, lambda done: done > KEYS // 2 and full.info("persistence")["storage_failure"]
         )
         assert b"limits.client_input" in never_finish(endless)
+        bystander.wait_more()
         stats = healthy.info("stats")
         frozen.thaw()
-    assert "disk.full" in full.log_text()
+    wait_logged(full, "disk.full")
     assert int(stats["client_query_buffer_limit_disconnections"]) == 1
     assert int(stats["client_output_buffer_limit_disconnections"]) == 1
     assert peak.bytes - before < BOUND, stats
@@ -123,7 +125,7 @@ def test_memory_and_pace_with_everything_stuck_at_once(make_cluster: MakeCluster
 
 def test_hints_beyond_their_limit_are_counted_and_repaired(make_cluster: MakeCluster) -> None:
     limits = {"hints": "100kb", "hints_per_peer": "50kb"}
-    cluster = make_cluster(sections={"limits": limits, "timeouts": {"down_after": "1s"}})
+    cluster = make_cluster(sections={"limits": limits, **SUSPICIOUS})
     healthy, frozen, _ = cluster
     frozen.freeze()
     wait_missed(cluster, frozen)

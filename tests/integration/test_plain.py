@@ -1,8 +1,5 @@
 """A cluster without stamps: what passes through, what is refused, and what is lost, as the docs promise."""
 
-import os
-import signal
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from shutil import which
@@ -11,12 +8,13 @@ from typing import Any
 import pytest
 import redis
 
+from tests.clusters import SUSPICIOUS, PatientCluster, wait_logged
 from tests.integration.cluster import client, key_led_by, primary_of, redis_cluster, wait_missed, wait_read
 from tests.integration.conftest import MakeCluster
-from tests.integration.storage_servers import facts, server_of
+from tests.integration.storage_servers import facts, kill_server, wait_replaced
 from trio_dynomite.launch import exits
 from trio_dynomite.passthrough.store import MARK
-from trio_dynomite.testing.local import LocalCluster, LocalNode, Sections, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
 
 pytestmark = [
     pytest.mark.integration,
@@ -29,7 +27,6 @@ def sections(path: Path, write: str) -> Sections:
         "storage": {"engine": "redis", "path": str(path)},
         "redis": {"stamps": False},
         "consistency": {"write": write},
-        "timeouts": {"down_after": "1s"},
     }
 
 
@@ -45,7 +42,7 @@ def path(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.fixture(scope="module")
 def whole(path: Path) -> Iterator[LocalCluster]:
     """For the tests that leave it whole."""
-    with LocalCluster(None, sections(path, "DC_ONE")) as cluster:
+    with PatientCluster(None, sections(path, "DC_ONE")) as cluster:
         yield cluster
 
 
@@ -176,7 +173,7 @@ def test_a_killed_node_comes_back_cold(make_cluster: MakeCluster, tmp_path: Path
     assert first.command("GET", "other") == b"old"
     away.start()
     away.wait_ready()
-    cluster.wait_connected()
+    cluster.wait_stable()
     assert away.command("GET", led) is None
     assert away.command("GET", "other") is None
     assert first.command("GET", led) == b"new"
@@ -192,19 +189,20 @@ def test_a_killed_server_is_a_killed_node(make_cluster: MakeCluster, tmp_path: P
     first, hit, _ = cluster
     led = key_led_by(cluster, hit)
     assert first.command("SET", led, "old") == b"OK"
+    wait_until(lambda: all(server_says(node, tmp_path, "EXISTS", led) for node in cluster), "all have it")
     starts = facts(hit)["starts"]
-    os.kill(server_of(hit), signal.SIGKILL)
-    wait_until(lambda: "is lost" in hit.log_text(), "the node notices")
-    until_s = time.monotonic() + 15
-    while first.command("SET", "k", "v") != b"OK" or first.command("GET", led) != b"old":
-        assert time.monotonic() < until_s
-    hit.wait_ready()
-    wait_until(lambda: facts(hit).get("starts") == str(int(starts) + 1), "the server was started again")
+    server = kill_server(hit)
+    wait_until(
+        lambda: first.command("SET", "k", "v") == b"OK" and first.command("GET", led) == b"old",
+        "the others serve its keys",
+    )
+    wait_replaced(hit, server)
+    assert facts(hit)["starts"] == str(int(starts) + 1)
     assert hit.command("GET", led) is None
 
 
 def test_who_only_lost_sight_forgets_what_it_missed(make_cluster: MakeCluster, tmp_path: Path) -> None:
-    cluster = plain(make_cluster, tmp_path)
+    cluster = make_cluster(None, {**sections(tmp_path, "DC_ONE"), **SUSPICIOUS})
     first, away, _ = cluster
     led = key_led_by(cluster, first)
     for key in (led, "other"):
@@ -217,7 +215,7 @@ def test_who_only_lost_sight_forgets_what_it_missed(make_cluster: MakeCluster, t
     wait_missed(cluster, away)
     assert first.command("SET", led, "new") == b"OK"
     away.thaw()
-    cluster.wait_connected()
+    cluster.wait_stable()
     with client(away) as connected:
         wait_read(connected, led, None)
         assert connected.get("other") == b"old"
@@ -236,7 +234,7 @@ def test_a_server_with_keys_of_others_is_left_alone(make_cluster: MakeCluster, t
     victim.variables["TRIO_DYNOMITE__NODES__NODE2__STORAGE_ADDRESS"] = f"unix:{below}"
     victim.variables["TRIO_DYNOMITE__REDIS__DATABASE"] = "1"
     victim.start()
-    wait_until(lambda: "would be emptied" in victim.log_text(), "it says why")
+    wait_logged(victim, "would be emptied")
     assert theirs.get("theirs") == b"precious"
 
 
@@ -247,7 +245,7 @@ def test_nodes_with_stamps_and_without_do_not_meet(make_cluster: MakeCluster, tm
     for node in cluster:
         node.start()
     cluster["node1"].wait_ready()
-    wait_until(lambda: "redis.stamps" in other.log_text(), "it is told why")
+    wait_logged(other, "redis.stamps")
 
 
 def test_a_level_that_cannot_be_kept_is_a_mistake_in_words(make_cluster: MakeCluster, tmp_path: Path) -> None:
@@ -255,5 +253,5 @@ def test_a_level_that_cannot_be_kept_is_a_mistake_in_words(make_cluster: MakeClu
     node = cluster["node1"]
     node.start()
     assert node.process is not None
-    assert node.process.wait(20) == exits.MISUSE
+    assert node.process.wait(PATIENCE_S) == exits.MISUSE
     assert "must be DC_ONE or DC_QUORUM with redis.stamps = false" in node.log_text()

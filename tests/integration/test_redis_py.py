@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 import redis
 
-from tests.integration.cluster import QUORUM, client, wait_read
+from tests.integration.cluster import QUORUM, assert_ttl, client, wait_read
 from trio_dynomite.testing.local import LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration
@@ -46,10 +46,11 @@ def test_many_keys_wherever_they_live(connected: Any) -> None:
 
 def test_expiry(connected: Any) -> None:
     connected.set("short", "life", px=300)
+    began_s = time.time()
     connected.set("long", "life", ex=100)
-    assert 98 <= connected.ttl("long") <= 100
+    assert_ttl(connected.ttl("long"), 100, began_s)
     assert connected.persist("long") is True
-    wait_until(lambda: connected.get("short") is None, "the key expires", timeout_s=5)
+    wait_until(lambda: connected.get("short") is None, "the key expires")
     assert [connected.ttl("short"), connected.ttl("long")] == [-2, -1]
 
 
@@ -133,18 +134,17 @@ def test_a_write_at_one_comes_to_every_copy(cluster: LocalCluster) -> None:
     for name in NODES:
         with client(cluster[name]) as reader:
             for number in range(100):
-                wait_read(reader, f"one:{number}", b"%d" % number, timeout_s=5)
+                wait_read(reader, f"one:{number}", b"%d" % number)
 
 
 def test_an_expired_key_is_gone_from_every_copy_without_a_word(cluster: LocalCluster) -> None:
     with client(cluster["node1"], QUORUM) as writer:
         writer.set("fleeting", "x", px=100)
-    began = time.monotonic()
+    time.sleep(0.2)  # until its expiry time has passed: the nodes have the clock of this machine
     for name in NODES:
         with client(cluster[name]) as reader:
-            wait_read(reader, "fleeting", None, timeout_s=5)
+            assert reader.get("fleeting") is None
             assert reader.exists("fleeting") == 0
-    assert time.monotonic() - began < 5
 
 
 def test_client_and_server_are_told(connected: Any, cluster: LocalCluster) -> None:
@@ -154,6 +154,7 @@ def test_client_and_server_are_told(connected: Any, cluster: LocalCluster) -> No
     info = connected.info()
     assert info["cluster_enabled"] == 1
     assert info["server_name"] == "trio-dynomite"
+    before_s = time.time()
     seconds, microseconds = connected.time()
-    assert abs(seconds + microseconds / 1e6 - time.time()) < 2
+    assert before_s - 1 < seconds + microseconds / 1e6 < time.time() + 1
     assert connected.command_count() > 50

@@ -10,8 +10,9 @@ import redis
 from redis.backoff import NoBackoff
 from redis.retry import Retry
 
+from tests.clusters import PatientCluster, wait_logged
 from tests.integration.storage_servers import program
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import LocalNode, wait_until
 
 pytestmark = [
     pytest.mark.integration,
@@ -19,10 +20,9 @@ pytestmark = [
 ]
 
 
-@pytest.fixture(scope="module")
-def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalNode]:
-    path = tmp_path_factory.mktemp("data")
-    with LocalCluster({"dc1": [1]}, {"storage": {"engine": "redis", "path": str(path)}}) as cluster:
+@pytest.fixture
+def node(tmp_path: Path) -> Iterator[LocalNode]:
+    with PatientCluster({"dc1": [1]}, {"storage": {"engine": "redis", "path": str(tmp_path)}}) as cluster:
         yield cluster["node1"]
 
 
@@ -66,7 +66,6 @@ def test_a_server_that_is_nearly_full_takes_deletes_and_no_more(node: LocalNode)
 def test_what_a_full_server_refuses_ends_no_life(node: LocalNode) -> None:
     """Full of a sudden, before anybody looked: who was writing does not know what became of it."""
     server = ServerSide(node)
-    lives = node.log_text().count("storage server connected")
     with (
         redis.Redis(port=node.port) as client,
         redis.Redis(port=node.port, retry=Retry(NoBackoff(), 0)) as writer,
@@ -86,8 +85,8 @@ def test_what_a_full_server_refuses_ends_no_life(node: LocalNode) -> None:
         assert server.redis.config_set("min-replicas-to-write", 0)
         wait_until(lambda: _is_set(client, "after"), "it heals")
         assert client.get("during") == server.redis.get("during") == b"x", "it was written when that could be"
-    assert node.log_text().count("storage server connected") == lives
-    wait_until(lambda: _told(node, "disk.full", "disk.healed") == [1, 1], "it is told")
+    events = "storage server connected", "disk.full", "disk.healed"
+    wait_until(lambda: _told(node, *events) == [1, 1, 1], "it is told")
 
 
 def test_somebody_elses_data_is_told_and_what_takes_no_writes_is_read(tmp_path: Path) -> None:
@@ -99,9 +98,10 @@ def test_somebody_elses_data_is_told_and_what_takes_no_writes_is_read(tmp_path: 
             wait_until(path.exists, "the server listens")
             other.mset({"theirs": "1", "more": "2"})
             sections = {"storage": {"engine": "redis"}, "redis": {"address": f"unix:{path}"}}
-            with LocalCluster({"dc1": [1]}, sections) as cluster:
+            with PatientCluster({"dc1": [1]}, sections) as cluster:
                 (node,) = cluster
-                assert "has keys that no node has written keys=2" in node.log_text().replace('"', "")
+                log = wait_logged(node, "has keys that no node has written")
+                assert "has keys that no node has written keys=2" in log.replace('"', "")
                 assert node.command("GET", "theirs") == b"1"
 
                 node.command("SET", "ours", "2")

@@ -12,6 +12,7 @@ import pytest
 import redis
 from attrs import define, field
 
+from tests.integration.cluster import set_all
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
@@ -109,10 +110,11 @@ def freeze_in_turn(cluster: LocalCluster) -> None:
 
 def test_the_nth_reply_answers_the_nth_command(make_cluster: MakeCluster) -> None:
     levels = {"read": "DC_QUORUM", "write": "DC_QUORUM"}
-    sections = {"consistency": levels, "timeouts": {"request": "400ms", "down_after": "1s"}}
+    sections = {"consistency": levels, "timeouts": {"down_after": "1s"}}
     cluster = make_cluster(sections=sections)
-    for at in range(LENGTH + 1):
-        assert cluster["node1"].command("SET", f"before:{at}", f"value of {at}") == b"OK"
+    set_all(cluster["node1"], {f"before:{at}": b"value of %d" % at for at in range(LENGTH + 1)})
+    for node in cluster:
+        assert node.command("CONFIG", "SET", "request-timeout", 400) == b"OK"
     ending = threading.Event()
     pipers = [Piper(number, [*cluster], ending) for number in range(4)]
     threads = [threading.Thread(target=piper.run, daemon=True) for piper in pipers]

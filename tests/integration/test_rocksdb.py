@@ -51,7 +51,7 @@ def test_a_node_that_comes_back_with_data_learns_what_it_missed(
         writers.wait_more()
         again(late)
         writers.wait_more()
-    cluster.wait_connected()
+    cluster.wait_stable()
     assert_kept(writers, late, QUORUM)
     wait_converged(cluster, writers)
 
@@ -67,7 +67,7 @@ def test_a_cluster_that_was_stopped_as_a_whole_goes_on(make_cluster: MakeCluster
     for node in cluster:
         node.start()
     for node in cluster:
-        node.wait_ready(40)
-    cluster.wait_connected()
+        node.wait_ready()
+    cluster.wait_stable()
     for node in cluster:
         assert look(node) == before

@@ -48,7 +48,7 @@ def test_a_cluster_is_restored_from_backups_that_were_made_under_load(
         first.command("SADD", "set", *range(1000))
         before = dict(writers.acknowledged)
         for node in cluster:
-            assert node.command("SAVE", timeout_s=20) == b"OK"
+            assert node.command("SAVE") == b"OK"
         writers.wait_more()
         assert first.command("BGSAVE") == b"Background saving started"
         wait_until(lambda: first.info("persistence")["rdb_saves"] == "2", "a second one is made")
@@ -63,8 +63,8 @@ def test_a_cluster_is_restored_from_backups_that_were_made_under_load(
     for node in cluster:
         node.start()
     for node in cluster:
-        node.wait_ready(40)
-    cluster.wait_connected()
+        node.wait_ready()
+    cluster.wait_stable()
     wait_alike(cluster)
     for node in cluster:
         with client(node) as connected:
@@ -82,7 +82,7 @@ def test_a_node_restored_from_an_old_backup_brings_nothing_back(
         for number in range(KEYS):
             connected.set(f"key:{number}", "v")
         connected.set("stays", "v")
-        assert third.command("SAVE", timeout_s=20) == b"OK"
+        assert third.command("SAVE") == b"OK"
         connected.delete(*[f"key:{number}" for number in range(KEYS)])
         wait_until(lambda: not any(stat(node, "tombstones") for node in cluster), "all is forgotten")
         connected.set("new", "v")
@@ -91,7 +91,7 @@ def test_a_node_restored_from_an_old_backup_brings_nothing_back(
         shutil.rmtree(tmp_path / "data" / third.name)
         assert restore(third).returncode == 0
         third.start()
-        third.wait_ready(40)
+        third.wait_ready()
         wait_alike(cluster)
         assert [node.command("DBSIZE") for node in cluster] == [2, 2, 2]
         assert (connected.get("stays"), connected.get("new")) == (b"v", b"v")

@@ -13,8 +13,11 @@ import httpx
 import pytest
 import redis
 
+from tests.clusters import PatientCluster, wait_logged
+from tests.servers import HoldPorts
 from trio_dynomite.admin.application import ENDPOINTS
-from trio_dynomite.testing.local import HOST, LocalCluster, free_ports, wait_until
+from trio_dynomite.launch.foreground import READY
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster
 
 pytestmark = pytest.mark.integration
 
@@ -45,21 +48,20 @@ def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
 @contextmanager
 def started(folder: Path) -> Iterator[None]:
     """Run node1 of the configuration in `folder`."""
-    command = [sys.executable, "-m", "trio_dynomite", "--node", "node1"]
+    command = [sys.executable, "-m", "trio_dynomite", "--node", "node1", "--ready-fd", "1"]
     environment = {**os.environ, "PYTHONPATH": str(TOP)}
-    with (folder / "log").open("wb") as log:
-        node = subprocess.Popen(command, cwd=folder, env=environment, stdout=log, stderr=log)
+    node = subprocess.Popen(command, cwd=folder, env=environment, stdout=subprocess.PIPE)
     try:
-        wait_until(lambda: "ready" in (folder / "log").read_text(), "the node serves", timeout_s=60)
+        assert node.stdout is not None
+        assert node.stdout.readline() == READY
         yield
     finally:
         node.send_signal(signal.SIGTERM)
-        node.wait(20)
+        node.communicate(timeout=PATIENCE_S)
 
 
-@pytest.mark.ends_within(120)
-def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path) -> None:
-    port, tls_port, peer_port, admin_port = free_ports(4)
+def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path, hold_ports: HoldPorts) -> None:
+    port, tls_port, peer_port, admin_port = hold_ports(4)
     for words in (["init"], ["node", "redis"], ["client", "shop"]):
         assert run(tmp_path, "certs", *words, "--folder", "pki").returncode == 0
     (tmp_path / "redis.conf").write_text(
@@ -80,9 +82,10 @@ def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path) -> None:
         assert run(tmp_path, "backup").returncode == 0
 
 
-@pytest.mark.ends_within(120)
-def test_a_new_cluster_speaks_tls(tmp_path: Path) -> None:
-    port = json.loads(run(tmp_path, "init", "--tls", "--nodes", "1", "--json").stdout)["port"]
+def test_a_new_cluster_speaks_tls(tmp_path: Path, hold_ports: HoldPorts) -> None:
+    port = hold_ports(10)[0]
+    made = run(tmp_path, "init", "--tls", "--nodes", "1", "--port", str(port), "--json")
+    assert json.loads(made.stdout)["port"] == port
     for words in (["certs", "init"], ["certs", "node"]):
         assert run(tmp_path, *words).returncode == 0
     with started(tmp_path):
@@ -109,7 +112,7 @@ def cluster() -> Iterator[LocalCluster]:
         "access": {"requirepass": SECRETS["requirepass"], "users": [bob]},
         "admin": {"token": SECRETS["token"], "tokens": [viewer]},
     }
-    with LocalCluster({"dc1": [1]}, sections) as cluster:
+    with PatientCluster({"dc1": [1]}, sections) as cluster:
         yield cluster
 
 
@@ -133,7 +136,7 @@ def test_no_secret_is_shown(cluster: LocalCluster) -> None:
     for new, told in (("open sesame", "not read again"), ("new-sesame", "configuration read again")):
         file.write_text(before.replace("sesame", new))  # a space in a rule is a mistake
         node.send_signal(signal.SIGHUP)
-        wait_until(lambda told=told: told in node.log_text(), "it is read")  # type: ignore[misc]
+        wait_logged(node, told)
     node.stop()
     shown["the log"] = node.log_text()
 

@@ -7,6 +7,7 @@ import pytest
 from redis.cluster import RedisCluster
 from redis.exceptions import ResponseError
 
+from tests.clusters import wait_logged, whole_log
 from tests.integration.cluster import QUORUM, Writers, client
 from tests.integration.seeded import SeededNodes, seed
 from trio_dynomite.errors import DynomiteError
@@ -80,7 +81,7 @@ def test_a_seeds_file_may_come_later(seeded: SeededNodes) -> None:
     seeded.wait_joined()
 
     assert seeded["node3"].info("dynomite")["members"] == "3"
-    assert seeded["node2"].log_text().count("seeds.txt cannot be read") == 1
+    assert whole_log(seeded["node2"]).count("seeds.txt cannot be read") == 1
 
 
 def test_clients_are_told_the_address_that_is_announced(seeded: SeededNodes) -> None:
@@ -194,6 +195,6 @@ def test_a_node_with_another_secret_starts_no_second_cluster(seeded: SeededNodes
     two.stop()
 
     seeded.configure("node2", seed(one)).start()
-    wait_until(lambda: "peers.secret" in two.log_text(), "it says why")
+    wait_logged(two, "peers.secret")
     with pytest.raises(DynomiteError, match="was not ready"):
         two.wait_ready(2.5)

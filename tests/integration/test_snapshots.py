@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clusters import wait_logged
 from tests.integration.cluster import QUORUM, Writers, assert_kept, wait_converged
 from tests.integration.conftest import MakeCluster
 from tests.integration.every_type import WRITES, look
@@ -13,7 +14,7 @@ pytestmark = pytest.mark.integration
 
 
 def saving(path: Path) -> dict[str, dict[str, object]]:
-    return {"storage": {"path": str(path), "snapshot_every": "1h"}}
+    return {"storage": {"path": str(path), "snapshot_every": "1h"}, "timeouts": {"stop": "20s"}}
 
 
 def again(node: LocalNode) -> None:
@@ -40,7 +41,7 @@ def test_a_lone_node_has_what_it_saved(make_cluster: MakeCluster, tmp_path: Path
     node.kill()
     again(node)
     assert node.command("DBSIZE") == 0
-    assert "snapshot.refused" in node.log_text()
+    wait_logged(node, "snapshot.refused")
     assert (tmp_path / node.name / "snapshot.damaged").read_bytes() == b"something else"
 
 
@@ -63,17 +64,17 @@ def test_an_old_snapshot_is_only_the_beginning(make_cluster: MakeCluster, tmp_pa
     late, *others = cluster
     with Writers(others, QUORUM) as writers:
         writers.wait_more()
-        assert late.command("SAVE", timeout_s=20) == b"OK"
+        assert late.command("SAVE") == b"OK"
         others[0].command("SET", "deleted later", "x")
-        late.command("SAVE", timeout_s=20)
+        late.command("SAVE")
         writers.wait_more()
         late.kill()
         # Whoever has not noticed the death yet may have asked the dead.
         wait_until(lambda: others[0].command("DEL", "deleted later") in (0, 1), "it is deleted")
         writers.wait_more()
         again(late)
-    cluster.wait_connected()
+    cluster.wait_stable()
     assert_kept(writers, late, QUORUM)
     wait_converged(cluster, writers)
     assert late.command("GET", "deleted later") is None
-    assert "snapshot.restored" in late.log_text()
+    wait_logged(late, "snapshot.restored")

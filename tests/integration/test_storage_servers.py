@@ -22,6 +22,7 @@ from trio_dynomite.storage.servers.folder import ServerFolder
 from trio_dynomite.storage.servers.handshake import packed
 from trio_dynomite.storage.servers.managed import ManagedServer
 from trio_dynomite.storage.servers.pipe import LOST
+from trio_dynomite.testing.local import PATIENCE_S
 from trio_dynomite.testing.processes import freeze, is_alive
 
 pytestmark = pytest.mark.integration
@@ -51,16 +52,18 @@ class Running:
 
 
 @asynccontextmanager
-async def running(kind: str, path: Path, append_only: str = "everysec") -> AsyncIterator[Running]:
+async def running(
+    kind: str, path: Path, append_only: str = "everysec", silent_after_s: float = PATIENCE_S
+) -> AsyncIterator[Running]:
     """Both, ready and up."""
     events, hub = Events(), Hub(lambda: None, lambda: None)
     server = managed(kind, path, events.log, append_only)
-    one = connection(hub, kind, lambda: Endpoint(path=server.folder.socket), events)
+    one = connection(hub, kind, lambda: Endpoint(path=server.folder.socket), events, silent_after_s)
     server.on_ready = lambda: one.wake.set()
     try:
         async with trio.open_nursery() as nursery:
             await nursery.start(hub.run)
-            with trio.fail_after(10):
+            with trio.fail_after(PATIENCE_S):
                 await nursery.start(server.run)
                 await nursery.start(one.run)
                 await events.wait("up")
@@ -78,7 +81,7 @@ def internet_sockets(pid: int) -> set[int]:
 
 
 async def wait_dead(pid: int) -> None:
-    with trio.fail_after(10):
+    with trio.fail_after(PATIENCE_S):
         while is_alive(pid):
             await trio.sleep(0.01)
 
@@ -137,7 +140,7 @@ async def test_one_that_keeps_crashing_is_told_and_started_all_the_same(tmp_path
 
 
 async def test_a_server_that_stands_still_is_left_until_it_goes_on(kind: str, tmp_path: Path) -> None:
-    async with running(kind, tmp_path) as it:
+    async with running(kind, tmp_path, silent_after_s=2.0) as it:
         pid, pipe = it.server.pid, it.connection.pipe
         assert pid is not None
         assert pipe is not None
@@ -165,7 +168,7 @@ async def a_node_was_killed(kind: str, path: Path) -> int:
     node = await trio.lowlevel.open_process(command, stdout=subprocess.PIPE, cwd=ROOT)
     assert node.stdout is not None
     try:
-        with trio.fail_after(20):
+        with trio.fail_after(PATIENCE_S):
             said = await node.stdout.receive_some(100)
         assert is_alive(int(said))
     finally:
@@ -214,7 +217,7 @@ async def test_a_server_that_does_not_start_is_a_clear_mistake(tmp_path: Path) -
     server = managed(REDIS, tmp_path, Events().log)
     server.arguments = ["--appendonly", "perhaps"]
     with (
-        trio.fail_after(10),
+        trio.fail_after(PATIENCE_S),
         pytest.raises(DynomiteError, match=r"does not start, code 1: .*perhaps.*server\.log"),
     ):
         await server.run()
@@ -300,7 +303,7 @@ async def test_a_server_is_ready_when_it_has_loaded_and_is_killed_when_it_does_n
     server = managed(REDIS, tmp_path / "data", events.log)
     server.program = str(pretender)
     async with trio.open_nursery() as nursery:
-        with trio.fail_after(20):
+        with trio.fail_after(PATIENCE_S):
             await nursery.start(server.run)
         pid = server.pid
         assert pid is not None

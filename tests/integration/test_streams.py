@@ -8,7 +8,7 @@ import pytest
 import redis
 
 from tests.integration.cluster import QUORUM, client
-from trio_dynomite.testing.local import LocalCluster, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -61,7 +61,7 @@ def test_consumers_on_all_nodes_share_a_group(nodes: Any) -> None:
 @pytest.mark.parametrize("reader", range(3))
 def test_a_read_waits_for_an_entry_that_is_added_elsewhere(nodes: Any, reader: int) -> None:
     nodes[0].xadd("news", {"old": "entry"})
-    thread, told = later(lambda: nodes[reader].xread({"news": "$"}, block=10_000))
+    thread, told = later(lambda: nodes[reader].xread({"news": "$"}, block=0))
     added = []
     while thread.is_alive():  # who knows when it began to wait
         added.append(nodes[(reader + 1) % 3].xadd("news", {"new": "entry"}))
@@ -74,8 +74,8 @@ def test_a_read_waits_for_an_entry_that_is_added_elsewhere(nodes: Any, reader: i
 
 def test_a_consumer_that_waits_is_told_when_the_group_goes(nodes: Any) -> None:
     nodes[0].xgroup_create("jobs", "workers", "$", mkstream=True)
-    thread, told = later(lambda: nodes[1].xreadgroup("workers", "me", {"jobs": ">"}, block=10_000))
+    thread, told = later(lambda: nodes[1].xreadgroup("workers", "me", {"jobs": ">"}, block=0))
     wait_until(lambda: nodes[0].xinfo_consumers("jobs", "workers") != [], "the consumer waits")
     assert nodes[2].xgroup_destroy("jobs", "workers") == 1
-    thread.join(10)
+    thread.join(PATIENCE_S)
     assert "NOGROUP" in str(told[0])

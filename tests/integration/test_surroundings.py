@@ -2,7 +2,6 @@
 
 import os
 import resource
-import select
 import signal
 import socket
 import subprocess
@@ -11,20 +10,19 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.clusters import PatientCluster, wait_logged
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
-PATIENCE_S = 60.0
-"""For what takes seconds where nothing else runs."""
 MEANINGLESS = ("USR1", "USR2", "ALRM", "VTALRM", "PROF", "IO", "PIPE", "TTIN", "TTOU")
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def alone() -> Iterator[LocalNode]:
     """A node that is a cluster by itself."""
-    with LocalCluster({"dc1": [1]}, {"limits": {"clients": 50}}) as cluster:
+    with PatientCluster({"dc1": [1]}, {"limits": {"clients": 50}}) as cluster:
         yield cluster["node1"]
 
 
@@ -49,7 +47,7 @@ def test_at_sighup_the_configuration_is_read_again(alone: LocalNode) -> None:
     alone.command("CONFIG", "SET", "request-timeout", "1234")
 
     rewrite(alone, "clients = 50", "clients = 60\nhints = 1000000\nmax_memory = 5000000")
-    wait_until(lambda: "limits.hints" in alone.log_text(), "all changes are told")
+    wait_logged(alone, "limits.hints")
 
     assert alone.command("CONFIG", "GET", "maxclients") == [b"maxclients", b"60"]
     assert alone.command("CONFIG", "GET", "maxmemory") == [b"maxmemory", b"5000000"]
@@ -61,23 +59,19 @@ def test_at_sighup_the_configuration_is_read_again(alone: LocalNode) -> None:
 
 def test_a_password_in_the_file_is_asked_for_from_then_on(alone: LocalNode) -> None:
     rewrite(alone, "[limits]", '[access]\nrequirepass = "first"\n[limits]')
-    wait_until(lambda: "setting=access.requirepass" in alone.log_text(), "it is taken over")
-    assert isinstance(refused := alone.command("GET", "k"), Exception)
-    assert str(refused).startswith("NOAUTH")
-    assert "first" not in alone.log_text()
+    wait_until(lambda: str(alone.command("GET", "k")).startswith("NOAUTH"), "it is taken over")
+    assert "first" not in wait_logged(alone, "setting=access.requirepass")
 
     rewrite(alone, '[access]\nrequirepass = "first"\n', "")
-    wait_until(lambda: alone.log_text().count("setting=access.requirepass") == 2, "it is taken back")
-
-    assert alone.command("GET", "k") is None
+    wait_until(lambda: alone.command("GET", "k") is None, "it is taken back")
+    wait_logged(alone, "setting=access.requirepass", times=2)
 
 
 def test_a_mistake_in_the_file_changes_nothing(alone: LocalNode) -> None:
     rewrite(alone, "[limits]", "[limits]\nno_such = 1")
-    wait_until(lambda: "configuration not read again" in alone.log_text(), "the mistake is told")
+    wait_logged(alone, "configuration not read again")
 
     assert alone.command("PING") == b"PONG"
-    rewrite(alone, "no_such = 1\n", "")
 
 
 def test_whoever_finds_the_ports_taken_says_by_whom_and_ends(make_cluster: MakeCluster) -> None:
@@ -95,14 +89,13 @@ def test_whoever_finds_the_ports_taken_says_by_whom_and_ends(make_cluster: MakeC
 
 
 def test_a_node_waits_until_its_predecessor_has_ended(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster({"dc1": [1]}, start=False)
+    cluster = make_cluster({"dc1": [1]}, {"timeouts": {"stop": "1m"}}, start=False)
     node = cluster["node1"]
     with socket.create_server((node.host, node.port)):
         node.start()
-        said = "waiting for what an earlier process may still have"
-        wait_until(lambda: said in node.log_text(), "it waits", timeout_s=PATIENCE_S)
+        wait_logged(node, "waiting for what an earlier process may still have")
 
-    node.wait_ready(PATIENCE_S)
+    node.wait_ready()
 
 
 def test_a_log_that_nobody_reads_holds_up_nothing(make_cluster: MakeCluster) -> None:
@@ -113,17 +106,17 @@ def test_a_log_that_nobody_reads_holds_up_nothing(make_cluster: MakeCluster) -> 
     command = [sys.executable, "-m", "trio_dynomite", str(node.directory / "cluster.toml"), "--node", "node1"]
     with subprocess.Popen(command, stdout=writing, stderr=writing) as process:
         os.close(writing)
-        wait_until(lambda: answers(node), "it serves", timeout_s=PATIENCE_S)
+        wait_until(lambda: answers(node), "it serves")
         for _ in range(1200):
             node.command("DEBUG", "LOG", "y" * 1000)
 
         assert int(node.info("stats")["log_lines_dropped"]) > 0
-        while select.select([reading], [], [], 0.3)[0]:
-            os.read(reading, 1 << 20)
-        node.command("DEBUG", "LOG", "seen")
-        wait_until(lambda: b"log lines were dropped" in os.read(reading, 1 << 20), "it says so")
+        log = b""
+        while b"log lines were dropped" not in log:  # it comes with the first line for which there is room
+            node.command("DEBUG", "LOG", "seen")
+            log += os.read(reading, 1 << 20)
         process.terminate()
-        assert process.wait(10) == 0
+        assert process.wait(PATIENCE_S) == 0
     os.close(reading)
 
 
@@ -147,8 +140,8 @@ def test_clients_leave_open_files_for_the_data(make_cluster: MakeCluster) -> Non
     assert 50 < allowed < 150
     assert resource.getrlimit(resource.RLIMIT_NOFILE)[0] > 400
 
-    writer = socket.create_connection((node.host, node.port), 10)
-    crowd = [socket.create_connection((node.host, node.port), 10) for _ in range(350)]
+    writer = socket.create_connection((node.host, node.port), PATIENCE_S)
+    crowd = [socket.create_connection((node.host, node.port), PATIENCE_S) for _ in range(350)]
     last = crowd[-1]
     last.sendall(b"PING\r\n")
     assert last.recv(100) == b"-ERR max number of clients reached\r\n"

@@ -16,6 +16,7 @@ import redis
 import trustme
 from redis.cluster import RedisCluster
 
+from tests.clusters import PatientCluster, wait_logged
 from tests.integration import others
 from tests.integration.admin_port import get
 from tests.integration.certificates import certify
@@ -24,7 +25,7 @@ from tests.integration.conftest import MakeCluster
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
-from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -34,7 +35,7 @@ SECURE = {"peers": {"secret": SECRET, "tls": "all"}, "gossip": {"encrypt": True}
 
 @pytest.fixture(scope="module")
 def secure() -> Iterator[tuple[LocalCluster, str]]:
-    cluster = LocalCluster(sections=SECURE)
+    cluster = PatientCluster(sections=SECURE)
     trusted = certify(cluster)
     with cluster:
         yield cluster, trusted
@@ -61,7 +62,7 @@ def test_redis_cli_connects(secure: tuple[LocalCluster, str]) -> None:
         pytest.skip("there is no redis-cli")
     cluster, trusted = secure
     command = ["redis-cli", "--tls", "--cacert", trusted, "-p", str(cluster["node2"].tls_port), "ping"]
-    assert subprocess.run(command, capture_output=True, check=True, timeout=10).stdout == b"PONG\n"
+    assert subprocess.run(command, capture_output=True, check=True, timeout=PATIENCE_S).stdout == b"PONG\n"
 
 
 def test_cluster_clients_go_on_with_tls(secure: tuple[LocalCluster, str]) -> None:
@@ -105,17 +106,17 @@ def test_memcached_clients_connect(make_cluster: MakeCluster) -> None:
     context = ssl.create_default_context(cafile=certify(cluster))
     cluster.start()
     node = cluster["node1"]
-    connected = pymemcache.Client((node.host, node.memcached_port), tls_context=context, timeout=5)
+    connected = pymemcache.Client((node.host, node.memcached_port), tls_context=context, timeout=PATIENCE_S)
     assert connected.set("item", b"x" * 100_000)
     assert connected.get("item") == b"x" * 100_000
     connected.close()
-    with socket.create_connection((node.host, node.memcached_port), 5) as wire:
+    with socket.create_connection((node.host, node.memcached_port), PATIENCE_S) as wire:
         wire.sendall(b"get item\r\n")
         assert wire.recv(100) == b"SERVER_ERROR this port speaks TLS only\r\n"
 
 
 def test_who_speaks_plain_text_to_a_port_with_tls_is_told(secure: tuple[LocalCluster, str]) -> None:
-    with socket.create_connection((secure[0]["node1"].host, secure[0]["node1"].tls_port), 5) as wire:
+    with socket.create_connection((secure[0]["node1"].host, secure[0]["node1"].tls_port), PATIENCE_S) as wire:
         wire.sendall(b"*1\r\n$4\r\nPING\r\n")
         assert wire.recv(100) == b"-ERR this port speaks TLS only\r\n"
 
@@ -123,7 +124,7 @@ def test_who_speaks_plain_text_to_a_port_with_tls_is_told(secure: tuple[LocalClu
 def heard(wire: socket.socket) -> list[tuple[int, list[Any]]]:
     """All frames until the end of a connection."""
     reader, frames = FrameReader(), []
-    wire.settimeout(5)
+    wire.settimeout(PATIENCE_S)
     while data := wire.recv(1 << 16):
         frames += reader.feed(data)
     return frames
@@ -132,7 +133,7 @@ def heard(wire: socket.socket) -> list[tuple[int, list[Any]]]:
 def test_a_stranger_at_the_peer_port_learns_nothing(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]}, {"peers": {"secret": SECRET}})["node1"]
     question = encode(Kind.MEMBERS, PROTOCOL, "local", "slots", [])
-    with socket.create_connection((node.host, node.peer_port), 5) as wire:
+    with socket.create_connection((node.host, node.peer_port), PATIENCE_S) as wire:
         wire.sendall(question)
         ((kind, fields),) = heard(wire)
         assert kind == Kind.REFUSE
@@ -147,7 +148,7 @@ def test_a_node_with_another_authority_stays_outside(make_cluster: MakeCluster) 
         cluster[name].wait_ready()
     certify(cluster, trustme.CA())
     cluster["node3"].start()
-    wait_until(lambda: "peer.unproven" in cluster["node3"].log_text(), "it is told why")
+    wait_logged(cluster["node3"], "peer.unproven")
     assert not cluster["node1"].sees("node3")
     assert cluster["node1"].sees("node2")
 
@@ -186,12 +187,9 @@ def test_a_node_that_its_peers_refuse_does_not_serve_its_old_data(
 
 def restart(node: LocalNode, cluster: LocalCluster) -> None:
     node.stop()
-    node.start()
-    node.wait_ready()
-    cluster.wait_connected()
+    cluster.start()
 
 
-@pytest.mark.ends_within(120)
 def test_a_cluster_changes_to_tls_node_by_node(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(start=False)
     certify(cluster)
@@ -214,14 +212,14 @@ def test_new_certificates_disturb_nobody(make_cluster: MakeCluster) -> None:
     before = ssl.create_default_context(cafile=trusted)
     cluster.start()
     with before.wrap_socket(
-        socket.create_connection((node.host, node.tls_port), 5), server_hostname="node1"
+        socket.create_connection((node.host, node.tls_port), PATIENCE_S), server_hostname="node1"
     ) as old:
         certify(cluster)
         node.send_signal(1)  # SIGHUP
-        wait_until(lambda: "new certificates are in use" in node.log_text(), "they are read")
+        wait_logged(node, "new certificates are in use")
         after = ssl.create_default_context(cafile=trusted)
         with after.wrap_socket(
-            socket.create_connection((node.host, node.tls_port), 5), server_hostname="node1"
+            socket.create_connection((node.host, node.tls_port), PATIENCE_S), server_hostname="node1"
         ) as new:
             for wire in (old, new):
                 wire.sendall(b"PING\r\n")

@@ -8,6 +8,7 @@ from shutil import which
 
 import pytest
 
+from tests.clusters import PatientCluster
 from tests.integration import others
 from tests.integration.cluster import QUORUM, set_all
 from trio_dynomite.testing.local import LocalCluster
@@ -19,7 +20,7 @@ COUNT = 500
 
 @pytest.fixture(scope="module")
 def cluster() -> Iterator[LocalCluster]:
-    with LocalCluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}}) as cluster:
+    with PatientCluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}}) as cluster:
         set_all(cluster["node1"], {f"total:{number}": b"v" for number in range(COUNT)})
         yield cluster
 

@@ -1,7 +1,6 @@
 """Client-side caches where a rack has several nodes: they are told of every key, wherever it is."""
 
 import socket
-import time
 from contextlib import closing
 from typing import Any
 
@@ -9,7 +8,7 @@ import hiredis
 import pytest
 
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalNode
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode
 
 pytestmark = pytest.mark.integration
 
@@ -20,7 +19,7 @@ class Cache:
     """A client with RESP3 that tracks."""
 
     def __init__(self, node: LocalNode, *options: str) -> None:
-        self.wire = socket.create_connection((node.host, node.port), 5)
+        self.wire = socket.create_connection((node.host, node.port), PATIENCE_S)
         self.reader = hiredis.Reader(encoding="utf-8")
         self.told: set[str] = set()
         self.ask("HELLO", 3)
@@ -43,9 +42,7 @@ class Cache:
 
     def wait_told(self, count: int) -> None:
         """Listen until it was told of so many keys."""
-        until_s = time.monotonic() + 10
         while len(self.told) < count:
-            self.wire.settimeout(max(until_s - time.monotonic(), 0.01))
             self.hear(self.next())
 
 

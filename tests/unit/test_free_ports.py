@@ -1,9 +1,11 @@
 """Local clusters get ports that do not collide, also before their nodes have started."""
 
-import os
+import errno
 import socket
 import subprocess
 import sys
+from contextlib import nullcontext
+from typing import NoReturn
 
 import pytest
 
@@ -26,11 +28,36 @@ def test_a_port_is_skipped_while_it_is_taken(monkeypatch: pytest.MonkeyPatch, ab
     assert local.free_ports(1) == [port]
 
 
-def test_programs_that_different_workers_start_get_different_ports() -> None:
-    def ports(worker: str) -> set[bytes]:
-        code = "from trio_dynomite.testing.local import PORTS; print(*PORTS)"
-        environment = {**os.environ, "PYTEST_XDIST_WORKER": worker}
-        return set(subprocess.check_output([sys.executable, "-c", code], env=environment).split())
+def test_held_ports_are_consecutive(monkeypatch: pytest.MonkeyPatch) -> None:
+    with local.held_ports(6) as ports:
+        assert ports == [*range(ports[0], ports[0] + 6)]
+        monkeypatch.setattr(local, "PORTS", range(ports[0], ports[0] + 6))
+        monkeypatch.setattr(local, "_hold", lambda port: refused() if port == ports[2] else nullcontext())
+        with local.held_ports(3) as found:
+            assert found == ports[3:]
 
-    first, second = ports("gw0"), ports("gw1")
-    assert len(first | second) == 2 * len(first) > 1000
+
+def refused() -> NoReturn:
+    raise OSError(errno.EADDRINUSE, "Address already in use")
+
+
+def test_another_process_gets_no_port_of_a_cluster() -> None:
+    cluster = local.LocalCluster({"dc1": [1]})
+    try:
+        port = cluster["node1"].port
+        code = f"from trio_dynomite.testing import local; local.PORTS = range({port}, {port + 5}); "
+        other = subprocess.run([sys.executable, "-c", code + "local.free_ports(1)"], capture_output=True)
+    finally:
+        cluster.end()
+    assert b"has no 1 free ports" in other.stderr
+
+
+def test_a_held_port_takes_a_server_and_stays_held() -> None:
+    with local.held_ports(1) as (port,):
+        for _ in range(2):
+            with pytest.raises(ConnectionRefusedError):
+                socket.create_connection((local.HOST, port))
+            with socket.socket() as other, pytest.raises(OSError, match="in use"):
+                other.bind((local.HOST, port))
+            with socket.create_server((local.HOST, port)):
+                socket.create_connection((local.HOST, port)).close()

@@ -13,9 +13,9 @@ from __future__ import annotations
 import select
 import socket
 import threading
-import time
 from collections.abc import Callable
 from concurrent.futures import Future
+from time import monotonic, time_ns
 from typing import Self, TypeVar
 
 from trio_dynomite.client.simulated import SimulatedCluster, SimulatedConnection
@@ -66,7 +66,7 @@ class FakeCluster:
         self._is_ending = False
         self._thread = threading.Thread(target=self._run, name="fake-cluster", daemon=True)
         self._cluster = SimulatedCluster(
-            list(self.addresses.values()), epoch_ms=time.time_ns() // 1_000_000, partitioner=partitioner
+            list(self.addresses.values()), epoch_ms=time_ns() // 1_000_000, partitioner=partitioner
         )
 
     @property
@@ -120,10 +120,10 @@ class FakeCluster:
         poll = select.poll()
         for fd in self._listeners:
             poll.register(fd, select.POLLIN)
-        last = time.monotonic()
+        last = monotonic()
         while not self._is_ending:
             ready = poll.poll((_STEP_S if self._clients else _QUIET_S) * 1000)
-            now = time.monotonic()
+            now = monotonic()
             # Limited, so that nodes do not suspect each other after this process was paused.
             self._cluster.run_for(min(now - last, _BEHIND_S))
             last = now

@@ -4,8 +4,9 @@
         cluster["node1"].port      # any Redis client can connect
         cluster["node1"].kill()
 
-Each node is `python -m trio_dynomite` on free ports of 127.0.0.1, with its log in a file. Nodes stop when
-this process ends for any reason: they watch a pipe that it holds open.
+Each node is `python -m trio_dynomite` on free ports of 127.0.0.1, with its log in a file. The cluster holds
+these ports until it ends. Nodes stop when this process ends for any reason: they watch a pipe that it holds
+open.
 """
 
 from __future__ import annotations
@@ -20,7 +21,7 @@ import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cache
 from itertools import cycle, islice
 from pathlib import Path
@@ -35,18 +36,15 @@ from trio_dynomite.testing.processes import freeze
 
 HOST = "127.0.0.1"
 POLL_S = 0.02
-_WORKER = os.environ.get("PYTEST_XDIST_WORKER", "").removeprefix("gw")
-_PARTS = 16 if _WORKER else 1
-PORTS = range(10_000 + int(_WORKER or 0) % _PARTS, 10_000 + ABOVE, _PARTS)
-"""The ports for nodes. These and the shard ports above them are below the range for outgoing connections, so
-that no other program takes one while a node restarts.
-
-Each worker of pytest-xdist has its own part of the range, together with the programs that it starts."""
+PATIENCE_S = 60.0
+"""How long to wait for what is sure to happen. It only ends a hang, and must suffice on a busy machine."""
+PORTS = range(10_000, 10_000 + ABOVE)
+"""The ports for nodes. These and the shard ports above them are below the range for outgoing connections."""
 _LOG_TAIL = 4000
 Sections = Mapping[str, Mapping[str, object]]
 
 
-def wait_until(happened: Callable[[], object], what: str, *, timeout_s: float = 15.0) -> None:
+def wait_until(happened: Callable[[], object], what: str, *, timeout_s: float = PATIENCE_S) -> None:
     """Wait until `happened` returns true. Raises TimeoutError with the text `what`."""
     deadline = time.monotonic() + timeout_s
     while not happened():
@@ -165,7 +163,7 @@ class LocalNode:
             self.process = LAUNCH(command, self.variables, log.fileno(), (write_fd, self.parent_fd))
         os.close(write_fd)
 
-    def wait_ready(self, timeout_s: float = 20.0) -> None:
+    def wait_ready(self, timeout_s: float = PATIENCE_S) -> None:
         """Wait until the node serves clients. Raises DynomiteError with its log after the timeout."""
         if self._ready_fd < 0:
             return
@@ -201,7 +199,7 @@ class LocalNode:
         assert self.process is not None
         self.process.send_signal(signum)
 
-    def stop(self, signum: int = signal.SIGTERM, timeout_s: float = 10.0) -> int:
+    def stop(self, signum: int = signal.SIGTERM, timeout_s: float = PATIENCE_S) -> int:
         """Stop the process in order. Returns its exit code."""
         self.send_signal(signum)
         assert self.process is not None
@@ -213,7 +211,7 @@ class LocalNode:
         if self.is_running:
             self.kill()
 
-    def command(self, *args: bytes | str | int, timeout_s: float = 5.0) -> Any:
+    def command(self, *args: bytes | str | int, timeout_s: float = PATIENCE_S) -> Any:
         """Send a command on a new connection, and return the reply. Error replies are returned, not
         raised."""
         with socket.create_connection((self.host, self.port), timeout_s) as wire:
@@ -261,9 +259,8 @@ class LocalCluster:
         self._left_behind.callback(os.close, parent_fd)
         self._left_behind.callback(os.close, self._our_fd)
         self.directory = directory
-        self.nodes = {
-            node.name: node for node in _lay_out(layout or {"dc1": [1, 1, 1]}, directory, parent_fd)
-        }
+        nodes = _lay_out(layout or {"dc1": [1, 1, 1]}, directory, parent_fd, self._left_behind)
+        self.nodes = {node.name: node for node in nodes}
         for node, engine in zip(self, engines, strict=False):
             node.engine = engine
         self.configure(sections or {})
@@ -292,7 +289,7 @@ class LocalCluster:
     def __exit__(self, *_: object) -> None:
         self.end()
 
-    def start(self, timeout_s: float = 20.0) -> None:
+    def start(self, timeout_s: float = PATIENCE_S) -> None:
         """Start every node that is not running, and wait until all are connected."""
         for node in self:
             if not node.is_running:
@@ -301,7 +298,7 @@ class LocalCluster:
             node.wait_ready(timeout_s)
         self.wait_connected(timeout_s)
 
-    def wait_connected(self, timeout_s: float = 15.0) -> None:
+    def wait_connected(self, timeout_s: float = PATIENCE_S) -> None:
         """Wait until the running nodes consider each other up and serving."""
         running = [node for node in self if node.is_running]
         for node in running:
@@ -312,52 +309,113 @@ class LocalCluster:
                 timeout_s=timeout_s,
             )
 
+    def wait_stable(self, timeout_s: float = PATIENCE_S) -> None:
+        """Wait until the running nodes are at rest, as the function `wait_stable` defines it."""
+        wait_stable(self, timeout_s)
+
     def end(self) -> None:
-        """Kill all nodes, and remove temporary files."""
+        """Kill all nodes, release their ports, and remove temporary files."""
         for node in self:
             node.end()
         self._left_behind.close()
 
 
-def _lay_out(layout: Mapping[str, Sequence[int]], directory: Path, parent_fd: int) -> Iterator[LocalNode]:
+def wait_stable(nodes: Iterable[LocalNode], timeout_s: float = PATIENCE_S) -> None:
+    """Wait until the running nodes are at rest. Raises TimeoutError with the reason why they are not.
+
+    At rest, they serve with one ring and all their data, have no hints for each other, and have given up the
+    nodes that do not run. So they agree on the primaries, and no failure or restart changes them any more."""
+    nodes = list(nodes)
+    deadline = time.monotonic() + timeout_s
+    while reason := _instability(nodes):
+        if time.monotonic() > deadline:
+            raise TimeoutError(f"not stable within {timeout_s:g} s: {reason}")
+        time.sleep(POLL_S)
+
+
+def _instability(nodes: Sequence[LocalNode]) -> str:
+    """Why the nodes are not at rest; empty if they are."""
+    running = [node for node in nodes if node.is_running]
+    ring = None
+    for node in running:
+        try:
+            fields = node.info("dynomite")
+        except OSError as error:
+            return f"{node.name} does not answer: {error}"
+        ring = ring or fields["ring"]
+        for name, wanted in {"state": "NORMAL", "ring": ring, "is_warm": "1", "ranges_changing": "0"}.items():
+            if fields[name] != wanted:
+                return f"{node.name} has {name}:{fields[name]}"
+        for peer in nodes:
+            view = fields.get(f"peer_{peer.name}", "liveness=down")
+            words = {"liveness=up", "state=NORMAL", "hints=0"} if peer in running else {"liveness=down"}
+            if peer is not node and not words <= set(view.split(",")):
+                return f"{node.name} has peer_{peer.name}:{view}"
+    return ""
+
+
+def _lay_out(
+    layout: Mapping[str, Sequence[int]], directory: Path, parent_fd: int, held: ExitStack
+) -> Iterator[LocalNode]:
     places = [
         (datacenter, f"rack{rack}")
         for datacenter, racks in layout.items()
         for rack, count in enumerate(racks, 1)
         for _ in range(count)
     ]
-    ports = iter(free_ports(5 * len(places)))
     for number, (datacenter, rack) in enumerate(places, 1):
-        first, second, third = islice(ports, 3)
+        first, second, third, *others = held.enter_context(held_ports(5))
         node = LocalNode(f"node{number}", datacenter, rack, first, second, third, directory, parent_fd)
-        node.memcached_port, node.tls_port = islice(ports, 2)
+        node.memcached_port, node.tls_port = others
         yield node
+
+
+@contextmanager
+def held_ports(count: int) -> Iterator[list[int]]:
+    """Hold `count` consecutive ports of 127.0.0.1 and their shard ports, so that nothing else takes them.
+
+    A held port is bound, but refuses connections. A server can listen there if it sets SO_REUSEADDR, as
+    nodes, Redis and memcached do. Raises DynomiteError if there are no such ports."""
+    with ExitStack() as held:
+        ports: list[int] = []
+        candidates = islice(_rotation(PORTS), len(PORTS) + count)
+        while len(ports) < count:
+            if (port := next(candidates, None)) is None:
+                raise DynomiteError(f"{HOST} has no {count} free ports from {PORTS[0]} to {PORTS[-1]}")
+            if ports and port != ports[-1] + 1:
+                held.close()
+                ports.clear()
+            with suppress(OSError):
+                held.enter_context(_hold(port))
+                ports.append(port)
+        yield ports
 
 
 def free_ports(count: int) -> list[int]:
     """Free ports of 127.0.0.1, whose shard ports are free as well.
 
-    A port looks free until its node starts. So it is returned again only after all the others."""
-    candidates = islice(_rotation(PORTS), len(PORTS))
-    found = list(islice(filter(_is_free, candidates), count))
-    if len(found) < count:
-        raise DynomiteError(f"{HOST} has no {count} free ports from {PORTS[0]} to {PORTS[-1]}")
-    return found
+    This process returns a port again only after all the others. Another process may take it at any time,
+    which `held_ports` prevents."""
+    ports: list[int] = []
+    for _ in range(count):
+        with held_ports(1) as held:
+            ports += held
+    return ports
 
 
-def _is_free(port: int) -> bool:
-    with socket.socket() as probe, socket.socket() as shard_probe:
-        try:
-            probe.bind((HOST, port))
-            shard_probe.bind((HOST, port + ABOVE))
-        except OSError:
-            return False
-    return True
+@contextmanager
+def _hold(port: int) -> Iterator[None]:
+    with socket.socket() as own, socket.socket() as shard:
+        for sock, number in ((own, port), (shard, port + ABOVE)):
+            # Without the option, binding fails if the port is held already. So it is set afterwards.
+            sock.bind((HOST, number))
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        yield
 
 
 @cache
 def _rotation(ports: range) -> Iterator[int]:
-    return cycle(random.Random().sample(ports, len(ports)))
+    return islice(cycle(ports), random.Random().randrange(len(ports)), None)
 
 
 def _toml(nodes: Iterable[LocalNode], sections: Sections) -> str:

@@ -10,6 +10,7 @@ import trio
 
 from tests.chaos.relay import PEER_PORT, RelayLab
 from trio_dynomite.protocol.frames import Kind, encode
+from trio_dynomite.testing.local import PATIENCE_S
 
 HELLO = encode(Kind.HELLO, 2, "chaos", "slots", "node1")
 SOON_S = 0.3
@@ -24,7 +25,8 @@ def with_relay(act: Callable[[RelayLab], Coroutine[Any, Any, None]]) -> None:
             await lab.serve(nursery)
             (listener,) = await trio.open_tcp_listeners(PEER_PORT, host=lab.address(2))
             nursery.start_soon(trio.serve_listeners, echo, [listener])
-            await act(lab)
+            with trio.fail_after(PATIENCE_S):
+                await act(lab)
             nursery.cancel_scope.cancel()
 
     trio.run(main)
@@ -51,10 +53,15 @@ async def connected(lab: RelayLab) -> trio.SocketStream:
 
 
 async def hears(stream: trio.SocketStream) -> bytes:
-    """What comes soon; nothing is b"-"."""
-    with trio.move_on_after(SOON_S):
-        return bytes(await stream.receive_some())
-    return b"-"
+    """The next bytes."""
+    return bytes(await stream.receive_some())
+
+
+async def is_silent(stream: trio.SocketStream) -> bool:
+    """Whether nothing comes for a while."""
+    with trio.move_on_after(SOON_S) as waiting:
+        await stream.receive_some()
+    return waiting.cancelled_caught
 
 
 @pytest.mark.parametrize("pair", [(1, 2), (2, 1)])
@@ -64,9 +71,9 @@ def test_what_is_cut_one_way_waits_and_comes_when_it_is_mended(pair: tuple[int, 
             await lab.cut([pair])
             await lab.cut([pair])
             await stream.send_all(b"hello?")
-            assert await hears(stream) == b"-"
+            assert await is_silent(stream)
             await lab.mend([pair])
-            assert await hears(stream) == b"-", "another fault lasts"
+            assert await is_silent(stream), "another fault lasts"
             await lab.mend([pair])
             assert await hears(stream) == b"hello?"
 
@@ -77,7 +84,7 @@ def test_a_new_connection_gets_nowhere_while_it_is_cut() -> None:
     async def act(lab: RelayLab) -> None:
         await lab.cut([(1, 2)])
         async with await call(lab) as stream:
-            assert await hears(stream) == b"-"
+            assert await is_silent(stream)
             await lab.mend([(1, 2)])
             assert await hears(stream) == HELLO
 
@@ -90,11 +97,11 @@ def test_others_are_not_touched_and_what_is_delayed_comes_late() -> None:
             await lab.cut([(2, 2)])
             await stream.send_all(b"now")
             assert await hears(stream) == b"now"
-            await lab.delay([(1, 2)], 2 * SOON_S)
+            await lab.delay([(1, 2)], SOON_S)
+            sent_s = trio.current_time()
             await stream.send_all(b"later")
-            assert await hears(stream) == b"-"
-            with trio.fail_after(5):
-                assert await stream.receive_some() == b"later"
+            assert await hears(stream) == b"later"
+            assert trio.current_time() - sent_s >= SOON_S
 
     with_relay(act)
 
@@ -103,7 +110,7 @@ def test_connections_are_reset() -> None:
     async def act(lab: RelayLab) -> None:
         async with await connected(lab) as stream:
             await lab.reset(2, 1)
-            with pytest.raises(trio.BrokenResourceError), trio.fail_after(5):
+            with pytest.raises(trio.BrokenResourceError):
                 await stream.receive_some()
 
     with_relay(act)
@@ -120,7 +127,6 @@ def test_datagrams_come_from_the_announced_address_and_are_lost_in_a_cut() -> No
             await trio.sleep(SOON_S)
             await lab.mend([(1, 2)])
             await first.sendto(b"heard", (lab.announced(2), PEER_PORT))
-            with trio.fail_after(5):
-                assert await second.recvfrom(100) == (b"heard", (lab.announced(1), PEER_PORT))
+            assert await second.recvfrom(100) == (b"heard", (lab.announced(1), PEER_PORT))
 
     with_relay(act)

@@ -2,13 +2,16 @@
 
 import json
 import shutil
+import socket
 import subprocess
 from pathlib import Path
 
 import pytest
 
+from tests.servers import HoldPorts
 from tests.unit.cli.running import Typed
 from trio_dynomite import cli
+from trio_dynomite.cli import init
 from trio_dynomite.config import load
 
 
@@ -51,6 +54,17 @@ def test_a_new_file_is_a_right_configuration(typed: Typed, full: list[str], coun
     assert [node.client_port for node in settings.nodes] == [7300 + 10 * at for at in range(count)]
     assert len({node.rack for node in settings.nodes}) == racks
     assert all(node.admin_port for node in settings.nodes)
+
+
+def test_ports_that_are_in_use_are_passed_over(
+    typed: Typed, hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first = hold_ports(20)[0]
+    monkeypatch.setattr(init, "_FIRST_PORT", first)
+    monkeypatch.setattr(init, "_NEXT", 10)
+    with socket.create_server(("127.0.0.1", first + 1)):
+        assert typed("init", "--nodes", "1")[0] == 0
+    assert load("cluster.toml", {}).nodes[0].client_port == first + 10
 
 
 def test_a_file_that_exists_stays(typed: Typed, tmp_path: Path) -> None:

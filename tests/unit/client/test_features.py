@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 from attrs import evolve
 
+from tests.unit.client.conftest import Clock
 from tests.unit.client.drivers import every_driver, run, together
 from trio_dynomite.client import errors
 from trio_dynomite.client.aio import Dynomite as OnAsyncio
@@ -108,12 +109,12 @@ def test_messages_reach_their_subscribers(cluster: FakeCluster, driver: str) -> 
 
 
 @every_driver
-def test_a_lock_is_held_by_one_and_renewed(cluster: FakeCluster, driver: str) -> None:
+def test_a_lock_is_held_by_one_and_renewed(cluster: FakeCluster, driver: str, clock: Clock) -> None:
     async def program(db: Any) -> None:
-        async with db.lock("job", ttl=3) as held:
-            first = held.token
-            for _ in range(35):
-                await db._io.sleep(0.1)
+        async with db.lock("job", ttl=1.5) as held:
+            first, until_s = held.token, clock() + 2
+            while clock() < until_s:
+                await db._io.sleep(0.05)
                 assert held.is_held
             assert not await db.lock("job").acquire(blocking=False)
         async with db.lock("job") as held:
@@ -260,10 +261,10 @@ def test_a_closed_client_connects_again_when_it_is_used(cluster: FakeCluster) ->
 
 
 def test_who_waited_in_vain_is_told_for_what() -> None:
-    with FakeCluster(1) as alone, Dynomite.from_url(alone.url, timeout=2.5) as db:
+    with FakeCluster(1) as alone, Dynomite.from_url(alone.url, timeout=1.5) as db:
         assert db.set("k", 1)
         alone.pause("node1")
-        with pytest.raises(errors.TimeoutError, match=r"GET was not answered within 2\.5 s"):
+        with pytest.raises(errors.TimeoutError, match=r"GET was not answered within 1\.5 s"):
             db.get("k")
         with pytest.raises(errors.OutcomeUnknown, match="SET was sent and may have been carried out"):
             db.set("k", 2)

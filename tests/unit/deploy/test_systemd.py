@@ -14,6 +14,7 @@ from trio.testing import MockClock
 from trio_dynomite.config import NodeSettings, Settings
 from trio_dynomite.launch import exits, foreground
 from trio_dynomite.launch.systemd import Service
+from trio_dynomite.testing.local import PATIENCE_S
 
 NODE = NodeSettings(name="node1", rack="rack1", client_port=1, peer_port=2, admin_port=3)
 
@@ -30,7 +31,7 @@ def manager(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[trio.so
 
 async def heard(manager: trio.socket.SocketType) -> list[str]:
     """The lines of the next datagram."""
-    with trio.fail_after(10):
+    with trio.fail_after(PATIENCE_S):
         return (await manager.recv(4096)).decode().splitlines()
 
 

@@ -7,6 +7,7 @@ import trio
 from tests.unit.hub.lines import Recorder
 from trio_dynomite.hub.channel import Channel
 from trio_dynomite.hub.hub import Hub
+from trio_dynomite.testing.local import PATIENCE_S
 
 
 def connect(hub: Hub, name: str, events: list[str]) -> tuple[Channel, Recorder, socket.socket]:
@@ -111,7 +112,7 @@ async def test_the_hub_serves_as_a_task() -> None:
     async with trio.open_nursery() as nursery:
         await nursery.start(hub.run)
         stream = trio.socket.from_stdlib_socket(far)
-        with trio.fail_after(5):
+        with trio.fail_after(PATIENCE_S):
             for word in (b"one", b"two", b"three"):
                 await stream.send(word)
                 assert await stream.recv(100) == word.upper()
@@ -138,7 +139,7 @@ async def test_the_hub_says_when_it_is_about_to_wait() -> None:
     async with trio.open_nursery() as nursery:
         await nursery.start(hub.run)
         far.send(b"1")
-        with trio.fail_after(10):
+        with trio.fail_after(PATIENCE_S):
             await waits.wait()
         nursery.cancel_scope.cancel()
     assert events == ["a 1"]

@@ -10,6 +10,7 @@ import pytest
 import trio
 from attrs import evolve
 
+from tests.servers import HoldPorts
 from tests.unit.membership.gossip_subject import member
 from trio_dynomite.coordinator.pulse import Pulse
 from trio_dynomite.errors import DynomiteError
@@ -20,15 +21,13 @@ from trio_dynomite.membership.gossip import Gossip, make_gossip
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.settings import GossipSettings
 from trio_dynomite.network.gossip import GossipTask
+from trio_dynomite.testing.local import PATIENCE_S
 
-SOON_S = 10.0
 
-
-def free_port(host: str = "127.0.0.1") -> int:
-    family = socket.AF_INET6 if ":" in host else socket.AF_INET
-    with socket.socket(family, socket.SOCK_DGRAM) as sock:
-        sock.bind((host, 0))
-        return int(sock.getsockname()[1])
+@pytest.fixture
+def ports(hold_ports: HoldPorts) -> list[int]:
+    """For two nodes. No other test uses the number of a held port, for UDP either."""
+    return hold_ports(2)
 
 
 class Node:
@@ -58,10 +57,9 @@ class Node:
 class Couple:
     """Two nodes that know where the other is."""
 
-    def __init__(self, host: str, listen: str = "") -> None:
+    def __init__(self, ports: list[int], host: str = "127.0.0.1", listen: str = "") -> None:
         self.events: list[Event] = []
         self.heard = trio.Event()
-        ports = [free_port(listen or host), free_port(listen or host)]
         members = [
             evolve(member(name, 0), host=host, peer_port=port) for name, port in zip("ab", ports, strict=True)
         ]
@@ -89,16 +87,18 @@ class Couple:
         )
 
     async def until(self, name: str) -> None:
-        with trio.fail_after(SOON_S):
+        with trio.fail_after(PATIENCE_S):
             while not getattr(self, name)():
                 await trio.sleep(0.01)
 
 
 def has_ipv6() -> bool:
     try:
-        return bool(free_port("::1"))
+        with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as sock:
+            sock.bind(("::1", 0))
     except OSError:
         return False
+    return True
 
 
 @pytest.mark.parametrize(
@@ -111,8 +111,8 @@ def has_ipv6() -> bool:
         pytest.param("127.0.0.1", "::", marks=pytest.mark.skipif(not has_ipv6(), reason="no IPv6 here")),
     ],
 )
-async def test_two_nodes_learn_of_each_other(host: str, listen: str) -> None:
-    couple = Couple(host, listen)
+async def test_two_nodes_learn_of_each_other(ports: list[int], host: str, listen: str) -> None:
+    couple = Couple(ports, host, listen)
     async with trio.open_nursery() as nursery:
         for node in couple.nodes:
             await node.start(nursery)
@@ -120,22 +120,22 @@ async def test_two_nodes_learn_of_each_other(host: str, listen: str) -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_who_leaves_is_heard() -> None:
-    couple = Couple("127.0.0.1")
+async def test_who_leaves_is_heard(ports: list[int]) -> None:
+    couple = Couple(ports)
     async with trio.open_nursery() as nursery:
         for node in couple.nodes:
             await node.start(nursery)
         await couple.until("know_each_other")
         couple.tasks[0].leave()
-        with trio.fail_after(SOON_S):
+        with trio.fail_after(PATIENCE_S):
             while not couple.heard.is_set():
                 await trio.sleep(0.01)
         nursery.cancel_scope.cancel()
     assert [(event.kind, event.member.name) for event in couple.events] == [(EventKind.LEFT, "a")]
 
 
-async def test_garbage_is_counted_and_harms_nobody() -> None:
-    couple = Couple("127.0.0.1")
+async def test_garbage_is_counted_and_harms_nobody(ports: list[int]) -> None:
+    couple = Couple(ports)
     rng = random.Random(1)
     async with trio.open_nursery() as nursery:
         for node in couple.nodes:
@@ -149,8 +149,8 @@ async def test_garbage_is_counted_and_harms_nobody() -> None:
     assert all(task.gossip.counters.foreign > 0 for task in couple.tasks)
 
 
-async def test_a_port_that_is_taken_is_said() -> None:
-    couple = Couple("127.0.0.1")
+async def test_a_port_that_is_taken_is_said(ports: list[int]) -> None:
+    couple = Couple(ports)
     task = couple.tasks[0]
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:
         sock.bind(("127.0.0.1", task.port))
@@ -158,8 +158,8 @@ async def test_a_port_that_is_taken_is_said() -> None:
             await task.run()
 
 
-async def test_a_host_that_nobody_knows_costs_only_its_datagrams() -> None:
-    couple = Couple("127.0.0.1")
+async def test_a_host_that_nobody_knows_costs_only_its_datagrams(ports: list[int]) -> None:
+    couple = Couple(ports)
     task = couple.tasks[0]
     async with trio.open_nursery() as nursery:
         for node in couple.nodes:
@@ -172,8 +172,8 @@ async def test_a_host_that_nobody_knows_costs_only_its_datagrams() -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_gossip_can_be_ended_alone() -> None:
-    couple = Couple("127.0.0.1")
+async def test_gossip_can_be_ended_alone(ports: list[int]) -> None:
+    couple = Couple(ports)
     task = couple.tasks[0]
     async with trio.open_nursery() as nursery:
         await nursery.start(task.run)

@@ -4,11 +4,11 @@ import socket
 
 import pytest
 
+from tests.servers import HoldPorts
 from tests.unit.server.cluster_subject import Cluster, ClusterClient
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.hub.hub import Hub
 from trio_dynomite.server.listener import Listener
-from trio_dynomite.testing.local import free_ports
 
 
 @pytest.fixture(scope="module")
@@ -50,9 +50,11 @@ def test_the_defaults_are_those_of_redis(cluster: Cluster) -> None:
 
 
 @pytest.mark.parametrize(("seconds", "is_on", "idle_s"), [(300, 1, 300), (0, 0, None), (1 << 30, 1, 32767)])
-def test_the_system_asks_silent_clients(seconds: int, is_on: int, idle_s: int | None) -> None:
+def test_the_system_asks_silent_clients(
+    hold_ports: HoldPorts, seconds: int, is_on: int, idle_s: int | None
+) -> None:
     taken: list[socket.socket] = []
-    (port,) = free_ports(1)
+    (port,) = hold_ports(1)
     hub = Hub(lambda: None, lambda: None)
     listener = Listener(hub, "127.0.0.1", port, lambda channel, address: taken.append(channel.sock))
     listener.keepalive_s = lambda: seconds

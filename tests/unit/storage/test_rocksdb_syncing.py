@@ -13,6 +13,7 @@ from trio_dynomite.storage.rocksdb import syncing
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.rocksdb.syncing import Syncing
+from trio_dynomite.testing.local import PATIENCE_S
 from trio_dynomite.topology.partitioner import redis_slot
 
 
@@ -59,7 +60,7 @@ async def running(path: str, durability: str) -> AsyncIterator[tuple[RocksStore,
 
 
 async def until(is_so: Callable[[], bool]) -> None:
-    with trio.fail_after(5):
+    with trio.fail_after(PATIENCE_S):
         while not is_so():
             await trio.sleep(0.001)
 
