@@ -2,6 +2,7 @@
 # Makes .venv, or the place that $VENV names, with this package (editable) and the dependency groups given as
 # arguments. Those are for tests, and get the versions of scripts/versions.txt; with VERSIONS=newest or VERSIONS=lowest
 # what pyproject.toml allows.
+# $PYTHON names the Python to try first for a new environment.
 # Does nothing when that was done before for the same pyproject.toml in the same place; compiles the native core again
 # when it has changed.
 set -eu
@@ -44,7 +45,7 @@ recent='import sys; sys.exit(sys.version_info < (3, 11))'
 
 # The first Python that is recent enough and can do what the argument says.
 find_python() {
-    for python in python3 python3.14 python3.13 python3.12 python3.11 python; do
+    for python in ${PYTHON-} python3 python3.14 python3.13 python3.12 python3.11 python; do
         if "$python" -c "$1; $recent" 2>/dev/null; then return; fi
     done
     return 1
