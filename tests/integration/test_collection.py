@@ -4,6 +4,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.clusters import SUSPICIOUS
 from tests.integration.cluster import HASTY, QUORUM, client, stat, wait_missed
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.testing.local import wait_until
@@ -17,8 +18,9 @@ KEYS = 300
 def test_what_is_deleted_while_one_is_away_is_remembered_until_it_has_heard(
     make_cluster: MakeCluster, tmp_path: Path, engine: str
 ) -> None:
+    # A round of collection that lacks a node is repeated after `down_after`.
     cluster = make_cluster(
-        {"dc1": [1, 1, 1]}, {**HASTY, "storage": {"engine": engine, "path": str(tmp_path)}}
+        {"dc1": [1, 1, 1]}, {**HASTY, **SUSPICIOUS, "storage": {"engine": engine, "path": str(tmp_path)}}
     )
     first, second, away = cluster
     with client(first, QUORUM) as connected:
