@@ -52,7 +52,7 @@ class Line:
 
 @pytest.fixture(scope="module")
 def path(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    with started(VALKEY, tmp_path_factory.mktemp("valkey"), "--databases", "1") as path:
+    with started(VALKEY, tmp_path_factory.mktemp("valkey")) as path:
         yield path
 
 
@@ -139,6 +139,7 @@ def test_rules_make_the_same_users(administrators: Pair, steps: list[tuple[bytes
 @given(rules=GOOD_RULES, requests=st.lists(REQUESTS, min_size=1, max_size=10))
 @example([b"resetdbs", b"+get", b"allkeys", b"(+set ~* resetdbs)", b"(+publish)"], [(b"SET", b"a", b"1")])
 @example([b"+@all", b"%R~a", b"(+@all %W~b)"], [(b"COPY", b"a", b"b"), (b"COPY", b"b", b"a")])
+@example([b"resetdbs"], [(b"SELECT", b"1")])
 @example([b"+select|0", b"+select|X"], [(b"SELECT", b"0"), (b"SELECT", b"x"), (b"SELECT", b"1")])
 def test_the_same_is_forbidden(
     administrators: Pair, rules: list[bytes], requests: list[tuple[bytes, ...]]
