@@ -66,7 +66,9 @@ def test_a_node_that_has_its_data_serves_without_an_answer() -> None:
     simulation.crash(B)
     cut_off(simulation, B)
     simulation.restart(B)
-    simulation.nodes[B].engine.store.is_restored = True
+    engine = simulation.nodes[B].engine
+    engine.store.is_restored = True
+    engine.roster.holdings.complete(engine.own.view)
     simulation.run_for(LONG_S)
 
     assert state(simulation, B) is NodeState.NORMAL

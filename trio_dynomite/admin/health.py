@@ -27,6 +27,8 @@ def why_not_ready(engine: Engine) -> str:
     if state is NodeState.JOINING and engine.roster.identity.is_refused:
         peer = next(peer for peer in engine.roster.peers.values() if peer.refusal)
         return f"refused by {peer.name}: {peer.refusal}"
+    if engine.roster.holdings.waits_for:
+        return engine.roster.holdings.waits_for
     if state is NodeState.JOINING:
         return "joining: the node is waiting for its peers"
     if state is NodeState.STANDBY:

@@ -78,6 +78,8 @@ class Storage:
     """Between two snapshots of the memory engine; 0: none."""
     cache: kinds.Bytes = 64 * 2**20
     """Memory for records that were used lately, where they are on a server."""
+    accept_loss: bool = False
+    """Whether a starting node serves its ranges although it cannot copy them."""
 
 
 @frozen(kw_only=True)

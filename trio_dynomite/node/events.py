@@ -21,6 +21,8 @@ WARNINGS = {
     "clock.off": "set this machine's clock; until then, the node serves no reads",
     "collection.held": "start these nodes, or remove them with CLUSTER FORGET",
     "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
+    "data.missing": "start the nodes with this data, or start this node with --set storage.accept_loss=true",
+    "data.given_up": "remove storage.accept_loss before the next start",
     "members.file_failed": _CHECK_DISK,
     "digest.drifted": "check this machine's memory, and report this line",
     "command.failed": _REPORT,

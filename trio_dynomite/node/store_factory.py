@@ -22,6 +22,7 @@ from trio_dynomite.hints.keeper import HintKeeper
 from trio_dynomite.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
+from trio_dynomite.storage.folder import has_data, other_data
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -44,8 +45,26 @@ def backups_of(settings: Settings, name: str) -> Path:
 
 def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]:
     """Return a function that makes the store of node `name`. Raises ConfigError if its directory cannot be
-    used."""
-    path = folder_of(settings, name)
+    used, or has the only copy of the data in the files of another engine."""
+    path, engine = folder_of(settings, name), settings.storage.engine
+    is_cache = settings.is_passthrough or engine == kinds.MEMCACHED
+    other = "" if is_cache or settings.storage.accept_loss else other_data(path, engine)
+    is_single = len(settings.nodes) == 1 and settings.cluster.seeds is None
+    is_external = engine == kinds.REDIS and settings.redis.address is not None
+    if other and is_single and not is_external and not has_data(path, engine):
+        problem = f"{other}: change the engine back, or move the directory away to start empty"
+        raise ConfigError(str(path), (ConfigProblem("storage.engine", problem),))
+    make = _engine_maker(settings, path)
+
+    def make_store(partitioner: Partitioner) -> Store:
+        store = make(partitioner)
+        store.other_data = other
+        return store
+
+    return make_store
+
+
+def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     if settings.storage.engine == kinds.MEMORY:
         return _from_snapshot(path) if settings.storage.snapshot_every else in_memory
     if settings.storage.engine in kinds.SERVED:

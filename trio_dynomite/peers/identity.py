@@ -61,27 +61,33 @@ class Identity:
     _has_begun: bool = False
 
     def begin(self) -> None:
-        """Read the identity of the data from the open store."""
-        if self._has_begun or not self.run:
+        """Read from the open store whose data it has, the members of its cluster, and its holdings."""
+        if self._has_begun:
             return
-        self._has_begun = True
-        store = self.roster.store
+        self._has_begun = bool(self.run)
+        roster, store = self.roster, self.roster.store
         kept = _decode(store.identity) if store.identity else {}
-        if kept.get("cluster") == self._cluster_name:  # else it was copied to begin another cluster
-            self.founders = frozenset(kept["founders"])
-        is_ours = kept.get("node") == self.roster.node.name
-        self.data = kept["data"] if is_ours else self.run
-        if not is_ours:
-            self._keep()
+        is_copy = kept.get("cluster") != self._cluster_name  # to begin another cluster
+        if self.run:
+            self.founders = frozenset(() if is_copy else kept["founders"])
+            self.data = kept["data"] if kept.get("node") == roster.node.name else self.run
+        roster.members.begin()
+        roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.own.view)
+        self.keep()
 
-    def _keep(self) -> None:
-        stored = {
+    def keep(self) -> None:
+        """Store the identity, with the holdings: they describe the same data."""
+        store = self.roster.store
+        stored: dict[str, Any] = {
             "cluster": self._cluster_name,
             "node": self.roster.node.name,
             "data": self.data,
             "founders": sorted(self.founders),
         }
-        self.roster.store.keep_identity(_encode(stored))
+        if store.capabilities.can_list:
+            stored["holdings"] = self.roster.holdings.stored()
+        if self.run and (identity := _encode(stored)) != store.identity:
+            store.keep_identity(identity)
 
     @property
     def _cluster_name(self) -> str:
@@ -91,6 +97,11 @@ class Identity:
     def cluster(self) -> int:
         """The id of this node's cluster; 0 before it has founders."""
         return min(self.founders, default=0)
+
+    def keeps_data(self, peer: Peer) -> bool:
+        """Whether a peer's data outlives it. Nodes that the configuration does not list are like this one."""
+        is_like_us = self.roster.members.is_open and self.roster.node.name in self.durable_nodes
+        return peer.name in self.durable_nodes or is_like_us
 
     def claim(self) -> list[Any] | None:
         """The identity as the last field of a message; None if none is sent."""
@@ -191,7 +202,7 @@ class Identity:
         """Adopt the founders of another node of the cluster, if they are the ones that all nodes adopt."""
         if self.run and founders and (not self.founders or sorted(founders) < sorted(self.founders)):
             self.founders = founders
-            self._keep()
+            self.keep()
             self.roster.log("cluster.identified", cluster=f"{self.cluster:016x}")
 
     def news(self, link: Link) -> list[Any] | None:

@@ -8,6 +8,7 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.peers.peer import Liveness
 
 if TYPE_CHECKING:
+    from trio_dynomite.peers.holdings import Missing
     from trio_dynomite.peers.peer import Peer
     from trio_dynomite.peers.roster import Roster
 
@@ -22,14 +23,62 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     _log_progress(roster)
     unheard = [peer for peer in roster.peers.values() if _may_know(roster, peer)]
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
-    if not unheard or (is_time and _may_begin(roster, unheard)):
-        roster.own.has_all_data = True
-        roster.replica.regained.clear()
-        if roster.own.state is not NodeState.NORMAL:
-            roster.coordinator.set_state(NodeState.NORMAL)
-        else:
-            roster.coordinator.routes_changed()
-            roster.report_state()
+    if (unheard and not is_time) or roster.syncs.to_copy():
+        return
+    reason = _why_wait(roster)
+    if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
+        if reason:
+            roster.log("data.given_up", reason=reason)
+        _finish(roster)
+    elif not reason and (not unheard or _may_begin(roster, unheard)):
+        _finish(roster)
+    elif is_time and reason != roster.holdings.waits_for:
+        roster.holdings.waits_for = reason
+        if reason:
+            roster.log("data.missing", reason=reason)
+
+
+def _finish(roster: Roster) -> None:
+    roster.own.has_all_data = True
+    roster.replica.regained.clear()
+    roster.holdings.waits_for = ""
+    roster.holdings.complete(roster.own.view)
+    roster.identity.keep()
+    if roster.own.state is not NodeState.NORMAL:
+        roster.coordinator.set_state(NodeState.NORMAL)
+    else:
+        roster.coordinator.routes_changed()
+        roster.report_state()
+
+
+def _why_wait(roster: Roster) -> str:
+    """Why this node must not serve a range that its data lacks; "" if it has read enough nodes for all."""
+    missing = roster.holdings.missing(roster.own.view) if roster.store.capabilities.can_list else []
+    for part in missing:
+        if reason := _why_missing(roster, part):
+            return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}"
+    return ""
+
+
+def _why_missing(roster: Roster, part: Missing) -> str:
+    read, replicas = roster.holdings.read, [roster.peers[name] for name in sorted(part.replicas)]
+    if any(peer.name in read and peer.is_serving and peer.has_all_data for peer in replicas):
+        return ""
+    if part.formers is not None:
+        return "" if part.formers & read else _why_moved(roster, sorted(part.formers))
+    if roster.store.other_data:
+        return f"{roster.store.other_data}, and no replica serves them"
+    silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
+    return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
+
+
+def _why_moved(roster: Roster, formers: list[str]) -> str:
+    """Why a range cannot be served without one of the nodes that had it. CLUSTER FORGET accepts its loss."""
+    peers = [roster.peers[name] for name in formers if name in roster.peers]
+    if not peers and not roster.members.is_open:
+        return f"the nodes that had them are not in [[nodes]] ({', '.join(formers)})"
+    awaited = [peer.name for peer in peers if _is_silent(roster, peer) or roster.identity.keeps_data(peer)]
+    return f"the nodes that have them do not answer ({', '.join(awaited)})" if awaited else ""
 
 
 def _log_progress(roster: Roster) -> None:
@@ -49,7 +98,7 @@ def _may_know(roster: Roster, peer: Peer) -> bool:
             peer.synced and peer.has_sent_common and peer.has_same_ring
         )
     is_gone = peer.liveness is Liveness.DOWN and peer.was_refused
-    return not is_gone or (peer.name in roster.identity.durable_nodes and not roster.store.is_restored)
+    return not is_gone or (peer.name in roster.identity.durable_nodes and roster.holdings.ring is None)
 
 
 def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
@@ -64,12 +113,17 @@ def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
     is_growing = roster.own.state is NodeState.NORMAL  # it lacks only the slots that it has just got
     if (store.is_restored and not is_growing) or not store.capabilities.can_list:
         return True
-    silent = [peer for peer in unheard if not (peer.was_refused or _is_unmade(roster, peer))]
+    silent = [peer for peer in unheard if _is_silent(roster, peer)]
     if 2 * len(silent) < len(roster.peers) + 1:
         return True
     learned = [peer for peer in roster.peers.values() if peer.is_serving and peer.synced]
     known = {slot for peer in learned for slot in roster.replica.slots_shared_with(peer)}
     return roster.replica.own_slots() <= known
+
+
+def _is_silent(roster: Roster, peer: Peer) -> bool:
+    """Whether a peer that was not read may be running."""
+    return peer.is_open or not (peer.was_refused or _is_unmade(roster, peer))
 
 
 def _is_unmade(roster: Roster, peer: Peer) -> bool:

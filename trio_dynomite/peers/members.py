@@ -93,8 +93,6 @@ class Members:
 
     def begin(self) -> None:
         """Read the members from the open store. Without seeds, the configuration replaces them."""
-        if self._has_begun:
-            return
         self._has_begun = True
         store = self.roster.store
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))

@@ -23,6 +23,7 @@ from trio_dynomite.peers.acceptor import Acceptor
 from trio_dynomite.peers.clocks import PROMPT_S, Clocks
 from trio_dynomite.peers.delivery import Delivery
 from trio_dynomite.peers.gossip_view import NoGossip
+from trio_dynomite.peers.holdings import Holdings
 from trio_dynomite.peers.identity import Identity
 from trio_dynomite.peers.link import Link
 from trio_dynomite.peers.members import Members
@@ -74,6 +75,7 @@ class Roster:
     """What gossip knows about peers."""
     members: Members = field(init=False)
     identity: Identity = field(init=False)
+    holdings: Holdings = field(init=False)
     has_served: bool = False
     """This node has been NORMAL since its start."""
     acceptors: dict[Acceptor, None] = field(factory=dict)
@@ -96,6 +98,7 @@ class Roster:
 
     def __attrs_post_init__(self) -> None:
         self.identity = Identity(self)
+        self.holdings = Holdings(self.node.name)
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)
@@ -213,6 +216,7 @@ class Roster:
     def ring_changed(self) -> None:
         """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""
         self._warming_s = self.turn.mono_s
+        self.holdings.read.clear()
         for peer in self.peers.values():
             self._compare_rings(peer)
         for acceptor in self.acceptors:
@@ -354,7 +358,6 @@ class Roster:
     def state_changed(self) -> None:
         """Report this node's new state to all peers."""
         self.identity.begin()
-        self.members.begin()
         if self.own.state is NodeState.NORMAL:
             self.has_served = True
             self.advance_clock()

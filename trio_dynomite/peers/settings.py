@@ -13,6 +13,8 @@ class RosterSettings:
     heartbeat_s: float
     down_after_s: float
     warm_up_s: float
+    accepts_loss: bool = False
+    """The first initial sync ends after `warm_up_s`, whatever is missing."""
     clock_drift_max_ms: int
     peer_output_max: int
     """With more unacknowledged bytes behind the oldest frame, the link is closed."""

@@ -138,6 +138,43 @@ class Syncs:
         for peer in wanted:
             if peer.name not in self.under_way:
                 self._start(peer)
+        if not wanted:
+            for peer in self.to_copy():
+                if peer.name not in self.under_way:
+                    self._copy(peer)
+
+    def to_copy(self) -> list[Peer]:
+        """Return the connected peers that may have missing data, and that no usual sync reads.
+
+        They do not serve, as after a stop of all nodes, or their `[[nodes]]` have not been edited yet."""
+        roster = self.roster
+        if roster.own.has_all_data or not roster.store.capabilities.can_list:
+            return []
+        is_final = not roster.members.is_open  # with seeds, rings soon become the same
+        return [
+            peer
+            for peer in roster.peers.values()
+            if peer.is_open
+            and (not peer.is_serving or (is_final and not peer.has_same_ring))
+            and roster.holdings.may_get_from(peer.name, roster.own.view)
+        ]
+
+    def _copy(self, peer: Peer) -> None:
+        """Read the missing slots from a peer, whichever primaries it accepts."""
+        assert peer.link is not None
+        roster, ring = self.roster, self.roster.own.view.ring
+        slots = {slot for part in roster.holdings.missing(roster.own.view) for slot in part.slots}
+        roster.replica.regained |= slots  # it may have keys that were deleted while it was down
+
+        def done(complete: bool) -> None:
+            ended = self.under_way.pop(peer.name)
+            if not ended.slots_left and roster.own.view.ring == ring:
+                roster.holdings.read.add(peer.name)
+            if ended.records:
+                roster.log("sync.done", peer=peer.name, records=ended.records)
+
+        sync = self.under_way[peer.name] = Sync(roster, peer, peer.link, sorted(slots), done)
+        sync.start()
 
     def _start(self, peer: Peer) -> None:
         assert peer.link is not None
@@ -171,6 +208,7 @@ class Syncs:
         roster = self.roster
         peer.synced, peer.token = True, ended.token or 0
         peer.was_learned = True
+        roster.holdings.read.add(peer.name)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
         agreed = enumerate(ended.primaries) if ended.ring == roster.own.view.ring else ()

@@ -1,12 +1,32 @@
 """What the files in a node's directory show, without opening them."""
 
 from pathlib import Path
+from types import MappingProxyType
 
 from trio_dynomite.storage.files import is_being_written
 
 SNAPSHOT = "snapshot"
+_MARKS = MappingProxyType(
+    {
+        "memory": (SNAPSHOT, "a snapshot"),
+        "rocksdb": ("CURRENT", "a RocksDB"),
+        "redis": ("appendonlydir", "the append-only files of a Redis"),
+    }
+)
+"""For each engine that writes files: a name that only it uses, and what its data is called."""
 
 
 def is_saving(path: str, node: str) -> bool:
     """Whether a process is writing the snapshot of `node`. `path` is the setting `storage.path`."""
     return is_being_written(Path(path, node, SNAPSHOT))
+
+
+def has_data(folder: Path, engine: str) -> bool:
+    """Whether a node's directory has files of `engine`."""
+    return engine in _MARKS and (folder / _MARKS[engine][0]).exists()
+
+
+def other_data(folder: Path, engine: str) -> str:
+    """Describe the data that other engines than `engine` have left in a node's directory; "" if none."""
+    found = [what for other, (_, what) in _MARKS.items() if other != engine and has_data(folder, other)]
+    return f"{folder} holds {' and '.join(found)}, which the engine {engine!r} cannot read" if found else ""

@@ -79,6 +79,8 @@ class Store(Listing):
     """The members of the owner's cluster (`membership/stored.py`)."""
     on_members: Callable[[bytes], None] = lambda members: None
     """Called with new members, by a store that does not write them at the end of the turn."""
+    other_data: str = ""
+    """Describes data that another engine has left in the node's directory."""
     was_flushed: bool = False
     """Whether slots were flushed since this was reset."""
     failure: str | None = None

@@ -1,0 +1,222 @@
+"""A node copies the ranges that its data lacks before it serves them, or says why it cannot."""
+
+import pytest
+from attrs import evolve
+
+from tests.sim.joining import a_node, nobody_yet, wait_serving
+from trio_dynomite.admin.health import why_not_ready
+from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+KEYS = [b"key:%d" % number for number in range(40)]
+OK, VALUE, ABSENT = b"+OK\r\n", b"$1\r\nv\r\n", b"$-1\r\n"
+A, B = "d1r1n1", "d1r1n2"
+
+
+def filled(*racks: int, on_disks: bool = True, partitioner: str = "slots") -> Simulation:
+    simulation = Simulation(layout(racks, partitioner=partitioner), seed=1)
+    if on_disks:
+        simulation.give_disks()
+    simulation.start()
+    fill(simulation, A)
+    return simulation
+
+
+def fill(simulation: Simulation, name: str) -> None:
+    for key in KEYS:
+        assert simulation.ask(name, Level.DC_QUORUM, b"SET", key, b"v") == OK
+    simulation.run_for(0.2)
+
+
+def stop_all(simulation: Simulation) -> None:
+    for name in simulation.nodes:
+        simulation.crash(name)
+
+
+def start(simulation: Simulation, *names: str) -> None:
+    for name in names or simulation.nodes:
+        simulation.restart(name)
+        durable = [other.name for other in simulation.nodes.values() if other.disk is not None]
+        simulation.nodes[name].engine.roster.identity.durable_nodes = durable
+
+
+def edit(simulation: Simulation, nodes: tuple[NodeSettings, ...]) -> None:
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, nodes=nodes)
+
+
+def accept_loss(simulation: Simulation, name: str) -> None:
+    node = simulation.nodes[name]
+    simulation.crash(name)
+    node.settings = evolve(node.settings, storage=evolve(node.settings.storage, accept_loss=True))
+    start(simulation, name)
+    simulation.run_for(4.0)
+
+
+def reason(simulation: Simulation, name: str) -> str:
+    return why_not_ready(simulation.nodes[name].engine)
+
+
+def values(simulation: Simulation, name: str, level: Level = Level.DC_ONE) -> set[bytes]:
+    """The replies for all keys, from the moment at which the node is ready."""
+    end_s = simulation.timeline.now_s + 5.0
+    while reason(simulation, name):
+        assert simulation.timeline.now_s < end_s, reason(simulation, name)
+        simulation.run_for(0.001)
+    return {simulation.ask(name, level, b"GET", key) for key in KEYS}
+
+
+@pytest.mark.parametrize("partitioner", ["slots", "murmur"])
+@pytest.mark.parametrize("racks", [(2,), (2, 2, 2)])
+@pytest.mark.parametrize("change", ["reordered nodes", "swapped disks"])
+def test_moved_ranges_are_copied_before_they_are_served(
+    change: str, racks: tuple[int, ...], partitioner: str
+) -> None:
+    simulation = filled(*racks, partitioner=partitioner)
+    stop_all(simulation)
+    nodes = list(simulation.nodes.values())
+    if change == "reordered nodes":
+        edit(simulation, simulation.settings.nodes[::-1])
+    else:
+        for one, two in zip(nodes[::2], nodes[1::2], strict=True):
+            one.disk, two.disk = two.disk, one.disk
+
+    start(simulation)
+
+    assert values(simulation, A) == {VALUE}
+
+
+def test_moved_range_waits_for_its_former_owner_also_after_a_restart() -> None:
+    simulation = filled(2)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[::-1])
+    for _ in range(2):
+        simulation.crash(A)
+        start(simulation, A)
+        simulation.run_for(5.0)
+        assert reason(simulation, A).endswith(f"missing: the nodes that have them do not answer ({B})")
+
+    start(simulation, B)
+
+    assert values(simulation, A) == {VALUE}
+
+
+@pytest.mark.parametrize("step", [1, -1])
+def test_data_of_an_older_version_is_complete_unless_it_has_moved(step: int) -> None:
+    simulation = filled(2)
+    stop_all(simulation)
+    for node in simulation.nodes.values():
+        node.engine.store.identity = b""
+    edit(simulation, simulation.settings.nodes[::step])
+    start(simulation, A)
+    simulation.run_for(1.0)
+    assert bool(reason(simulation, A)) is (step == -1)
+
+    start(simulation, B)
+    wait_serving(simulation)
+
+    assert values(simulation, A) == {VALUE}
+
+
+def test_nodes_are_reordered_one_restart_after_the_other() -> None:
+    simulation = filled(2)
+    edit(simulation, simulation.settings.nodes[::-1])
+    for name in (A, B):
+        simulation.crash(name)
+        start(simulation, name)
+        simulation.run_for(4.0)
+        assert not reason(simulation, name)
+
+    assert values(simulation, A) == {VALUE}
+
+
+def test_added_node_copies_from_a_node_that_starts_with_it() -> None:
+    simulation = Simulation(layout([2]), seed=1)
+    simulation.give_disks()
+    edit(simulation, simulation.settings.nodes[:1])
+    start(simulation, A)
+    simulation.run_for(1.0)
+    fill(simulation, A)
+    simulation.crash(A)
+    edit(simulation, simulation.settings.nodes)
+
+    start(simulation)
+
+    assert values(simulation, B) == {VALUE}
+
+
+def test_removed_node_is_replaced_from_another_rack() -> None:
+    simulation = filled(2, 2)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[::2] + simulation.settings.nodes[3:])
+    del simulation.nodes[B]
+
+    start(simulation)
+
+    assert values(simulation, A) == {VALUE}
+
+
+def test_removal_of_the_only_replica_needs_an_accepted_loss() -> None:
+    simulation = filled(2)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[:1])
+    start(simulation, A)
+    simulation.run_for(5.0)
+    assert reason(simulation, A).endswith(f"the nodes that had them are not in [[nodes]] ({B})")
+
+    accept_loss(simulation, A)
+
+    assert values(simulation, A) == {VALUE, ABSENT}
+
+
+def test_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
+    simulation = filled(2, 2, 2, on_disks=False)
+    for name in ("d1r2n1", "d1r3n1"):
+        simulation.nodes[name].pause()
+    simulation.crash(A)
+    start(simulation, A)
+    simulation.run_for(6.0)
+    assert reason(simulation, A).endswith("their replicas do not answer (d1r2n1, d1r3n1)")
+
+    for name in ("d1r2n1", "d1r3n1"):
+        simulation.nodes[name].resume()
+
+    assert values(simulation, A) == {VALUE}
+
+
+def test_node_with_a_new_engine_waits_for_a_replica() -> None:
+    simulation = filled(1, 1)
+    stop_all(simulation)
+    simulation.nodes[A].disk = None
+    start(simulation, A)
+    simulation.nodes[A].engine.store.other_data = "data holds a snapshot"
+    simulation.run_for(5.0)
+    assert reason(simulation, A).endswith("data holds a snapshot, and no replica serves them")
+
+    start(simulation, "d1r2n1")
+
+    assert values(simulation, A) == {VALUE}
+
+
+def test_successor_of_a_forgotten_node_waits_for_a_stopped_replica() -> None:
+    simulation = nobody_yet()
+    for name, rack, token in (("a", "one", 10), ("b", "one", 40), ("c", "two", 10), ("d", "two", 40)):
+        simulation.add(a_node(name, rack, (token,)), seeds=["a"])
+    simulation.give_disks()
+    start(simulation)
+    wait_serving(simulation)
+    fill(simulation, "a")
+    for name in "bd":
+        simulation.crash(name)
+    simulation.run_for(2.0)
+    node = simulation.nodes["a"]
+    node.turn(lambda: node.engine.roster.members.forget("b"))
+    simulation.run_for(5.0)
+    assert ABSENT not in values(simulation, "a")
+
+    start(simulation, "d")
+    wait_serving(simulation, "a", "c", "d")
+
+    assert values(simulation, "a") == {VALUE}

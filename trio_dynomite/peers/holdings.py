@@ -1,0 +1,100 @@
+"""Holdings: the ranges that a node's data has completely, and which nodes have the others.
+
+They are stored with the data, as the last ring in which an initial sync was complete. So a node notices
+ranges that it lacks after `[[nodes]]` was edited, after it got another node's backup, or after it was
+stopped while it copied. It does not serve them before it has read a node that has them.
+"""
+
+from __future__ import annotations
+
+from bisect import bisect_left
+from collections.abc import Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field, frozen
+
+from trio_dynomite.membership.member import Member, decode_member, encode_member
+from trio_dynomite.topology.view import View
+
+if TYPE_CHECKING:
+    from trio_dynomite.storage.store import Store
+
+
+@frozen
+class Missing:
+    """A part of this node's ranges that its data lacks."""
+
+    slots: range
+    replicas: frozenset[str]
+    """Its other replicas."""
+    formers: frozenset[str] | None
+    """The other nodes that had it before; None if the data knows no former ring."""
+
+
+@define(eq=False)
+class Holdings:
+    """The holdings of one node."""
+
+    me: str
+    owner: str = ""
+    """The node whose ranges in `ring` the data has."""
+    ring: View | None = None
+    """None: the data has no range completely."""
+    read: set[str] = field(factory=set)
+    """Peers that this node has copied from since its ring last changed."""
+    waits_for: str = ""
+    """Why the initial sync cannot end, if only an operator or a returning node can change that."""
+    _missing: tuple[View, list[Missing]] | None = None
+
+    def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
+        """Read the stored holdings. Data without any is of an older version.
+
+        It is taken to be complete, unless all its records belong to other nodes."""
+        if stored:
+            nodes = [decode_member(packed).node for packed in stored["ring"]]
+            self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
+        elif stored is None and store.is_restored:
+            own = {slot for part in self.missing(view) for slot in part.slots}
+            used = {slot for slot, records in enumerate(store.records) if len(records)}
+            if used & own or not used:
+                self.complete(view)
+
+    def stored(self) -> dict[str, Any]:
+        """The holdings in the form that `recall` reads."""
+        if self.ring is None:
+            return {}
+        ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
+        return {"owner": self.owner, "ring": ring}
+
+    def complete(self, view: View) -> None:
+        """Note that the data has all of this node's ranges in `view`."""
+        self.owner, self.ring, self._missing = self.me, view, None
+
+    def missing(self, view: View) -> list[Missing]:
+        """The parts of this node's ranges in `view` that the data lacks."""
+        if self._missing is None or self._missing[0] is not view:
+            self._missing = view, list(self._find_missing(view))
+        return self._missing[1]
+
+    def _find_missing(self, view: View) -> Iterator[Missing]:
+        slot_of, former = view.partitioner.slot_of_position, self.ring
+        for part in view.ranges:
+            if self.me not in part.placement.all:
+                continue
+            replicas = frozenset(part.placement.all) - {self.me}
+            if former is None:
+                yield Missing(range(slot_of(part.first), slot_of(part.last) + 1), replicas, None)
+                continue
+            first, last = bisect_left(former.bounds, part.first), bisect_left(former.bounds, part.last)
+            for before in former.ranges[first : last + 1]:
+                if self.owner not in before.placement.all:
+                    # If this node had it, and now has the data of another, that one may have this node's.
+                    formers = {self.owner if name == self.me else name for name in before.placement.all}
+                    ends = max(part.first, before.first), min(part.last, before.last)
+                    yield Missing(range(slot_of(ends[0]), slot_of(ends[1]) + 1), replicas, frozenset(formers))
+
+    def may_get_from(self, name: str, view: View) -> bool:
+        """Whether the peer `name` may have missing data, and was not read yet."""
+        return name not in self.read and any(
+            part.formers is None or name in part.formers | part.replicas for part in self.missing(view)
+        )
