@@ -12,7 +12,7 @@ from trio_dynomite.testing.simulation import Simulation
 
 KEYS = [b"key:%d" % number for number in range(40)]
 OK, VALUE, ABSENT = b"+OK\r\n", b"$1\r\nv\r\n", b"$-1\r\n"
-A, B = "d1r1n1", "d1r1n2"
+A, B, SECOND, THIRD = "d1r1n1", "d1r1n2", "d1r2n1", "d1r3n1"
 
 
 def filled(*racks: int, on_disks: bool = True, partitioner: str = "slots") -> Simulation:
@@ -220,3 +220,58 @@ def test_successor_of_a_forgotten_node_waits_for_a_stopped_replica() -> None:
     wait_serving(simulation, "a", "c", "d")
 
     assert values(simulation, "a") == {VALUE}
+
+
+def lose_a_quorum_write() -> Simulation:
+    """A and the second node acknowledge a lock without the third. A is cut off, and the second restarts."""
+    simulation = filled(1, 1, 1, on_disks=False)
+    simulation.isolate([THIRD])
+    simulation.run_for(2.0)
+    assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"lock", b"v", b"NX") == OK
+    simulation.crash(SECOND)
+    simulation.network.heal()
+    simulation.isolate([A])
+    simulation.reset_connections(A, THIRD)
+    start(simulation, SECOND)
+    simulation.run_for(5.0)
+    return simulation
+
+
+def test_restarted_replica_is_no_quorum_before_it_has_read_the_third() -> None:
+    simulation = lose_a_quorum_write()
+    for name in (SECOND, THIRD):
+        assert values(simulation, name) == {VALUE}
+        for request in ([b"GET", b"lock"], [b"SET", b"lock", b"again", b"NX"]):
+            assert simulation.ask(name, Level.DC_QUORUM, *request).startswith(b"-NOREPLICAS")
+
+    simulation.network.heal()
+    wait_serving(simulation)
+    simulation.run_for(0.5)
+    simulation.crash(A)
+    simulation.run_for(0.5)
+
+    for name in (SECOND, THIRD):
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"lock") == VALUE
+
+
+@pytest.mark.parametrize("way", ["the third has ended", "the loss is accepted"])
+def test_restarted_replica_counts_when_there_is_nothing_to_wait_for(way: str) -> None:
+    simulation = lose_a_quorum_write()
+    if way == "the loss is accepted":
+        accept_loss(simulation, SECOND)
+    else:
+        simulation.crash(A)
+        simulation.network.heal()
+        simulation.run_for(2.0)
+
+    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+
+
+def test_new_cluster_has_a_quorum_without_a_silent_node() -> None:
+    simulation = Simulation(layout([1, 1, 1]), seed=1)
+    simulation.isolate([A])
+    for name in (SECOND, THIRD):
+        start(simulation, name)
+        simulation.run_for(4.0)
+
+    fill(simulation, SECOND)

@@ -224,7 +224,8 @@ class Acceptor:
         roster.introduced(self)
         roster.identity.join(claim.founders)
         self._reader.frame_max = FRAME_MAX
-        welcome = Welcome(roster.node.name, identity=roster.identity.claim(), **asdict(roster.report()))
+        identity = roster.identity.claim(saw_other_data=self.peer.first_data not in (0, claim.data))
+        welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report()))
         self.pipe.write(welcome.encoded())
         roster.peer_reported(self.peer, report_in(hello))
         roster.peer_called(self.peer)

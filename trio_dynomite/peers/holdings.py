@@ -42,6 +42,8 @@ class Holdings:
     """None: the data has no range completely."""
     read: set[str] = field(factory=set)
     """Peers that this node has copied from since its ring last changed."""
+    was_lost: bool = False
+    """The node has lost its data, and may still lack writes that it had acknowledged."""
     waits_for: str = ""
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
     _missing: tuple[View, list[Missing]] | None = None
@@ -61,7 +63,7 @@ class Holdings:
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
-        if self.ring is None:
+        if self.ring is None or self.was_lost:
             return {}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         return {"owner": self.owner, "ring": ring}

@@ -103,10 +103,10 @@ class Identity:
         is_like_us = self.roster.members.is_open and self.roster.node.name in self.durable_nodes
         return peer.name in self.durable_nodes or is_like_us
 
-    def claim(self) -> list[Any] | None:
+    def claim(self, *, saw_other_data: bool = False) -> list[Any] | None:
         """The identity as the last field of a message; None if none is sent."""
         is_sent = self.run and self.roster.own.abilities
-        return Claim(self.run, self.data, self.founders).packed() if is_sent else None
+        return Claim(self.run, self.data, self.founders, saw_other_data).packed() if is_sent else None
 
     # Incoming connections
 
@@ -166,6 +166,8 @@ class Identity:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
+        peer.first_data = peer.first_data or claim.data
+        self.roster.holdings.was_lost |= claim.saw_other_data and self.roster.holdings.ring is None
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")

@@ -43,12 +43,50 @@ def _finish(roster: Roster) -> None:
     roster.replica.regained.clear()
     roster.holdings.waits_for = ""
     roster.holdings.complete(roster.own.view)
+    check_quorums(roster)
     roster.identity.keep()
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
     else:
         roster.coordinator.routes_changed()
         roster.report_state()
+
+
+def check_quorums(roster: Roster) -> None:
+    """Decide whether this node counts for quorums, and report a change to its peers."""
+    holdings, reason = roster.holdings, roster.members.no_quorum
+    if holdings.was_lost and holdings.ring is not None:
+        if awaited := _may_have_lost_writes(roster):
+            reason = f"needs {awaited}: {roster.node.name} has lost its data, and has not copied from there"
+        else:
+            holdings.was_lost = False
+            roster.identity.keep()
+    if reason != roster.own.no_quorum:
+        roster.own.no_quorum = reason
+        if reason:
+            roster.log("quorum.refused", reason=f"a quorum {reason}")
+        roster.coordinator.routes_changed()
+        roster.report_state()
+
+
+def _may_have_lost_writes(roster: Roster) -> str:
+    """The replicas that may have the only copy of a write that this node acknowledged in an earlier run.
+
+    They do if, together with this node, the replicas that were not read are a majority."""
+    if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+        return ""
+    awaited: set[str] = set()
+    for part in roster.own.view.ranges:
+        names = part.placement.in_datacenter(roster.node.datacenter)
+        others = [roster.peers[name] for name in names if name != roster.node.name]
+        unread = [peer for peer in others if not peer.was_learned and peer.name not in roster.holdings.read]
+        if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
+            awaited.update([peer.name for peer in unread if _may_have_data(roster, peer)])
+    return ", ".join(sorted(awaited))
+
+
+def _may_have_data(roster: Roster, peer: Peer) -> bool:
+    return _is_silent(roster, peer) or roster.identity.keeps_data(peer)
 
 
 def _why_wait(roster: Roster) -> str:
@@ -77,7 +115,7 @@ def _why_moved(roster: Roster, formers: list[str]) -> str:
     peers = [roster.peers[name] for name in formers if name in roster.peers]
     if not peers and not roster.members.is_open:
         return f"the nodes that had them are not in [[nodes]] ({', '.join(formers)})"
-    awaited = [peer.name for peer in peers if _is_silent(roster, peer) or roster.identity.keeps_data(peer)]
+    awaited = [peer.name for peer in peers if _may_have_data(roster, peer)]
     return f"the nodes that have them do not answer ({', '.join(awaited)})" if awaited else ""
 
 

@@ -124,12 +124,10 @@ class Members:
             return False
         return not self.has_nobody or (self._lacks_members and bool(self.roster.identity.founders))
 
-    def _check_quorums(self) -> None:
-        """Refuse quorum levels while this node has a cluster's data, and cannot count its replicas."""
-        reason = UNKNOWN_CLUSTER if self._lacks_members and self.may_lack_others else None
-        if reason != self.roster.own.no_quorum:
-            self.roster.own.no_quorum = reason
-            self.roster.coordinator.routes_changed()
+    @property
+    def no_quorum(self) -> str | None:
+        """Why there is no quorum while this node has a cluster's data, and cannot count its replicas."""
+        return UNKNOWN_CLUSTER if self._lacks_members and self.may_lack_others else None
 
     def is_displaced(self, peer: Peer) -> bool:
         """Whether another node has the peer's last known address now."""
@@ -207,7 +205,6 @@ class Members:
             self._keep()
             self._update_ring()
             self._note_newcomers(newcomers)
-            self._check_quorums()
             self._spread(news)
 
     def _note_newcomers(self, names: list[str]) -> None:
@@ -382,7 +379,6 @@ class Members:
         if not self.is_open:
             return
         self._since_s = now if self._since_s is None else self._since_s
-        self._check_quorums()
         if not self.is_introduced:
             self._wait_for_seeds(now - self._since_s)
         if now - self._exchanged_s >= EXCHANGE_S:

@@ -23,7 +23,7 @@ class OwnState:
     has_all_data: bool = False
     """Initial sync is complete for the slots that this node has in the current ring."""
     no_quorum: str | None = None
-    """Why no quorum level can be reached, whatever the ring says."""
+    """Why this node does not count for quorums, and refuses these levels for its ranges."""
     view_number: int = 1
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
@@ -36,4 +36,6 @@ class OwnState:
         report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
         if self.abilities:
             report.abilities, report.steady_ms = self.abilities, int(turn.steady_ms)
+            if self.no_quorum:
+                report.abilities |= int(Ability.NO_QUORUM)
         return report

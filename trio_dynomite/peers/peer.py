@@ -86,6 +86,8 @@ class Peer:
     """The id of its process run (`identity.py`); 0: an older version has none."""
     data: int = 0
     """The id of its data."""
+    first_data: int = 0
+    """The first data id that this node has seen of it."""
     rival: int = 0
     """The run id of another process that has connected under the same name."""
     rival_s: float = 0.0
@@ -116,6 +118,11 @@ class Peer:
     def takes_groups(self) -> bool:
         """Whether it understands GROUPS frames."""
         return bool(self.abilities & Ability.GROUPS)
+
+    @property
+    def counts_for_quorums(self) -> bool:
+        """Whether it is connected, and does not report that it may lack acknowledged writes."""
+        return self.is_open and not self.abilities & Ability.NO_QUORUM
 
     @property
     def is_outdated(self) -> bool:

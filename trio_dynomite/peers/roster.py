@@ -194,7 +194,11 @@ class Roster:
         is_prompt = self.turn.mono_s - asked_s <= PROMPT_S
         self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
+        counted = peer.counts_for_quorums
         peer.abilities = report.abilities
+        if counted is not peer.counts_for_quorums:
+            peer.synced = False  # it has learned writes that this node may lack, too
+            self.coordinator.routes_changed()
         if report.steady_ms is not None:
             self.clocks.add_reading(peer.clock, report.steady_ms, self.turn.mono_s, is_prompt=is_prompt)
         if peer.synced and peer.token != report.view_number:
@@ -257,6 +261,7 @@ class Roster:
         self.syncs.tick()
         self.delivery.tick(self.peers.values())
         self.members.tick()
+        initial_sync.check_quorums(self)
         state = self.own.state
         has_all = state is NodeState.STANDBY or (state is NodeState.NORMAL and self.own.has_all_data)
         if not has_all and self.members.is_introduced and not self.clocks.is_off:

@@ -48,6 +48,7 @@ class Ability(enum.IntFlag):
     GROUPS = 1  # GROUPS, ANSWERS, deadlines of surveys and of blocking requests, small cursors of SCAN
     DATABASES = 2  # names that contain a database
     SHARDS = 4  # the node listens at its `shard_port`; no frame depends on it
+    NO_QUORUM = 8  # the node may lack acknowledged writes, and must not count for quorums
 
 
 class Kind(enum.IntEnum):

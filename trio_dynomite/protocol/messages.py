@@ -64,17 +64,19 @@ class Claim:
     run: int = 0
     data: int = 0
     founders: frozenset[int] = frozenset()
+    saw_other_data: bool = False
+    """In a WELCOME: the sender has known the caller with another data id."""
 
     @classmethod
     def read(cls, identity: Any) -> Claim:
         """Read the field `identity` of a message. A value of another form is ignored."""
         if not isinstance(identity, list) or len(identity) < 3:
             return cls()
-        return cls(*checked(identity[:3], tuple[int, int, frozenset[int]]))
+        return cls(*checked(identity[:3], tuple[int, int, frozenset[int]]), identity[3:4] == [True])
 
     def packed(self) -> list[Any]:
         """Return the field `identity` of a message."""
-        return [self.run, self.data, sorted(self.founders)]
+        return [self.run, self.data, sorted(self.founders), *([True] if self.saw_other_data else [])]
 
 
 class Report(Message):

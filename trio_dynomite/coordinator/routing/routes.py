@@ -127,7 +127,9 @@ class Route:
         if self.formers or self.unsynced:
             self._look_back(me, has_all_data)
         self.serves = self.is_replica and is_normal and (has_all_data or me not in self.unsynced)
-        others = {dc: [p for p in peers if p.is_open] for dc, peers in self._by_datacenter().items()}
+        others = {
+            dc: [p for p in peers if p.counts_for_quorums] for dc, peers in self._by_datacenter().items()
+        }
         here = {self.local: int(self.is_replica)}
         writable = {dc: len(open_) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
@@ -165,7 +167,7 @@ class Route:
         It may if a majority of the replicas (or all that are reachable) accept it and it has read their
         records. Then no other node can have writes acknowledged, and no acknowledged write is unknown here.
         After a change of the ring, the same holds for the former replicas."""
-        reachable = [peer for peer in self.copies if peer.is_open]
+        reachable = [peer for peer in self.copies if peer.counts_for_quorums]
         agreeing = sum([peer.agrees(self.number) for peer in reachable])
         enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
@@ -218,11 +220,14 @@ class Route:
     def knows(self, peer: Peer) -> bool:
         """Whether `peer` may answer reads on this route."""
         return (
-            peer.is_serving and peer.has_same_ring and (peer.has_all_data or peer.name not in self.unsynced)
+            peer.is_serving
+            and peer.counts_for_quorums
+            and peer.has_same_ring
+            and (peer.has_all_data or peer.name not in self.unsynced)
         )
 
     def _shortfall(self, level: Level, alive: Mapping[str, int], own: OwnState) -> str | None:
-        if own.no_quorum and level != Level.DC_ONE:
+        if own.no_quorum and self.is_replica and level != Level.DC_ONE:
             return f"{level.name} {own.no_quorum}"
         if self.formers and level != Level.DC_ONE and not self.has_left:
             return f"{level.name} needs a majority of the replicas that were before the ring changed"
