@@ -19,11 +19,10 @@ NURSERIES = [
     "launch.supervisor:Supervisor.run",
     "launch.supervisor:Supervisor.run",
     "migration.nursery:open_nursery",
-    "node.lifecycle:_start",
+    "network.supervisor:Supervisors.run",
     "node.lifecycle:run",
-    "node.process:NodeProcess._open_storage",
     "node.process:NodeProcess.run",
-    "node.process:NodeProcess.run",
+    "node.services:unless_set",
     "node.storage_session:StorageSession.run",
     "seeds.asking:Asking.round",
 ]

@@ -14,7 +14,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import trio
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.logs import get_logger
 from trio_dynomite.server.listener import endpoint
@@ -50,15 +50,12 @@ class AdminTask:
     """Needed for ports with TLS."""
     is_stopping: bool = False
     """The node stops: nothing changes its state any more."""
-    scope: trio.CancelScope = field(factory=trio.CancelScope)
-    """Ends this task alone."""
 
     async def run(self) -> None:
         """Serve until cancelled."""
-        with self.scope:
-            async with trio.open_nursery() as ports:
-                for port in self.ports:
-                    ports.start_soon(self._keep_serving, port)
+        async with trio.open_nursery() as ports:
+            for port in self.ports:
+                ports.start_soon(self._keep_serving, port)
 
     async def _keep_serving(self, port: Port) -> None:
         pause_s = _AGAIN_FIRST_S

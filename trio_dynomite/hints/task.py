@@ -3,7 +3,7 @@
 from collections.abc import Callable, Mapping
 
 import trio
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.hints.keeper import HintKeeper
 from trio_dynomite.hints.log import HintLog
@@ -21,19 +21,16 @@ class HintTask:
     """Returns the current replicas and their queues."""
     turn: Callable[[Callable[[], None]], object]
     every_s: float = _EVERY_S
-    scope: trio.CancelScope = field(factory=trio.CancelScope)
-    """Cancels only this task. Turns still write hints, without syncing them."""
 
     async def run(self) -> None:
         """Work until cancelled."""
-        with self.scope:
-            while True:
-                await trio.sleep(self.every_s)
-                self.turn(lambda: self.keeper.match(self.queues()))
-                for log in list(self.keeper.logs.values()):
-                    job = log.job()
-                    if job is not None:
-                        await self._work(log, job)
+        while True:
+            await trio.sleep(self.every_s)
+            self.turn(lambda: self.keeper.match(self.queues()))
+            for log in list(self.keeper.logs.values()):
+                job = log.job()
+                if job is not None:
+                    await self._work(log, job)
 
     async def _work(self, log: HintLog, job: Callable[[], None]) -> None:
         failure: OSError | None = None

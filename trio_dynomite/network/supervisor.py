@@ -10,6 +10,7 @@ from __future__ import annotations
 import random
 import socket
 from collections.abc import Callable
+from functools import partial
 
 import trio
 from attrs import define, field
@@ -39,9 +40,8 @@ class Supervisor:
     _whole: trio.CancelScope = field(factory=trio.CancelScope)
     _backoff_s: float = BACKOFF_FIRST_S
 
-    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+    async def run(self) -> None:
         """Connect, again and again, until cancelled, or the peer is none any more."""
-        task_status.started()
         with self._whole:
             while True:
                 with trio.CancelScope() as self.scope:
@@ -113,3 +113,43 @@ class Supervisor:
         with trio.move_on_after(self._backoff_s * random.uniform(0.5, 1.0)):
             await self.wake.wait()
         self._backoff_s = min(self._backoff_s * 2, BACKOFF_MAX_S)
+
+
+@define(eq=False)
+class Supervisors:
+    """Has a task for each peer, and carries out what the roster decides about them."""
+
+    caller: Caller
+    roster: Roster
+    connect_timeout_s: float
+    of_peer: dict[str, Supervisor] = field(factory=dict)
+
+    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        """Keep all peers connected, also those that join later, until cancelled."""
+        roster, members = self.roster, self.roster.members
+        roster.on_down, roster.on_called, members.on_left = self._on_down, self._on_called, self._on_left
+        async with trio.open_nursery() as nursery:
+            before, members.on_joined = members.on_joined, partial(self._supervise, nursery)
+            try:
+                for peer in roster.peers.values():
+                    self._supervise(nursery, peer)
+                task_status.started()
+                await trio.sleep_forever()
+            finally:
+                members.on_joined = before
+
+    def _supervise(self, nursery: trio.Nursery, peer: Peer) -> None:
+        self.of_peer[peer.name] = Supervisor(self.caller, self.roster, peer, self.connect_timeout_s)
+        nursery.start_soon(self.of_peer[peer.name].run, name=f"peer {peer.name}")
+
+    def _on_down(self, peer: Peer) -> None:
+        if (supervisor := self.of_peer.get(peer.name)) is not None:
+            supervisor.scope.cancel()
+
+    def _on_called(self, peer: Peer) -> None:
+        if not peer.is_open and (supervisor := self.of_peer.get(peer.name)) is not None:
+            supervisor.wake.set()
+
+    def _on_left(self, peer: Peer) -> None:
+        if (supervisor := self.of_peer.pop(peer.name, None)) is not None:
+            supervisor.stop()

@@ -14,6 +14,7 @@ from trio_dynomite.hub.connecting import until_resolved
 from trio_dynomite.logs import get_logger
 from trio_dynomite.node import ports, store_factory
 from trio_dynomite.node.process import NodeProcess
+from trio_dynomite.node.services import unless_set
 
 if TYPE_CHECKING:
     from trio_dynomite.node.reload import Reload
@@ -60,22 +61,9 @@ async def run(
     managed = managed_server(own, store_factory.folder_of(own, name))
     async with trio.open_nursery() as nursery:
         if managed is not None:
-            await _start(managed, nursery, stop)
+            await unless_set(stop, partial(nursery.start, managed.run))  # it may load for long
         await _live_on(lambda: begin(managed), stop, _FirstTime(task_status))
         nursery.cancel_scope.cancel()
-
-
-async def _start(managed: ManagedServer, nursery: trio.Nursery, stop: trio.Event) -> None:
-    """Start the server, which may load for long. If `stop` is set meanwhile, end it."""
-    async with trio.open_nursery() as starting:
-        starting.start_soon(_cancel_at, stop, nursery.cancel_scope)
-        await nursery.start(managed.run)
-        starting.cancel_scope.cancel()
-
-
-async def _cancel_at(stop: trio.Event, scope: trio.CancelScope) -> None:
-    await stop.wait()
-    scope.cancel()
 
 
 async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]) -> None:
@@ -84,9 +72,9 @@ async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: t
         began_s = trio.current_time()
         process = begin()
         await process.run(stop, status)
-        if process.service is not None and process.service.lost and not stop.is_set():
+        if process.storage is not None and process.storage.lost and not stop.is_set():
             log.warning(
-                "the storage server is lost, and this life of the node with it", why=process.service.lost
+                "the storage server is lost, and this life of the node with it", why=process.storage.lost
             )
         if trio.current_time() < began_s + _SHORT_S:
             with trio.move_on_after(_PAUSE_S):

@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import closing
 from functools import partial
 from typing import TYPE_CHECKING
 
+import trio
 from attrs import define, field
 
 from trio_dynomite.config.addresses import host_of
@@ -85,19 +87,27 @@ class Listeners:
             ports, is_tls = (own.memcached_port, own.memcached_tls_port), "memcached_port" in instead
             add(self.clients, ports, self._accept_memcached, _PLAIN_MEMCACHED, is_tls=is_tls)
 
-    def open_clients(self) -> None:
-        """Start accepting clients. Raises DynomiteError if a port is taken."""
-        for listener in self.clients:
-            listener.open()
-        for listener in self.shards:
-            if why := listener.open_if_free():
-                self.server.engine.own.abilities &= ~Ability.SHARDS
-                log.warning("cluster clients are served at client_port: set shard_port", reason=why)
+    async def serve_peers(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        """Accept peers until cancelled. Raises DynomiteError if the port is taken."""
+        with closing(self.peers):
+            self.peers.open()
+            task_status.started()
+            await trio.sleep_forever()
 
-    def close_clients(self) -> None:
-        """Stop accepting clients."""
-        for listener in [*self.clients, *self.shards]:
-            listener.close()
+    async def serve_clients(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        """Accept clients until cancelled; connected ones stay. Raises DynomiteError if a port is taken."""
+        try:
+            for listener in self.clients:
+                listener.open()
+            for listener in self.shards:
+                if why := listener.open_if_free():
+                    self.server.engine.own.abilities &= ~Ability.SHARDS
+                    log.warning("cluster clients are served at client_port: set shard_port", reason=why)
+            task_status.started()
+            await trio.sleep_forever()
+        finally:
+            for listener in [*self.clients, *self.shards]:
+                listener.close()
 
     def _agree(self, accept: Accept, refusal: bytes, channel: Channel, address: str) -> None:
         """Start the TLS handshake with a client. It is served afterwards."""

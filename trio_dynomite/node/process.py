@@ -2,8 +2,8 @@
 
 Optional parts (memcached's protocol, seeds, storage servers) are imported only by nodes that use them.
 
-`run` reads as a list, in start order. Stop runs in reverse: stop accepting, finish what clients wait for,
-notify the peers, close everything.
+`_start_services` shows all tasks, in the order of their start; `docs/architecture.md` draws them. A service
+owns a socket, a file or a kind of work for as long as it runs. The work itself happens in turns.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import random
 import secrets
 import time
 from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING
 
 import trio
@@ -40,13 +41,13 @@ from trio_dynomite.network.certificates import Certificates
 from trio_dynomite.network.entrance import Entrance
 from trio_dynomite.network.gossip import GossipTask
 from trio_dynomite.network.sealing import Seal
-from trio_dynomite.network.supervisor import Supervisor
+from trio_dynomite.network.supervisor import Supervisors
 from trio_dynomite.node import collector, store_factory
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.listeners import Listeners
+from trio_dynomite.node.services import Services, unless_set
 from trio_dynomite.peers.gossip_view import GossipView
-from trio_dynomite.peers.peer import Peer
 from trio_dynomite.peers.security import Security
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.listener import endpoint
@@ -54,6 +55,7 @@ from trio_dynomite.server.native import core_of, native_server
 from trio_dynomite.server.server import Server
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.node.storage_session import StorageSession
     from trio_dynomite.storage.rocksdb.backups import Backups
     from trio_dynomite.storage.rocksdb.syncing import Syncing
@@ -81,13 +83,13 @@ class NodeProcess:
     """Of the hints in files."""
     snapshots: Snapshotter | None = field(init=False)
     """Of a store in memory."""
-    service: StorageSession | None = field(init=False)
+    storage: StorageSession | None = field(init=False)
     """The server that keeps its records, if it does not keep them itself."""
     disk_tasks: tuple[Syncing, Tidying, Backups] | None = field(init=False)
     """Of a RocksDB."""
-    services: trio.Nursery = field(init=False)
+    services: Services = field(init=False)
     """All tasks of the running node."""
-    supervisors: dict[str, Supervisor] = field(factory=dict)
+    supervisors: Supervisors = field(init=False)
     certificates: Certificates | None = None
     """Where TLS is used."""
     handshakes: Handshakes = field(init=False)
@@ -121,7 +123,7 @@ class NodeProcess:
             self._on_error,
         )
         self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)
-        self.service = self._make_service()
+        self.storage = self._make_storage()
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
         run_id = secrets.token_hex(20)
         identity = engine.roster.identity
@@ -157,26 +159,16 @@ class NodeProcess:
         self.hub.on_wait = self.pulse.look
         self.server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots
         self._make_connections()
-        self._follow(engine)
+        engine.on_state = self._on_state
         self._make_gossip(engine.node)
         observer = Observer(self.server, self._turn)
         self.admin = AdminTask(observer, lambda: drain(engine, self.hub.turn), self.certificates)
-
-    def _follow(self, engine: Engine) -> None:
-        """Do what the engine and its roster decide about tasks and connections."""
-        for peer in engine.roster.peers.values():
-            self._supervise(peer)
-        engine.roster.members.on_joined = self._on_joined
-        engine.roster.members.on_left = lambda peer: self.supervisors.pop(peer.name).stop()
-        engine.on_state = self._on_state
-        engine.roster.on_down = self._on_down
-        engine.roster.on_called = self._on_called
 
     def _look_at_clock(self) -> None:
         if time.monotonic() - self.engine.turn.mono_s > LAPSE_S:
             self.engine.begin(*both_clocks())
 
-    def _make_service(self) -> StorageSession | None:
+    def _make_storage(self) -> StorageSession | None:
         """Make the session with the storage server, if the node has one."""
         if not self.engine.store.capabilities.is_remote:
             return None
@@ -195,6 +187,7 @@ class NodeProcess:
         self.handshakes = Handshakes(self.hub)
         output_max = 2 * settings.limits.peer_output
         self.caller = Caller(self.hub, security, self.certificates, server.peer_traffic, output_max)
+        self.supervisors = Supervisors(self.caller, roster, settings.timeouts.connect)
         self.listeners = Listeners(server, self.hub, self.certificates, self.handshakes)
         # Strangers at the ports of clients take no places from peers.
         self.peer_handshakes = Handshakes(self.hub)
@@ -258,79 +251,29 @@ class NodeProcess:
             self.is_normal.set()
 
     def _on_taken(self, reason: str) -> None:
-        self.services.start_soon(_end_as_second, reason)
+        self.services.nursery.start_soon(_end_as_second, reason)
 
-    def _on_down(self, peer: Peer) -> None:
-        self.supervisors[peer.name].scope.cancel()
-
-    def _on_called(self, peer: Peer) -> None:
-        if not peer.is_open:
-            self.supervisors[peer.name].wake.set()
-
-    def _supervise(self, peer: Peer) -> Supervisor:
-        supervisor = Supervisor(self.caller, self.engine.roster, peer, self.settings.timeouts.connect)
-        self.supervisors[peer.name] = supervisor
-        return supervisor
-
-    def _on_joined(self, peer: Peer) -> None:
-        self.services.start_soon(self._supervise(peer).run)
+    def _turn(self, act: Callable[[], None]) -> None:
+        self.hub.turn(act)
 
     # Tasks
 
-    async def _ask_seeds(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Ask the seeds for the members, if the configuration has seeds."""
-        if self.settings.cluster.seeds is None:
-            task_status.started()
-            return
-        from trio_dynomite.seeds.asking import Asking
-        from trio_dynomite.seeds.sources import source_of
-
-        source = source_of(self.settings.cluster.seeds)
-        asking = Asking(self.caller, self.engine.roster.members, source, self.settings.timeouts.connect)
-        self.engine.roster.members.silent = asking.silent
-        await asking.run(task_status=task_status)
-
     async def run(self, stop: trio.Event, task_status: trio.TaskStatus[None]) -> None:
-        """Start everything in order, serve until `stop`, and end in order."""
+        """Start all services, serve until `stop`, and end in order. It has started when it serves clients."""
         log.info("starting", version=__version__, core=core_of(self.server))
         pauses = collector.tune(self.engine.store.freeze)
         self.server.statistics = self._statistics(pauses)
         try:
-            async with trio.open_nursery() as services:
-                self.services, known = services, list(self.supervisors.values())
-                await services.start(self.hub.run)
-                services.start_soon(self.admin.run, name="admin")
-                if self.service is not None:
-                    await self._open_storage(self.service, stop)
-                self.hub.turn(lambda: self.engine.set_state(NodeState.JOINING))
-                self.pulse.begin()
-                await services.start(self.alarm.run)
-                if self.keeper is not None:
-                    services.start_soon(self._hint_task(self.keeper).run, name="hints")
-                if self.snapshots is not None:
-                    services.start_soon(self.snapshots.run, name="snapshots")
-                for task in self.disk_tasks or ():
-                    services.start_soon(task.run, name=type(task).__name__.lower())
-                if self.certificates is not None:
-                    services.start_soon(self.certificates.run, name="certificates")
-                    services.start_soon(self.handshakes.run, name="handshakes")
-                    services.start_soon(self.peer_handshakes.run, name="peer handshakes")
-                self.listeners.peers.open()
-                await services.start(self.gossip.run, name="gossip")
-                for supervisor in known:  # peers that join meanwhile start their own
-                    await services.start(supervisor.run)
-                await services.start(self._ask_seeds)
-                async with trio.open_nursery() as starting:
-                    starting.start_soon(self._stop_early, stop, starting.cancel_scope)
-                    await self.is_normal.wait()
-                    starting.cancel_scope.cancel()
+            async with trio.open_nursery() as nursery:
+                self.services = Services(nursery)
+                await unless_set(stop, self._start_services)
                 if not stop.is_set():
-                    self.listeners.open_clients()
                     log.info("ready", clients=endpoint((self.engine.node.host, self.engine.node.client_port)))
                     task_status.started()
                     await stop.wait()
-                await self._drain()
-                services.cancel_scope.cancel()
+                if "pulse" in self.services.names:  # otherwise it still waits for its storage server
+                    await self._drain()
+                nursery.cancel_scope.cancel()
             if self.snapshots is not None:
                 await self.snapshots.last()
         finally:
@@ -340,29 +283,84 @@ class NodeProcess:
             self.engine.store.close()
             collector.forget(pauses)
 
-    async def _open_storage(self, service: StorageSession, stop: trio.Event) -> None:
-        """Read what the storage server has. If the connection is lost, all tasks end."""
-        service.on_lost = self.services.cancel_scope.cancel
-        async with trio.open_nursery() as starting:
-            starting.start_soon(self._stop_early, stop, self.services.cancel_scope)
-            await self.services.start(service.run, name="storage")
-            starting.cancel_scope.cancel()
-        self.engine.keyspace.clock.observe(self.engine.store.newest)
+    async def _start_services(self) -> None:
+        """Start the whole tree of tasks."""
+        start, start_soon = self.services.start, self.services.start_soon
+        await start("hub", self.hub.run)
+        start_soon("admin", self.admin.run)
+        if self.storage is not None:
+            await start("storage connection", partial(self._keep_storage, self.storage))
+        await start("pulse", self._pulse)
+        if self.snapshots is not None:
+            start_soon("snapshots", self.snapshots.run)
+        if self.disk_tasks is not None:
+            syncing, tidying, backups = self.disk_tasks
+            start_soon("disk syncing", syncing.run)
+            start_soon("disk tidying", tidying.run)
+            start_soon("backups", backups.run)
+        if self.certificates is not None:
+            start_soon("certificates", self.certificates.run)
+            start_soon("client handshakes", self.handshakes.run)
+            start_soon("peer handshakes", self.peer_handshakes.run)
+        await start("hinted handoff", self._hand_off_hints)
+        if self.engine.read_repair is not None:
+            await start("read repair", partial(self._repair_reads, self.engine.read_repair))
+        await start("peer listener", self.listeners.serve_peers)
+        await start("gossip", self.gossip.run)
+        await start("peer connections", self.supervisors.run)
+        if self.settings.cluster.seeds is not None:
+            await start("seeds", self._ask_seeds)
+        await self.is_normal.wait()
+        await start("client listener", self.listeners.serve_clients)
 
-    def _turn(self, act: Callable[[], None]) -> None:
-        self.hub.turn(act)
+    async def _keep_storage(self, storage: StorageSession, *, task_status: trio.TaskStatus[None]) -> None:
+        """Keep the connection to the storage server. A node cannot serve without it, so its end ends all."""
+        storage.on_lost = self.services.nursery.cancel_scope.cancel
+        await storage.run(task_status=task_status)
 
-    def _hint_task(self, keeper: HintKeeper) -> HintTask:
-        return HintTask(keeper, self.engine.roster.hint_queues, self.hub.turn)
+    async def _pulse(self, *, task_status: trio.TaskStatus[None]) -> None:
+        """Begin to join the cluster, and wake the node for its periodic work."""
+        if self.storage is not None:
+            self.engine.keyspace.clock.observe(self.engine.store.newest)
+        self.hub.turn(lambda: self.engine.set_state(NodeState.JOINING))
+        self.pulse.begin()
+        await self.alarm.run(task_status=task_status)
 
-    async def _stop_early(self, stop: trio.Event, starting: trio.CancelScope) -> None:
-        await stop.wait()
-        starting.cancel()
+    async def _hand_off_hints(self, *, task_status: trio.TaskStatus[None]) -> None:
+        """Let turns deliver hints, and look after their files, until cancelled."""
+        roster = self.engine.roster
+        try:
+            task_status.started()
+            if self.keeper is not None:
+                await HintTask(self.keeper, roster.hint_queues, self.hub.turn).run()
+            await trio.sleep_forever()
+        finally:
+            roster.delivery.is_on = False
+
+    async def _repair_reads(self, repair: ReadRepair, *, task_status: trio.TaskStatus[None]) -> None:
+        """Let turns compare replicas after reads, until cancelled. That ends the comparisons under way."""
+        try:
+            task_status.started()
+            await trio.sleep_forever()
+        finally:
+            self.hub.turn(repair.cancel)
+
+    async def _ask_seeds(self, *, task_status: trio.TaskStatus[None]) -> None:
+        """Ask the seeds for the members, until cancelled."""
+        from trio_dynomite.seeds.asking import Asking
+        from trio_dynomite.seeds.sources import source_of
+
+        assert self.settings.cluster.seeds is not None
+        source = source_of(self.settings.cluster.seeds)
+        asking = Asking(self.caller, self.engine.roster.members, source, self.settings.timeouts.connect)
+        self.engine.roster.members.silent = asking.silent
+        await asking.run(task_status=task_status)
 
     async def _drain(self) -> None:
-        """Take no more, finish what is under way, and say goodbye."""
+        """Take no more, finish what clients wait for, and say goodbye."""
         self.admin.is_stopping = True
-        self.listeners.close_clients()
+        await self.services.stop("client listener")
+        await self.services.stop("read repair")
         with trio.move_on_after(self.settings.timeouts.stop) as limit:  # the last snapshot follows anyway
             await drain(self.engine, self.hub.turn)
         if limit.cancelled_caught:
@@ -378,7 +376,7 @@ class NodeProcess:
             "gc_pauses": lambda: pauses.count,
             "gc_pause_ms_max": lambda: round(pauses.ms_max, 2),
             "gc_pause_ms_total": lambda: round(pauses.ms_total, 2),
-            **(self.service.statistics() if self.service is not None else {}),
+            **(self.storage.statistics() if self.storage is not None else {}),
             **self.gossip_view.facts(),
             **(self._tls_facts(self.certificates) if self.certificates is not None else {}),
         }

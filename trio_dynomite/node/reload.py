@@ -89,7 +89,7 @@ class Reload:
             return
         lost = rewrite.without_setting(node.server, self._at_start)
         if edits:
-            node.services.start_soon(self._write, node, file, edits, lost, done)
+            node.services.nursery.start_soon(self._write, node, file, edits, lost, done)
         else:
             done(_reply(lost, {}))
 

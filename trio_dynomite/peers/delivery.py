@@ -36,6 +36,8 @@ class Delivery:
     """Delivers the hints of one node."""
 
     roster: Roster
+    is_on: bool = True
+    """While it is off, hints are kept and expire, but none is sent."""
     sent_bytes: int = 0
     yielded: int = 0
     """How often hints have waited for live traffic."""
@@ -80,6 +82,8 @@ class Delivery:
     def _may_send(self, peer: Peer) -> bool:
         assert peer.link is not None
         state = self.roster.own.state
+        if not self.is_on:
+            return False
         if state.is_warming or self.roster.turn.mono_s < self._next_s:
             return False  # this node may lack the records itself
         if state is NodeState.STANDBY and peer.hints.is_logged:

@@ -72,9 +72,9 @@ class Rhythm:
         peers = roster.peers.values()
         if roster.own.state is not NodeState.NORMAL or not roster.own.has_all_data:
             return 0.0
-        if any(
-            [p.is_open and (p.hints or (p.is_serving and p.has_same_ring and not p.synced)) for p in peers]
-        ):
+        if roster.delivery.is_on and any([p.is_open and p.hints for p in peers]):
+            return 0.0
+        if any([p.is_open and p.is_serving and p.has_same_ring and not p.synced for p in peers]):
             return 0.0
         if not peers and not roster.strangers:
             return inf

@@ -42,8 +42,6 @@ class Saver:
     """The error of the last one."""
     slice_ms_max: float = 0.0
     """The longest time for which a copy blocked the node."""
-    scope: trio.CancelScope = field(factory=trio.CancelScope)
-    """Cancels only this task."""
     _wanted: trio.Event = field(factory=trio.Event)
     _callbacks: list[OnSaved] = field(factory=list)
 
@@ -53,12 +51,11 @@ class Saver:
 
     async def run(self) -> None:
         """Make copies when they are due or requested, until cancelled."""
-        with self.scope:
-            while True:
-                with trio.move_on_after(self.every_s):
-                    await self._wanted.wait()
-                self._wanted = trio.Event()
-                await self.take()
+        while True:
+            with trio.move_on_after(self.every_s):
+                await self._wanted.wait()
+            self._wanted = trio.Event()
+            await self.take()
 
     def want(self, on_saved: OnSaved = lambda failure: None) -> None:
         """Request a copy."""

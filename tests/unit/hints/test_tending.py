@@ -117,6 +117,6 @@ async def test_it_can_be_ended_alone(tmp_path: Path) -> None:
     async with trio.open_nursery() as nursery:
         nursery.start_soon(subject.task.run)
         await trio.sleep(2 * EVERY_S)
-        subject.task.scope.cancel()
+        nursery.cancel_scope.cancel()
     subject.miss(b"a")
     assert Subject(tmp_path).pending() == [b"a"], "turns go on writing"

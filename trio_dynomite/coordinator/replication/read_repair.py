@@ -7,11 +7,13 @@ Source: Dynamo, 5.4; Cassandra's `dclocal_read_repair_chance`.
 
 from __future__ import annotations
 
+from functools import partial
 from typing import TYPE_CHECKING
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
+from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.model import Level
 from trio_dynomite.peers.peer import Peer
 
@@ -32,22 +34,35 @@ class ReadRepair:
     chance: float
     """The probability that a read is compared."""
     compared: int = 0
-    under_way: int = 0
+    is_on: bool = True
+    _comparisons: dict[int, Background] = field(factory=dict)
+    """Those under way, by their numbers."""
+
+    @property
+    def under_way(self) -> int:
+        """The number of comparisons that have not ended."""
+        return len(self._comparisons)
 
     def sample(self, route: Route, row: Row, args: list[bytes]) -> None:
         """Compare the replicas of the keys that this command reads, if chance says so."""
-        if self.rng.random() >= self.chance or self.under_way >= UNDER_WAY_MAX:
+        if not self.is_on or self.rng.random() >= self.chance or self.under_way >= UNDER_WAY_MAX:
             return
         keys = row.keys(args)
         peers = [peer for peer in route.copies if peer.is_serving]
         if keys and peers and self.comparing.load.over_limit() is None:
             self.compared += 1
-            self.under_way += 1
-            Background(self.comparing, route, Level.DC_ONE, keys).begin(self, peers)
+            comparison = Background(self.comparing, route, Level.DC_ONE, keys)
+            self._comparisons[self.compared] = comparison
+            comparison.begin(ReplyTo(partial(self._ended, self.compared)), peers)
 
-    def done(self, reply: bytes) -> None:
-        """Count a comparison that has ended."""
-        self.under_way -= 1
+    def _ended(self, number: int, reply: bytes) -> None:
+        del self._comparisons[number]
+
+    def cancel(self) -> None:
+        """End the comparisons under way, and begin no more. Late answers of replicas are ignored."""
+        self.is_on = False
+        for comparison in list(self._comparisons.values()):
+            comparison.expire()
 
 
 @define(eq=False)

@@ -33,23 +33,20 @@ class Syncing:
     store: RocksStore
     turn: Callable[[Callable[[], None]], object]
     """Runs a function in a turn of the hub."""
-    scope: trio.CancelScope = field(factory=trio.CancelScope)
-    """Cancels only this task."""
     _wanted: trio.Event = field(factory=trio.Event)
 
     async def run(self) -> None:
         """Sync when it is due, until cancelled."""
         durability = self.store.disk.tuning.durability
-        with self.scope:
-            if durability == NEVER:
-                return
-            if durability == ALWAYS:
-                self.store.on_commit = self.wake
-                self.wake()
-                await self._always()
-            while True:
-                await trio.sleep(_SECOND)
-                await self._sync()
+        if durability == NEVER:
+            return
+        if durability == ALWAYS:
+            self.store.on_commit = self.wake
+            self.wake()
+            await self._always()
+        while True:
+            await trio.sleep(_SECOND)
+            await self._sync()
 
     def wake(self) -> None:
         """Sync soon: something was committed."""

@@ -7,7 +7,7 @@ flushed, or has lost a large collection, may have no writes there for a long tim
 from __future__ import annotations
 
 import trio
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.storage.rocksdb.disk import Disk
 
@@ -23,15 +23,12 @@ class Tidying:
     disk: Disk
     ranges: int = 0
     """Number of ranges that were compacted."""
-    scope: trio.CancelScope = field(factory=trio.CancelScope)
-    """Cancels only this task."""
 
     async def run(self) -> None:
         """Compact deleted ranges, until cancelled."""
-        with self.scope:
-            while True:
-                await trio.sleep(_EVERY_S)
-                await self.tidy()
+        while True:
+            await trio.sleep(_EVERY_S)
+            await self.tidy()
 
     async def tidy(self) -> None:
         """Compact what was deleted so far."""
