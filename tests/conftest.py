@@ -77,7 +77,7 @@ def hold_ports() -> Iterator[HoldPorts]:
 
 @pytest.fixture
 def few_slots() -> Iterator[None]:
-    """Stores have 64 slots instead of 16384, and no native core, which knows no other number.
+    """Stores have 64 slots instead of 16384.
 
     To make a store with all of them takes longer than most tests."""
     with small_ring():

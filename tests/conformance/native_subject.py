@@ -2,128 +2,119 @@
 without."""
 
 import socket
-import time
+from contextlib import suppress
 from random import Random
 from typing import Any
 
 from attrs import define, field
 
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.config.settings import Cluster, Settings
+from trio_dynomite.config.settings import Cluster, Limits, Settings
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.record import DIGEST_MASK
-from trio_dynomite.data.stamp import HybridClock
+from trio_dynomite.hints.queue import HintQueue
 from trio_dynomite.hub.channel import Channel
 from trio_dynomite.hub.hub import Hub
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.node.engine_factory import build_engine
-from trio_dynomite.protocol.requests import Limits
-from trio_dynomite.server.native import native_server
+from trio_dynomite.model import NodeState
+from trio_dynomite.node.raw import assemble
+from trio_dynomite.node.sockets import make_hub, open_client
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
 
 NOW_MS = 1_700_000_000_123
-FUTURE = (1 << 42) << 48
-"""Stamps follow this one, whatever the time is: two nodes that do the same give the same."""
-
-
-def read_clock() -> tuple[int, float]:
-    return time.time_ns() // 1_000_000, time.monotonic()
 
 
 @define
-class StillClock(HybridClock):
-    """One whose stamps do not go on with the time when they are ahead of it."""
+class Hints:
+    """A queue of hints that keeps the effects."""
 
-    def advance(self, now_ms: int, stamp_ms: int = 0, mono_ms: int = 0) -> None:
-        super().advance(now_ms, stamp_ms)
+    queue: HintQueue
+    effects: list[list[Any]] = field(factory=list)
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self.queue, name)
+
+    def __len__(self) -> int:
+        return 0
+
+    def append(self, origin: int, effects: Any) -> None:
+        self.effects += [effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS)]
 
 
 @define(eq=False)
 class NativeSubject:
-    """Node n1, which leads everything; the replica of another rack is away, and is owed all effects."""
+    """Node n1, the primary of all keys. The replica of another rack is down. Time passes only on request."""
 
     is_native: bool
+    partitioner: str = "slots"
+    limits: Limits = field(factory=Limits)
+    passed_ms: int = 0
     hub: Hub = field(init=False)
     server: Server = field(init=False)
     wires: list[socket.socket] = field(factory=list)
-    effects: list[Any] = field(factory=list)
-    """What its replica would have been told, deadlines in whole minutes."""
+    _hints: Hints = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         nodes = tuple(
             NodeSettings(name=f"n{at}", rack=f"r{at}", client_port=at, peer_port=10 + at, admin_port=20 + at)
             for at in (1, 2)
         )
-        settings = Settings(cluster=Cluster(), nodes=nodes)
         make_store = NativeStore if self.is_native else MemoryStore
-        engine = build_engine(
-            settings,
+        raw = assemble(
+            Settings(cluster=Cluster(partitioner=self.partitioner), limits=self.limits, nodes=nodes),
             "n1",
-            NOW_MS,
-            lambda event, **facts: None,
-            Random(1),
-            lambda partitioner: make_store(partitioner.slot),
+            self._read_clocks(),
+            run_id="ab" * 20,
+            rng=Random(1),
+            log=lambda event, **facts: None,
+            make_store=lambda partitioner: make_store(partitioner.slot),
         )
-        engine.keyspace.clock = StillClock(engine.node.id)
-        self.hub = Hub(lambda: engine.begin(*read_clock()), self._end, on_error=self._fail)
-        self.server = Server(engine, settings, Limits(), "ab" * 20, NOW_MS, Level.DC_ONE, Level.DC_ONE)
-        if self.is_native:
-            self.server.native = native = native_server(self.server, self.hub.begin)
-            assert native is not None
-            self.hub.quick, self.hub.after = native.core, native.ended
-        self.hub.turn(lambda: engine.set_state(NodeState.NORMAL))
-        engine.keyspace.clock.last = FUTURE | engine.node.id
+        self.server, self.hub = raw.server, make_hub(raw, self._fail, self._read_clocks)
+        assert (self.server.native is not None) is self.is_native
+        self.hub.turn(lambda: raw.engine.set_state(NodeState.NORMAL))
+        peer = raw.engine.roster.peers["n2"]
+        peer.hints = self._hints = Hints(peer.hints)
+
+    @property
+    def effects(self) -> list[list[Any]]:
+        """What its replica would have been sent, in order for each slot."""
+        return sorted(self._hints.effects, key=lambda effect: effect[1])
+
+    def _read_clocks(self) -> tuple[int, float]:
+        return NOW_MS + self.passed_ms, 100 + self.passed_ms / 1000
 
     def _fail(self, error: Exception) -> None:
         raise error
-
-    def _end(self) -> None:
-        engine = self.server.engine
-        if self.server.native is not None:
-            self.server.native.collect(self.hub.read)
-        for route in engine.table.routes:
-            effects = list(route.batch.effects)
-            effects[5::FIELDS] = [expires_ms // 60_000 for expires_ms in effects[5::FIELDS]]
-            self.effects += effects
-        engine.end()
-        self.server.end()
 
     def connect(self) -> socket.socket:
         """A client."""
         ours, theirs = socket.socketpair()
         theirs.settimeout(10)
         channel = Channel(self.hub, ours)
-        session = self.server.open_session(channel, "test:1", "test:2")
-        channel.open(session)
-        if self.server.native is not None:
-            self.server.native.serve(session, channel)
+        open_client(self.hub, self.server.open_session(channel, "test:1", "test:2"), channel, channel)
         self.wires.append(theirs)
         return theirs
 
     def turns(self) -> None:
         """Turns until nothing is left to do."""
-        while self.hub.turn() or self.server.engine.turn.has_more:
+        while self.hub.turn() or self.hub.has_more():
             pass
 
     def records(self) -> dict[bytes, Any]:
-        """Every key and its record, the deadline in whole minutes, for the clock goes on."""
-        return {
-            key: (*record[:3], record[3] // 60_000, record[4])
-            for records in self.server.engine.keyspace.store.records
-            for key, record in records.items()
-        }
+        """Every key and its record."""
+        return {key: record for slot in self.server.engine.store.records for key, record in slot.items()}
 
     def numbers(self) -> list[tuple[int, int]]:
         """The digest sum of each slot that has one, and its dead."""
         store = self.server.engine.keyspace.store
         return [(at, total & DIGEST_MASK, store.dead[at]) for at, total in enumerate(store.sums) if total]
 
-    def counts(self) -> tuple[int, int, int]:
-        """Keys that were read and found, and that were not there; keys that expire."""
+    def counts(self) -> tuple[int, int, int, int]:
+        """Commands; keys that were read and found, and that were not there; keys that expire."""
         self.server.catch_up()
         keyspace = self.server.engine.keyspace
-        return keyspace.hits, keyspace.misses, keyspace.store.expiring([(0, 16383)], NOW_MS)[0]
+        expiring = keyspace.store.expiring([(0, len(keyspace.store.records) - 1)], NOW_MS)[0]
+        return self.server.commands, keyspace.hits, keyspace.misses, expiring
 
     def joint_digest(self) -> int:
         """Of all keys that are known, and one that is not."""
@@ -142,11 +133,25 @@ def encoded(request: tuple[bytes, ...]) -> bytes:
 def replies(subject: NativeSubject, wire: socket.socket, pieces: list[bytes]) -> bytes:
     """What a client is answered that sends one piece after the other."""
     for piece in pieces:
-        wire.sendall(piece)
+        with suppress(BrokenPipeError):  # the node has hung up
+            wire.sendall(piece)
         subject.turns()
-    wire.sendall(b"*2\r\n$4\r\nECHO\r\n$4\r\nend!\r\n")
-    subject.turns()
+    return heard(wire)
+
+
+def heard(wire: socket.socket) -> bytes:
+    """What a client was sent since the last call."""
     said = b""
-    while not said.endswith(b"$4\r\nend!\r\n"):
-        said += wire.recv(1 << 20)
+    wire.setblocking(False)
+    try:
+        while piece := wire.recv(1 << 20):
+            said += piece
+    except (BlockingIOError, ConnectionResetError):
+        pass
+    wire.settimeout(10)
     return said
+
+
+def asked(subject: NativeSubject, wire: socket.socket, *requests: str) -> bytes:
+    """The replies to requests of words, each in its own piece."""
+    return replies(subject, wire, [encoded(tuple(request.encode().split())) for request in requests])

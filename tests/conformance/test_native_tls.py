@@ -13,6 +13,7 @@ from tests.conformance.native_subject import NativeSubject
 from trio_dynomite.hub.channel import Channel
 from trio_dynomite.hub.tls import TlsPipe
 from trio_dynomite.native import why_missing
+from trio_dynomite.node.sockets import open_client
 
 if why_missing():
     pytest.skip(f"there is no native core: {why_missing()}", allow_module_level=True)
@@ -99,12 +100,10 @@ def secure(subject: NativeSubject, authority: trustme.CA, *, is_direct: bool) ->
             client.incoming.write(theirs.recv(1 << 16))
         except BlockingIOError:
             pass
-    channel.tls = pipe
-    assert subject.server.native is not None
-    subject.server.native.serve(session, channel)
-    assert session.client is not None
-    session.client.tls = Tls(tls, incoming, outgoing, is_direct)
-    assert session.client.tls.is_direct is is_direct
+    open_client(subject.hub, session, pipe, channel)
+    native = Tls(tls, incoming, outgoing, is_direct)
+    assert native.is_direct is is_direct
+    subject.hub.quick.add(channel.fd, session.client, native, channel.write)
     return client
 
 

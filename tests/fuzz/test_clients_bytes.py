@@ -5,7 +5,7 @@ from random import Random
 
 import pytest
 
-from tests.conformance.native_subject import NativeSubject
+from tests.conformance.native_subject import NativeSubject, replies
 from tests.fuzz.spoiling import RUNS, spoil
 from trio_dynomite.native import why_missing
 
@@ -30,19 +30,7 @@ def encoded(request: bytes) -> bytes:
 
 def said(subject: NativeSubject, wire: socket.socket, pieces: list[bytes]) -> bytes:
     """All that the node answers until it hangs up, or has nothing more to say."""
-    answers = b""
-    for piece in pieces:
-        try:
-            wire.sendall(piece)
-        except OSError:  # it has hung up
-            break
-        subject.turns()
-    wire.setblocking(False)
-    try:
-        while data := wire.recv(1 << 20):
-            answers += data
-    except OSError:
-        pass
+    answers = replies(subject, wire, pieces)
     wire.close()
     subject.turns()
     return answers

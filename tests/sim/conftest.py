@@ -5,7 +5,7 @@ import pytest
 
 @pytest.fixture
 def all_slots() -> None:
-    """For tests that want as many slots as clusters have, and the native core."""
+    """For tests that want as many slots as clusters have."""
 
 
 @pytest.fixture(autouse=True)

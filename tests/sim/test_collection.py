@@ -9,7 +9,6 @@ from attrs import define
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import Level
-from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.protocol.calls import RaiseCutoff
 from trio_dynomite.repair.tombstones import TombstoneCollection
 from trio_dynomite.storage.snapshot import load, pieces
@@ -157,15 +156,15 @@ class OldSnapshot:
         store, partitioner = node.engine.keyspace.store, node.engine.table.view.partitioner
         return cls(b"".join(pieces(store, {"partitioner": partitioner.fingerprint})))
 
-    def open_store(self, partitioner: Partitioner) -> Store:
-        store = in_memory(partitioner)
+    def open_store(self, make: Any, partitioner: Partitioner) -> Store:
+        store = make(partitioner)
         load(BytesIO(self.data).read, store, partitioner.fingerprint)
         return store
 
     def attach(self, engine: Engine, log: Any) -> None:
         """It holds no hints."""
 
-    def commit(self, now_s: float) -> None:
+    def work(self, now_s: float) -> None:
         """Nothing is written to it."""
 
 

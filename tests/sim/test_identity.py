@@ -150,7 +150,7 @@ def test_the_second_of_two_nodes_with_one_name_is_told_to_end(racks: int) -> Non
         simulation.run_for(0.02)
 
     assert len(told) == 1
-    assert told[0].startswith(f"another node '{B}' is connected, from 127.0.0.1 port 1, and runs")
+    assert told[0].startswith(f"another node '{B}' is connected, from {B} port 1, and runs")
     assert second.engine.own.state is NodeState.JOINING
     assert replies == [b"+OK\r\n"] * 100
 

@@ -261,7 +261,7 @@ def test_nodes_that_announce_nothing_are_spoken_to_as_before(
         engine.own.abilities = 0 if name in old else engine.own.abilities
         return engine
 
-    monkeypatch.setattr("trio_dynomite.testing.sim_node.build_engine", build)
+    monkeypatch.setattr("trio_dynomite.node.raw.build_engine", build)
     simulation = Simulation(layout([1, 1, 1]), 1)
     simulation.start()
     keys = [b"k%d" % number for number in range(30)]

@@ -5,6 +5,7 @@ from itertools import pairwise
 
 import pytest
 
+from trio_dynomite.coordinator.pulse import BEAT_S
 from trio_dynomite.model import Level
 from trio_dynomite.peers.link import Link
 from trio_dynomite.testing.layouts import layout
@@ -49,7 +50,7 @@ def test_idle_nodes_keep_their_heartbeats_and_keep_step(monkeypatch: pytest.Monk
     assert len(asked_s) == 6
     for times in asked_s.values():
         pauses = [later - earlier for earlier, later in pairwise(times)]
-        assert max(pauses) <= HEARTBEAT_S + 0.01
+        assert max(pauses) <= HEARTBEAT_S + BEAT_S  # a beat for gossip may just have been
     all_times = sorted(time for times in asked_s.values() for time in times)
     moments = 1 + sum(later - earlier > 0.02 for earlier, later in pairwise(all_times))
     assert moments <= 20.0 / HEARTBEAT_S * 1.1

@@ -99,7 +99,7 @@ class SimulatedCluster:
         """Start all nodes, each in its own rack."""
         plain = layout([1] * len(self.addresses), partitioner=self.partitioner)
         nodes = [
-            evolve(node, name=f"node{number}", host=host, client_port=port)
+            evolve(node, name=f"node{number}", host=host, client_port=port, peer_port=number)
             for number, (node, (host, port)) in enumerate(zip(plain.nodes, self.addresses, strict=True), 1)
         ]
         self._settings = evolve(plain, nodes=tuple(nodes))

@@ -148,13 +148,17 @@ class Engine:
 
     def begin(self, now_ms: int, mono_s: float) -> None:
         """Begin a turn at this wall-clock and monotonic time."""
+        self.set_time(now_ms, mono_s)
+        self.turn.run_waiting()
+
+    def set_time(self, now_ms: int, mono_s: float) -> None:
+        """Move the clocks on, and check whether this node is still primary. No request runs."""
         lapse_s, leap_ms = self.turn.begin(now_ms, mono_s)
         if leap_ms > LEAP_MS:
             self.roster.clock_leapt()
         elif lapse_s > LAPSE_S:
             self.roster.check_leases()
         self.roster.advance_clock()
-        self.turn.run_waiting()
 
     def end(self) -> None:
         """End the turn: write to storage and send what was collected."""

@@ -20,6 +20,8 @@ COUNTER_BITS = 16
 TICK = 1 << NODE_BITS
 NODE_MASK = TICK - 1
 STAMP_BYTES = 12
+CLOCKS_MS = 5_000
+"""The clocks of nodes that serve differ by less."""
 _HEARD_MAX = 1 << 95
 """Half of all stamps, up to the year 6429. No stamp follows the last one: no peer may bring a clock there."""
 _PARTS = 16
@@ -40,6 +42,9 @@ class HybridClock:
     """How far the time of stamps is ahead of the wall clock."""
     _mono_ms: int = 0
     """Monotonic time of the last turn."""
+    _paced: int = 0
+    """The newest stamp at that time, or heard of since. A lead grows from here, not from `last`, which the
+    native core may have moved on with the time already."""
     _remainder: int = 0
     """The fraction of a millisecond that stamps have not lost yet."""
 
@@ -58,7 +63,8 @@ class HybridClock:
             self.last = base
         elif 0 < passed_ms < mono_ms:  # else it is the first time
             grown_ms, self._remainder = divmod(self._remainder + passed_ms * (_PARTS - 1), _PARTS)
-            self.last += grown_ms << (COUNTER_BITS + NODE_BITS)
+            self.last = max(self.last, self._paced + (grown_ms << (COUNTER_BITS + NODE_BITS)))
+        self._paced = self.last
 
     def next(self) -> int:
         """Return a new stamp, newer than all that this node gave or saw."""
@@ -68,7 +74,7 @@ class HybridClock:
     def observe(self, stamp: int) -> None:
         """Make all later stamps newer than another node's `stamp`."""
         if stamp > self.last:
-            self.last = (stamp & ~NODE_MASK) | self.node
+            self.last = self._paced = (stamp & ~NODE_MASK) | self.node
 
     def hear(self, stamp: int) -> None:
         """As `observe`, of what a peer says. Raises ValueError at a stamp that no clock can have given."""

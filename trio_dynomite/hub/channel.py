@@ -19,7 +19,6 @@ from trio_dynomite.protocol.pipe import Handler
 
 if TYPE_CHECKING:
     from trio_dynomite.hub.hub import Hub
-    from trio_dynomite.hub.tls import TlsPipe
 
 _READ_BYTES = 1 << 16
 _JOIN_BYTES = 1 << 20
@@ -35,11 +34,11 @@ _view = memoryview(_buffer)
 class Client(Protocol):
     """A client as the native core knows it."""
 
-    is_free: bool
-    """Whether the core may read from it."""
+    def has_work(self) -> bool:
+        """Whether the core has requests or replies of it."""
 
-    def take(self) -> tuple[bytes, bytes, bytes] | None:
-        """Return what the core leaves to Python: unsent bytes, unsent replies, and unread requests."""
+    def keep(self, data: bytes) -> None:
+        """Keep bytes behind those. Reading is resumed when the core is done."""
 
 
 @define
@@ -77,8 +76,6 @@ class Channel:
     """See `PeerPipe`."""
     client: Client | None = None
     """The client for the native core, if that may serve it."""
-    tls: TlsPipe | None = None
-    """The TLS layer on top of it, if there is one."""
     is_closed: bool = False
     _closing: bool = False
 
@@ -103,8 +100,7 @@ class Channel:
                 self.close("connection lost")
 
     def _read(self) -> None:
-        if self.client is not None and (left := self.client.take()) is not None:
-            self._go_on(*left)
+        if self.client is not None and self.waits_for_core():
             return
         try:
             size = self.sock.recv_into(_buffer)
@@ -119,17 +115,13 @@ class Channel:
         else:
             self.close("closed by the other side")
 
-    def _go_on(self, unsent: bytes, replies: bytes, requests: bytes) -> None:
-        """Continue where the native core has stopped."""
-        if unsent:
-            self.write(unsent)
-        if self.tls is not None:
-            self.tls.go_on(replies, requests)
-            return
-        if replies:
-            self.write(replies)
-        if requests:
-            self.handler.received(requests)
+    def waits_for_core(self) -> bool:
+        """Pause reading if the native core has work of this client, which the connection's end would drop."""
+        if self.client is None or not self.client.has_work():
+            return False
+        self.client.keep(b"")
+        self.hold(True)
+        return True
 
     def write(self, data: bytes) -> None:
         """Send `data` when the turn ends."""
@@ -179,8 +171,6 @@ class Channel:
             self._pending = memoryview(data)[sent:] if sent < len(data) else None
 
     def _watch(self) -> None:
-        if self.client is not None:
-            self.client.is_free = False
         unsent = self.unsent
         wanted = (not self._held and unsent <= self.output_max, self._pending is not None)
         if wanted != self._watched:

@@ -37,13 +37,13 @@ class Flushable(Protocol):
 
 
 class Quick(Protocol):
-    """The native core, which serves simple requests before a turn begins."""
+    """The loop around the native core, which serves simple requests before a turn begins."""
 
     def wait(self, epoll: int, wait_ms: int, once: bool) -> list[tuple[int, int]] | None:
         """Wait for sockets and serve some. Returns the others, or None if none was ready."""
 
-    def flush(self) -> list[tuple[int, bytes]]:
-        """Send the replies. Returns the unsent bytes by socket."""
+    def flush(self) -> None:
+        """Send the core's replies, or write them to their channels."""
 
     def remove(self, fd: int) -> None:
         """Stop serving a socket."""
@@ -144,16 +144,9 @@ class Hub:
             return self._poller.poll(wait_s, 1024) or None
         return self.quick.wait(self._poller.fileno(), int(wait_s * 1000), once)
 
-    def read(self, fd: int) -> None:
-        """Continue with a socket whose requests had to wait."""
-        channel = self._channels.get(fd)
-        if channel is not None:
-            channel.on_ready(poller.IN)
-
     def _flush_quick(self) -> None:
         if self.quick is not None:
-            for fd, unsent in self.quick.flush():
-                self._channels[fd].write(unsent)  # type: ignore[attr-defined]
+            self.quick.flush()
 
     def _flush(self) -> None:
         self._flush_quick()

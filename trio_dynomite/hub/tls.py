@@ -60,7 +60,7 @@ class TlsPipe:
         """Start reading; `handler` gets the decrypted bytes."""
         self.handler = handler
         if self.is_secure:
-            self.channel.handler = self.channel.tls = self
+            self.channel.handler = self
             self._read()
         else:
             self.channel.open(self)
@@ -81,12 +81,8 @@ class TlsPipe:
         if self.is_secure and not self.is_closed:
             self._read()
 
-    def go_on(self, replies: bytes, requests: bytes) -> None:
-        """Continue where the native core has stopped, with data that it has decrypted."""
-        if replies:
-            self.write(replies)
-        if requests:
-            self.handler.received(requests)
+    def read_on(self) -> None:
+        """Handle what the native core has left in the buffers, such as the end of the connection."""
         if not self.is_closed:
             self._read()
 
@@ -100,7 +96,6 @@ class TlsPipe:
         self._out.clear()
         handler = self.handler
         del self.handler  # breaks the reference cycle
-        self.channel.tls = None
         handler.closed(reason)
 
     def _agree(self) -> None:
@@ -132,7 +127,7 @@ class TlsPipe:
         self._pass_on()  # TLS messages, for example after a key update
         if pieces:
             self.handler.received(pieces[0] if len(pieces) == 1 else b"".join(pieces))
-        if ended and not self.is_closed:
+        if ended and not self.is_closed and not self.channel.waits_for_core():
             self._fail(ended)
 
     # Called by the handler

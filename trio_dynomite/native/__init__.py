@@ -30,7 +30,7 @@ def why_missing() -> str | None:
     if os.environ.get(VARIABLE) == "0":
         return f"{VARIABLE}=0"
     try:
-        import_module("trio_dynomite.native.turn")
+        import_module("trio_dynomite.native.poll")
     except ImportError as error:
         reason = Path(__file__).with_name("missing.txt")  # written by hatch_build.py
         return reason.read_text("utf-8").strip() if reason.exists() else f"it is not compiled ({error})"

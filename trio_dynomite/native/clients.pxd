@@ -6,11 +6,12 @@ from libc.stdint cimport int64_t, uint64_t
 from trio_dynomite.native.buffers cimport Buffer
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.packed cimport PackedList
-from trio_dynomite.native.tls cimport Tls
+from trio_dynomite.native.requests cimport Request
 
 cdef enum:
     LEVELS = 4
     PARTS_MAX = 64
+    LONG_BYTES = 1 << 20  # with more replies, a client's next requests wait, so that others are served
 
 cdef class Route:
     cdef bint is_away
@@ -20,6 +21,7 @@ cdef class Route:
     cdef object owner
     cdef Effects effects  # those of the batch for the next write; None if unknown
     cdef bint is_dirty  # there are unsent writes
+    cdef list bundles  # those that wait for the acknowledgements of that batch
 
 cdef enum Wait:  # the reasons for which a part waits; a number above 0 is that of the missing acknowledgements
     AWAY = -1  # another node executes the requests
@@ -43,6 +45,7 @@ cdef class Division:
     cdef int write(self, Buffer* out) except -1
 
 cdef class Bundle:
+    cdef object core
     cdef readonly object route
     cdef readonly int need
     cdef int read_level, write_level, resp  # those of its clients
@@ -52,20 +55,30 @@ cdef class Bundle:
     cdef bint takes(self, Route route, int need, Client client) noexcept
     cdef int add(self, Client client, int part) except -1
 
+cdef class Rights:
+    cdef list grants
+    cdef bint allow(self, int command, Request* request, int last, int step) except -1
+
 cdef class Client:
-    cdef readonly int fd
     cdef readonly object session
-    cdef bint _is_free
+    cdef public object resume  # called when Python is to go on with the bytes that were kept
+    cdef int fd  # of its socket in the loop; -1 if there is none
+    cdef public bint is_free  # Python has no requests and no unsent output of it, so the loop may use its socket
     cdef public int resp, read_level, write_level
     cdef public bytes prefix  # of the names in its database; None for database 0
+    cdef public Rights rights  # None if its user may do everything
     cdef Buffer out
-    cdef bint is_stuck  # `out` has bytes that the socket did not accept
-    cdef public Tls tls  # None without TLS
-    cdef bytes rest
+    cdef bytes rest  # what it has sent behind the requests that the core has taken
+    cdef readonly bint is_declined  # `rest` begins with a request that the core cannot run
+    cdef list resumed  # the core's
     cdef Division division
-    cdef bint is_barred  # Python wants to serve the client as soon as no request waits
-    cdef bint is_muted  # the client has sent more requests, which are not read yet
-    cdef int64_t asked_ns  # when the requests of its division were read, and their number
+    cdef readonly bint is_closed
+    cdef int64_t asked_ns  # when its last requests were read, and the number of those without a reply
     cdef int asked
     cdef uint64_t requests
     cdef int last
+    cpdef bint has_work(self) noexcept
+    cpdef keep(self, bytes data)
+    cpdef hand_over(self)
+    cdef int write_replies(self) except -1
+    cdef void clear(self) noexcept

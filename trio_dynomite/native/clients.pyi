@@ -1,8 +1,9 @@
 """The classes of `clients.pyx` that Python code uses."""
 
+from collections.abc import Callable, Sequence
+
 from trio_dynomite.coordinator.routing import routes
 from trio_dynomite.native.packed import PackedList
-from trio_dynomite.native.tls import Tls
 from trio_dynomite.server.session import Session
 
 class Route:
@@ -20,14 +21,24 @@ class Bundle:
 
     def each(self) -> list[tuple[Client, int, list[list[bytes]]]]: ...
 
+class Rights:
+    def __init__(self, grants: Sequence[Sequence[object]]) -> None: ...
+
 class Client:
-    is_free: bool
     session: Session
+    resume: Callable[[], None]
+    is_free: bool
+    is_declined: bool
+    is_closed: bool
     resp: int
     read_level: int
     write_level: int
     prefix: bytes | None
-    tls: Tls | None
+    rights: Rights | None
 
-    def __init__(self, fd: int, session: Session) -> None: ...
-    def take(self) -> tuple[bytes, bytes, bytes] | None: ...
+    def __init__(self, session: Session, resumed: list[Client]) -> None: ...
+    def has_work(self) -> bool: ...
+    def keep(self, data: bytes) -> None: ...
+    def take_rest(self) -> bytes | None: ...
+    def hand_over(self) -> None: ...
+    def close(self) -> None: ...

@@ -1,16 +1,19 @@
 """Clients, the routes of their keys, and requests that wait for other nodes.
 
 The core answers all requests of one read from a client's socket together. If some of them must wait, the
-client has a `Division`. It has one part for each combination of route and reason to wait. In each turn, the
-parts of all clients with the same route and reason form a `Bundle` (`coordinator/forwarding/bundles.py`).
+client has a `Division`. It has one part for each combination of route and reason to wait. The parts of all
+clients with the same route and reason form a `Bundle`. It waits with a batch for acknowledgements, or is sent
+at the end of the turn (`coordinator/forwarding/bundles.py`).
 """
 
 cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport uint8_t
+from libc.string cimport memcmp
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, as_bytes, read_bytes, release
 from trio_dynomite.native.packed cimport PackedList
+from trio_dynomite.native.requests cimport Request
 
 
 @cython.final
@@ -19,7 +22,7 @@ cdef class Route:
     date."""
 
     def __init__(self, owner) -> None:
-        self.owner = owner
+        self.owner, self.bundles = owner, []
         self.set(False, False, [-1] * LEVELS, [-1] * LEVELS)
 
     def set(self, bint is_alone, bint is_away, list asks, list acks) -> None:
@@ -36,6 +39,7 @@ cdef class Route:
     def sent(self) -> None:
         """Take note that the batch was sent, so that the next write goes into a new one."""
         self.effects, self.is_dirty = None, False
+        self.bundles.clear()
 
 
 @cython.final
@@ -84,11 +88,11 @@ cdef class Division:
 
 @cython.final
 cdef class Bundle:
-    """The requests of all clients in one turn that wait on the same route for the same reason."""
+    """The requests of all clients that wait on the same route for the same reason."""
 
-    def __init__(self, route, int need, Client client not None) -> None:
+    def __init__(self, core, route, int need, Client client not None) -> None:
         """`client` is the first one. The others have the same levels and protocol."""
-        self.route, self.need, self.clients, self.requests = route, need, [], PackedList()
+        self.core, self.route, self.need, self.clients, self.requests = core, route, need, [], PackedList()
         self.read_level, self.write_level, self.resp = client.read_level, client.write_level, client.resp
 
     def __dealloc__(self) -> None:
@@ -118,6 +122,10 @@ cdef class Bundle:
         client.division.missing += 1
         return 0
 
+    def done(self, reply) -> None:
+        """Answer the writes that ran here: their batch is acknowledged, or `reply` is the error."""
+        self.core.answer(self, reply)
+
     @property
     def terms(self) -> tuple[int, int, int]:
         """The read level, write level and protocol of its clients."""
@@ -146,35 +154,87 @@ cdef class Bundle:
 
 
 @cython.final
-cdef class Client:
-    """The fields of a client's session that the core needs. The session keeps them up to date."""
+cdef class Rights:
+    """The requests for the core that a user may make in one database (`access/grants.py`)."""
 
-    def __init__(self, int fd, session) -> None:
-        self.fd, self.session, self.last = fd, session, -1
+    def __init__(self, list grants not None) -> None:
+        """`grants` has a list for each of the core's commands."""
+        self.grants = [[(tuple(one.prefixes), one.lets_touch) for one in some] for some in grants]
+
+    cdef bint allow(self, int command, Request* request, int last, int step) except -1:
+        """Whether one grant covers all keys of a request: each `step`th argument, from the first to `last`."""
+        cdef tuple grant
+        cdef int at
+        for grant in <list>self.grants[command]:
+            at = 1
+            while at <= last and _covers(grant, request.args[at], request.sizes[at]):
+                at += step
+            if at > last:
+                return True
+        return False
+
+
+cdef bint _covers(tuple grant, const uint8_t* key, size_t size) except -1:
+    cdef bytes prefix
+    for prefix in <tuple>grant[0]:
+        if <size_t>len(prefix) <= size and not memcmp(<const char*>prefix, key, len(prefix)):
+            return True
+    return grant[1] is not None and grant[1](key[:size])
+
+
+@cython.final
+cdef class Client:
+    """A client's work in the core, and the fields of its session that the core needs."""
+
+    def __init__(self, session, list resumed not None) -> None:
+        """`resumed` is the core's list of clients with which Python has to go on."""
+        self.session, self.resumed, self.fd, self.last = session, resumed, -1, -1
 
     def __dealloc__(self) -> None:
         release(&self.out)
 
-    @property
-    def is_free(self) -> bool:
-        """Whether the core may read from the client's socket. Python sets this; it is false while requests
-        wait."""
-        return self._is_free
+    cpdef bint has_work(self) noexcept:
+        """Whether the core has requests or replies of this client. Its next bytes must wait behind them."""
+        return self.division is not None or self.rest is not None or self.out.size > 0
 
-    @is_free.setter
-    def is_free(self, bint value) -> None:
-        self.is_barred = not value
-        self._is_free = value and self.division is None
+    cpdef keep(self, bytes data):
+        """Keep bytes until all earlier requests have their replies. Then `resume` is called."""
+        self.is_declined = False
+        if self.rest is not None:
+            self.rest += data
+            return
+        self.rest = data
+        if self.division is None:
+            self.resumed.append(self)
 
-    def take(self):
-        """Return what Python must process, or None: (bytes that the socket did not accept, unsent replies,
-        unread requests)."""
-        if self.is_stuck:
-            left = (as_bytes(&self.out), b"", b"")
-            self.out.size, self.is_stuck = 0, False
-            return left
+    def take_rest(self) -> bytes | None:
+        """Return the bytes that were kept, after the earlier replies were given to the session's connection.
+        Return None if there are none, or if they still have to wait."""
         if self.rest is None or self.division is not None:
             return None
-        left = (b"", as_bytes(&self.out), self.rest)
-        self.out.size, self.rest = 0, None
-        return left
+        self.hand_over()
+        rest, self.rest = self.rest, None
+        return rest
+
+    cpdef hand_over(self):
+        """Leave the socket to Python, which is about to write to it. The core's replies go first."""
+        self.is_free = False
+        self.write_replies()
+
+    cdef int write_replies(self) except -1:
+        if self.out.size:
+            replies = as_bytes(&self.out)
+            self.clear()
+            self.session.pipe.write(replies)
+        return 0
+
+    cdef void clear(self) noexcept:
+        """Drop the replies, and free a large buffer."""
+        self.out.size = 0
+        if self.out.room > LONG_BYTES:
+            release(&self.out)
+
+    def close(self) -> None:
+        """Drop all work: the connection has ended."""
+        self.is_closed, self.is_free, self.rest, self.resume = True, False, None, None
+        self.clear()

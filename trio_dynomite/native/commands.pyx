@@ -1,5 +1,6 @@
 """The commands that the core can run. Each function writes its reply to `out` and returns 1. If it cannot
-handle the request, it changes nothing and returns 0.
+handle the request, it changes nothing and returns 0. A command with several keys runs for each of them, and must
+not return 0 for a key that is absent or a string if it writes.
 
 They implement the frequent cases of `commands/strings/`, `commands/keys/` and related modules. To add a
 command, write its function and add a row to the table below. `tests/conformance/test_native.py` compares it
@@ -9,12 +10,14 @@ with the Python code.
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
 from libc.string cimport strlen as length_of
 
+from trio_dynomite.data.stamp import CLOCKS_MS
+
 from trio_dynomite.native.buffers cimport Buffer, add, add_bulk, add_integer, write_number
-from trio_dynomite.native.keyspace cimport Keyspace, is_live, parse_number, total_of
-from trio_dynomite.native.records cimport IS_COUNTED, IS_DATED, IS_OBJECT, Count, Entry, count_of, date_of, value_of
+from trio_dynomite.native.keyspace cimport GENERIC, STRING, Keyspace, is_live, parse_number, total_of
+from trio_dynomite.native.records cimport IS_COUNTED, IS_OBJECT, Count, Entry, count_of, date_of, value_of
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
 
-cdef size_t _LONGEST = 1 << 26  # longer strings need Python, which knows the configured limit
+cdef int64_t _CLOCKS_MS = CLOCKS_MS
 
 
 cdef inline int _find(Keyspace ks, int slot, Request* request, Entry** entry) noexcept:
@@ -34,6 +37,10 @@ cdef inline int _count_read(Keyspace ks, Entry* entry) noexcept nogil:
     else:
         ks.hits += 1
     return 1
+
+
+cdef inline int _event(Keyspace ks, int event_class, str name, Request* request) except -1:
+    return ks.event(event_class, name, request.args[1], request.sizes[1])
 
 
 cdef inline int _add_null(Buffer* out, int resp) except -1:
@@ -187,6 +194,8 @@ cdef int set_(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
         if options.keeps and entry != NULL:
             options.expires_ms = date_of(entry).expires_ms
         _put(ks, slot, request, 2, options.expires_ms)
+        if options.expires_ms and not options.keeps:
+            _event(ks, GENERIC, "expire", request)
         if options.answers_old:
             return 1
     else:
@@ -196,9 +205,8 @@ cdef int set_(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
 
 
 cdef inline int _put(Keyspace ks, int slot, Request* request, int at, int64_t expires_ms) except -1:
-    return ks.put(
-        slot, request.args[1], request.sizes[1], request.args[at], request.sizes[at], expires_ms
-    )
+    ks.put(slot, request.args[1], request.sizes[1], request.args[at], request.sizes[at], expires_ms)
+    return _event(ks, STRING, "set", request)
 
 
 cdef int setnx(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
@@ -216,6 +224,7 @@ cdef int _set_until(Keyspace ks, int slot, Request* request, int64_t unit_ms, Bu
     if not _expires_ms(request.args[2], request.sizes[2], unit_ms, ks.now_ms, ks.now_ms, &expires_ms):
         return 0
     _put(ks, slot, request, 3, expires_ms)
+    _event(ks, GENERIC, "expire", request)
     add(out, b"+OK\r\n", 5)
     return 1
 
@@ -242,8 +251,7 @@ cdef int getdel(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
     if not _find(ks, slot, request, &entry) or not _add_value(entry, out, resp):
         return 0
     _count_read(ks, entry)
-    if entry != NULL:
-        ks.put(slot, request.args[1], request.sizes[1], NULL, 0, 0)
+    _delete(ks, slot, request)
     return 1
 
 
@@ -259,18 +267,28 @@ cdef int getex(Keyspace ks, int slot, Request* request, Buffer* out, int resp) e
         return 0
     _count_read(ks, entry)
     if entry != NULL and (expires_ms or (persists and date_of(entry).expires_ms)):
-        ks.expire(slot, request.args[1], request.sizes[1], entry, expires_ms)
+        _move_expiry(ks, slot, request, entry, expires_ms)
     return 1
 
 
-cdef int delete(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
+cdef int _delete(Keyspace ks, int slot, Request* request) except -1:
+    """Delete a string, and return whether it existed. One that has just expired is deleted, too, since it may
+    still exist by another node's clock."""
     cdef Entry* entry = ks.table.find(slot, request.args[1], request.sizes[1])
     cdef bint is_there = is_live(entry, ks.now_ms)
-    if entry != NULL and (entry.form & IS_OBJECT or (entry.form & IS_DATED and not is_there)):
-        return 0  # a key that has expired here may still exist by another node's clock
-    if is_there:
+    cdef int64_t expires_ms = 0 if entry == NULL else date_of(entry).expires_ms
+    if is_there or (0 < expires_ms <= ks.now_ms and ks.now_ms - expires_ms < _CLOCKS_MS):
         ks.put(slot, request.args[1], request.sizes[1], NULL, 0, 0)
-    add_integer(out, is_there)
+    if is_there:
+        _event(ks, GENERIC, "del", request)
+    return is_there
+
+
+cdef int delete(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
+    cdef Entry* entry
+    if not _find(ks, slot, request, &entry):
+        return 0
+    add_integer(out, _delete(ks, slot, request))
     return 1
 
 
@@ -280,12 +298,13 @@ cdef int append(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
     if not _find(ks, slot, request, &entry):
         return 0
     if entry == NULL:
-        _put(ks, slot, request, 2, 0)
+        ks.put(slot, request.args[1], request.sizes[1], request.args[2], size, 0)
     else:
         size += entry.value_size
-        if entry.form & IS_COUNTED or size > _LONGEST:
+        if entry.form & IS_COUNTED or size > ks.string_max:
             return 0
         ks.patch(slot, request.args[1], request.sizes[1], entry, request.args[2], request.sizes[2])
+    _event(ks, STRING, "append", request)
     add_integer(out, <int64_t>size)
     return 1
 
@@ -294,6 +313,7 @@ cdef int _count(Keyspace ks, int slot, Request* request, int64_t delta, Buffer* 
     cdef int64_t number
     if not ks.count(slot, request.args[1], request.sizes[1], delta, &number):
         return 0
+    _event(ks, STRING, "incrby", request)
     add_integer(out, number)
     return 1
 
@@ -319,6 +339,11 @@ cdef int decrby(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
 
 
 # Expiry times
+
+cdef int _move_expiry(Keyspace ks, int slot, Request* request, Entry* entry, int64_t expires_ms) except -1:
+    ks.expire(slot, request.args[1], request.sizes[1], entry, expires_ms)
+    return _event(ks, GENERIC, "expire" if expires_ms else "persist", request)
+
 
 cdef int _time_left(
     Keyspace ks, int slot, Request* request, int64_t from_ms, int64_t unit_ms, Buffer* out
@@ -354,7 +379,7 @@ cdef int _expire(
     if not _find(ks, slot, request, &entry):
         return 0
     if entry != NULL:
-        ks.expire(slot, request.args[1], request.sizes[1], entry, expires_ms)
+        _move_expiry(ks, slot, request, entry, expires_ms)
     add_integer(out, entry != NULL)
     return 1
 
@@ -382,7 +407,7 @@ cdef int persist(Keyspace ks, int slot, Request* request, Buffer* out, int resp)
         return 0
     has_expiry = entry != NULL and date_of(entry).expires_ms != 0
     if has_expiry:
-        ks.expire(slot, request.args[1], request.sizes[1], entry, 0)
+        _move_expiry(ks, slot, request, entry, 0)
     add_integer(out, has_expiry)
     return 1
 
@@ -425,3 +450,8 @@ cdef int command_of(const uint8_t* name, size_t size) noexcept nogil:
         if _is(name, size, commands[at].name):
             return at
     return -1
+
+
+def names() -> list[bytes]:
+    """Return the names of the commands, in the order of their indexes."""
+    return [commands[at].name for at in range(COMMANDS)]

@@ -1,15 +1,13 @@
-"""Functions of a key's bytes: its slot (CRC-16, as in Redis Cluster), and its weight in the digest sum of the
-slot (XXH3 with 64 bits, https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md).
+"""Functions of a name's bytes: its database, and its weight in the digest sum of its slot (XXH3 with 64 bits,
+https://github.com/Cyan4973/xxHash/blob/dev/doc/xxhash_spec.md).
 
 For long keys, the weight is computed by the package that the Python code uses.
 """
 
-from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
-from libc.string cimport memchr, memcpy
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.string cimport memcpy
 
 import xxhash
-
-
 
 cdef extern from *:
     """
@@ -21,7 +19,6 @@ cdef extern from *:
     uint64_t folded_product(uint64_t a, uint64_t b) noexcept nogil
     uint64_t swapped "__builtin_bswap64"(uint64_t value) noexcept nogil
 
-cdef uint16_t[256] _crc
 _long = xxhash.xxh3_64_intdigest
 
 cdef bytes _secret_bytes = bytes.fromhex(
@@ -41,19 +38,6 @@ cdef uint64_t _PRIME_MX1 = 0x165667919E3779F9
 cdef uint64_t _PRIME_MX2 = 0x9FB21C651E98DF25
 
 
-def _fill_crc() -> None:
-    cdef int at, bit
-    cdef uint32_t value
-    for at in range(256):
-        value = at << 8
-        for bit in range(8):
-            value = (value << 1) ^ 0x1021 if value & 0x8000 else value << 1
-        _crc[at] = <uint16_t>value
-
-
-_fill_crc()
-
-
 cdef size_t mark_size(const uint8_t* name, size_t size) noexcept nogil:
     """Return the length of the database's prefix in a name (`data/databases.py`), or 0 if it has none."""
     cdef size_t at = 4
@@ -64,31 +48,6 @@ cdef size_t mark_size(const uint8_t* name, size_t size) noexcept nogil:
     if at == 4 or at == size or name[at] != c"}" or (name[4] == c"0" and at > 5):
         return 0
     return at + 1
-
-
-cdef int slot_of(const uint8_t* key, size_t size) noexcept nogil:
-    """Return the slot of the key in a name. Only the text between the first `{` and the next `}` counts,
-    if there is any."""
-    cdef const uint8_t* start = <const uint8_t*>memchr(key, c"{", size)
-    cdef const uint8_t* end
-    cdef size_t marked
-    if start == key + 1:
-        marked = mark_size(key, size)
-        if marked:
-            key += marked
-            size -= marked
-            start = <const uint8_t*>memchr(key, c"{", size)
-    if start != NULL:
-        start += 1
-        end = <const uint8_t*>memchr(start, c"}", size - (start - key))
-        if end != NULL and end > start:
-            size = end - start
-            key = start
-    cdef uint16_t crc = 0
-    cdef size_t at
-    for at in range(size):
-        crc = <uint16_t>(crc << 8) ^ _crc[(crc >> 8) ^ key[at]]
-    return crc & 16383
 
 
 cdef inline uint64_t _at(const uint8_t* data) noexcept nogil:
@@ -156,11 +115,6 @@ cdef uint64_t weight_of(const uint8_t* key, size_t size) noexcept:
         value = (<uint64_t>key[0] << 16) | (<uint64_t>key[size >> 1] << 24) | key[size - 1] | (size << 8)
         return _spread_more(value ^ _short_at(_secret) ^ _short_at(_secret + 4))
     return _spread_more(_at(_secret + 56) ^ _at(_secret + 64))
-
-
-def slot(key: bytes) -> int:
-    """Return the slot of a name."""
-    return slot_of(key, len(key))
 
 
 def weight(key: bytes) -> int:

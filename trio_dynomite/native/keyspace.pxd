@@ -6,6 +6,11 @@ from trio_dynomite.native.buffers cimport Packed
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.records cimport Date, Entry, Stamp, Table
 
+cdef enum:  # the classes of key-space events that the core's commands have
+    GENERIC = 1
+    STRING = 2
+    NEW = 4
+
 cdef class Keyspace:
     cdef readonly Table table
     cdef public object calendar
@@ -18,7 +23,18 @@ cdef class Keyspace:
     cdef uint64_t weight
     cdef public uint64_t hits  # the number of reads of existing and of missing keys
     cdef public uint64_t misses
+    cdef size_t string_max
+    cdef list written  # the store's list; None while nobody watches any key
+    cdef dict awaited, tracked, prefixes  # as in `storage/watched.py`
+    cdef bint is_followed
+    cdef int event_classes  # the enabled ones
+    cdef list events  # name, key, name, key… that are not published yet
 
+    cdef int look_at_watchers(self, object store) except -1
+    cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1
+    cdef int note(self, const uint8_t* key, size_t size) except -1
+    cdef int event(self, int event_class, str name, const uint8_t* key, size_t size) except -1
+    cdef uint64_t _stamp(self, const uint8_t* key, size_t size) except 0
     cdef uint64_t digest(self, int slot, const uint8_t* key, size_t size) except? 0
     cdef int put(
         self, int slot, const uint8_t* key, size_t size,

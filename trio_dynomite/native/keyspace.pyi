@@ -8,10 +8,17 @@ from trio_dynomite.native.records import Table
 from trio_dynomite.storage.expiry_index import Calendar
 
 class Keyspace:
+    hits: int
+    misses: int
+
     def __init__(self, table: Table, calendar: Calendar) -> None: ...
     def digest_of(self, slots: list[int], keys: list[bytes]) -> int: ...
     def count_as(self, origin: int) -> None: ...
     def read_effects(self, body: memoryview) -> tuple[int, Effects]: ...
     def join(
-        self, effects: list[Any], origin: int, apply: Callable[[int, int, bytes, int, Any, int], bool]
+        self,
+        effects: list[Any],
+        origin: int,
+        store: object,
+        apply: Callable[[int, int, bytes, int, Any, int], bool],
     ) -> list[bytes]: ...

@@ -22,9 +22,9 @@ from trio_dynomite.native.buffers cimport (
     read_signed, read_unsigned, skip, write_number,
 )
 from trio_dynomite.native.effects cimport Effects, read_effects
-from trio_dynomite.native.keys cimport weight_of
+from trio_dynomite.native.keys cimport mark_size, weight_of
 from trio_dynomite.native.records cimport (
-    HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, SLOTS, Count, Date, Entry, Stamp, Table,
+    HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Table,
     count_of, date_of, digest_of, set_count, set_date, stamp_as_int, stamp_from_int, value_of,
     weight_of_origin,
 )
@@ -99,10 +99,55 @@ cdef class Keyspace:
     def __init__(self, Table table not None, object calendar) -> None:
         self.table = table
         self.calendar = calendar
+        self.events = []
 
     def count_as(self, origin) -> None:
         """Set the origin of this node's counts: a timestamp from the start of this run."""
         self.origin = stamp_from_int(origin)
+
+    # Clients that watch keys
+
+    cdef int look_at_watchers(self, object store) except -1:
+        """Read which keys are watched. Only Python code changes that."""
+        self.written = store.written
+        if self.written is not None:
+            watched = store.watched
+            self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
+            self.is_followed = bool(watched.followers)
+        return 0
+
+    cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1:
+        """Whether a blocked command waits for a key."""
+        return self.written is not None and len(self.awaited) and key[:size] in self.awaited
+
+    cdef int note(self, const uint8_t* key, size_t size) except -1:
+        """Add a key to the store's written keys, if it is watched."""
+        cdef size_t marked
+        cdef bytes bare
+        if self.written is None:
+            return 0
+        if self.is_followed or self.is_awaited(key, size):
+            self.written.append(key[:size])
+        elif self.tracked or self.prefixes:
+            marked = mark_size(key, size)
+            bare = key[marked:size]
+            if bare in self.tracked or _has_prefix(bare, self.prefixes):
+                self.written.append(key[:size])
+        return 0
+
+    cdef int event(self, int event_class, str name, const uint8_t* key, size_t size) except -1:
+        """Note a key-space event, if its class is enabled."""
+        if self.event_classes & event_class:
+            self.events += (name, key[:size])
+        return 0
+
+    # Records
+
+    cdef uint64_t _stamp(self, const uint8_t* key, size_t size) except 0:
+        """Return the clock for a command's change of a key. Each change asks once."""
+        self.note(key, size)
+        self.clock += 1
+        return self.clock
 
     cdef uint64_t digest(self, int slot, const uint8_t* key, size_t size) except? 0:
         """Return the digest of a key's record. For an unknown key it is the timestamp max(floor, cutoff)
@@ -129,8 +174,12 @@ cdef class Keyspace:
         const uint8_t* value, size_t value_size, int64_t expires_ms
     ) except -1:
         """Set a key to a string, whatever its type was, or delete it if `value` is NULL."""
-        self.clock += 1
-        self.write(slot, key, size, self.clock, self.node, value, value_size, expires_ms)
+        cdef Entry* old
+        if self.event_classes & NEW and value != NULL:
+            old = self.table.find(slot, key, size)
+            if old == NULL or not _has_value(self.table, old):
+                self.event(NEW, "new", key, size)
+        self.write(slot, key, size, self._stamp(key, size), self.node, value, value_size, expires_ms)
         if self.effects is not None:
             self.effects.put(slot, key, size, self.clock, value, value_size, expires_ms)
         return 0
@@ -175,8 +224,7 @@ cdef class Keyspace:
         # A copy, because `renew` frees the old value.
         cdef bytes value = value_of(old)[:old.value_size] + suffix[:suffix_size]
         cdef Entry* entry = self.table.renew(slot, key, size, old, form, len(value))
-        self.clock += 1
-        entry.clock, entry.node = self.clock, self.node
+        entry.clock, entry.node = self._stamp(key, size), self.node
         if date.expires_ms:
             set_date(entry, Date(self.clock, self.node, date.expires_ms))
         memcpy(value_of(entry), <const uint8_t*>value, len(value))
@@ -228,13 +276,15 @@ cdef class Keyspace:
         if add_overflows(count.total, delta, &count.total):
             return 0
         count.sequence += 1
+        if entry == NULL or was_dead:
+            self.event(NEW, "new", key, size)
         if entry == NULL or not entry.form & IS_COUNTED:
             entry = self._counted(slot, key, size, entry, date)
             entry.clock, entry.node = stamp.clock, stamp.node
         set_count(entry, count)
         table.dead[slot] -= was_dead
         table.sums[slot] += weight_of(key, size) * (change + self._weight(self.origin))
-        self.clock += 1
+        self._stamp(key, size)
         if self.effects is not None:
             self.effects.head(COUNT, slot, key, size, self.clock)
             content = &self.effects.buffer
@@ -271,8 +321,7 @@ cdef class Keyspace:
         self, int slot, const uint8_t* key, size_t size, Entry* entry, int64_t expires_ms
     ) except -1:
         """Set the expiry time of an existing string; 0 removes it."""
-        self.clock += 1
-        self._set_expiry(slot, key, size, entry, Date(self.clock, self.node, expires_ms))
+        self._set_expiry(slot, key, size, entry, Date(self._stamp(key, size), self.node, expires_ms))
         if self.effects is not None:
             self.effects.expire(slot, key, size, self.clock, expires_ms)
         return 0
@@ -310,8 +359,8 @@ cdef class Keyspace:
         """Decode the origin and the effects in the body of a frame."""
         return read_effects(body)
 
-    def join(self, Effects effects not None, uint32_t origin, apply) -> list[bytes]:
-        """Merge effects with timestamps of `origin`. Return the keys with a gap.
+    def join(self, Effects effects not None, uint32_t origin, store, apply) -> list[bytes]:
+        """Merge effects with timestamps of `origin` into `store`. Return the keys with a gap.
 
         `apply` merges an effect that the core cannot handle, and returns False if it finds a gap."""
         cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size), payload
@@ -320,13 +369,15 @@ cdef class Keyspace:
         cdef size_t size = 0
         cdef int64_t expires_ms = 0
         cdef list gaps = []
+        self.look_at_watchers(store)
         while data.at < data.end:
             read_unsigned(&data, &kind)
             read_unsigned(&data, &slot)
             read_bytes(&data, &key, &size)
             read_unsigned(&data, &clock)
-            if slot >= SLOTS:
+            if slot >= <uint64_t>self.table.slot_count:
                 raise IndexError(slot)
+            self.note(key, size)
             payload.at = data.at
             skip(&data)
             payload.end = data.at
@@ -422,6 +473,13 @@ cdef class Keyspace:
         change += self._weight(origin) * <uint64_t>(count.sequence - steps)
         table.sums[slot] += weight_of(key, size) * change
         return 1
+
+
+cdef bint _has_prefix(bytes key, dict prefixes) except -1:
+    for prefix in prefixes:
+        if key.startswith(prefix):
+            return True
+    return False
 
 
 cdef inline bint _is_newer(

@@ -22,9 +22,6 @@ cdef extern from *:
         uint8_t* data  # the parts that `form` lists, then the key, then the value
 
 cdef enum:
-    SLOTS = 16384
-
-cdef enum:
     HAS_VALUE = 1  # else it is a tombstone, or what is left of an expired record
     IS_DATED = 2
     IS_COUNTED = 4
@@ -53,6 +50,7 @@ cdef struct Places:
     uint32_t filled  # including the places of deleted entries
 
 cdef class Table:
+    cdef readonly int slot_count
     cdef Places* places
     cdef uint64_t* sums
     cdef int64_t* dead
@@ -61,6 +59,7 @@ cdef class Table:
     cdef Stamp* absent_at
     cdef readonly bint is_numbered  # whether any name has ever had a database in it
 
+    cdef int checked(self, int slot) except -1
     cdef Entry* find(self, int slot, const uint8_t* key, size_t size) noexcept
     cdef Entry* renew(
         self, int slot, const uint8_t* key, size_t size, Entry* old, uint8_t form, size_t value_size

@@ -125,13 +125,14 @@ cdef inline uint8_t _tag(size_t hashed) noexcept nogil:
 cdef class Table:
     """The records of all slots."""
 
-    def __cinit__(self) -> None:
-        self.places = <Places*>PyMem_RawCalloc(SLOTS, sizeof(Places))
-        self.sums = <uint64_t*>PyMem_RawCalloc(SLOTS, sizeof(uint64_t))
-        self.dead = <int64_t*>PyMem_RawCalloc(SLOTS, sizeof(int64_t))
-        self.dated = <int64_t*>PyMem_RawCalloc(SLOTS, sizeof(int64_t))
-        self.dates = <uint64_t*>PyMem_RawCalloc(SLOTS, sizeof(uint64_t))
-        self.absent_at = <Stamp*>PyMem_RawCalloc(SLOTS, sizeof(Stamp))
+    def __cinit__(self, int slot_count) -> None:
+        self.slot_count = slot_count
+        self.places = <Places*>PyMem_RawCalloc(slot_count, sizeof(Places))
+        self.sums = <uint64_t*>PyMem_RawCalloc(slot_count, sizeof(uint64_t))
+        self.dead = <int64_t*>PyMem_RawCalloc(slot_count, sizeof(int64_t))
+        self.dated = <int64_t*>PyMem_RawCalloc(slot_count, sizeof(int64_t))
+        self.dates = <uint64_t*>PyMem_RawCalloc(slot_count, sizeof(uint64_t))
+        self.absent_at = <Stamp*>PyMem_RawCalloc(slot_count, sizeof(Stamp))
         if self.places == NULL or self.sums == NULL or self.dead == NULL or self.absent_at == NULL:
             raise MemoryError
         if self.dated == NULL or self.dates == NULL:
@@ -140,7 +141,7 @@ cdef class Table:
     def __dealloc__(self) -> None:
         cdef int slot
         if self.places != NULL:
-            for slot in range(SLOTS):
+            for slot in range(self.slot_count):
                 _clear(&self.places[slot])
         PyMem_RawFree(self.places)
         PyMem_RawFree(self.sums)
@@ -148,6 +149,12 @@ cdef class Table:
         PyMem_RawFree(self.dated)
         PyMem_RawFree(self.dates)
         PyMem_RawFree(self.absent_at)
+
+    cdef int checked(self, int slot) except -1:
+        """Return a slot's number. Raises IndexError if there is no such slot."""
+        if not 0 <= slot < self.slot_count:
+            raise IndexError(slot)
+        return slot
 
     cdef Entry* find(self, int slot, const uint8_t* key, size_t size) noexcept:
         """Return the entry of a key, or NULL."""
@@ -247,7 +254,7 @@ cdef class Table:
 
     def marked(self, int slot) -> list[bytes]:
         """As `Listing.marked`."""
-        cdef Places* places = &self.places[_checked(slot)]
+        cdef Places* places = &self.places[self.checked(slot)]
         cdef Entry* entry
         cdef uint32_t at
         cdef list found = []
@@ -263,7 +270,7 @@ cdef class Table:
         cdef dict found = {}
         cdef int slot
         for slot in slots if self.is_numbered else ():
-            _tally(self, &self.places[_checked(slot)], now_ms, found)
+            _tally(self, &self.places[self.checked(slot)], now_ms, found)
         return found
 
 
@@ -387,10 +394,8 @@ cdef class Slot:
     cdef int slot
 
     def __init__(self, Table table, int slot) -> None:
-        if not 0 <= slot < SLOTS:
-            raise IndexError(slot)
         self.table = table
-        self.slot = slot
+        self.slot = table.checked(slot)
 
     def __len__(self) -> int:
         return self.table.places[self.slot].used
@@ -494,13 +499,13 @@ cdef class Sums:
         self.table = table
 
     def __len__(self) -> int:
-        return SLOTS
+        return self.table.slot_count
 
     def __getitem__(self, int slot) -> int:
-        return self.table.sums[_checked(slot)]
+        return self.table.sums[self.table.checked(slot)]
 
     def __setitem__(self, int slot, object value) -> None:
-        self.table.sums[_checked(slot)] = value & _MASK
+        self.table.sums[self.table.checked(slot)] = value & _MASK
 
     def digests(self, list slots not None, list floors not None) -> list[int]:
         """As `Store.slot_digests`."""
@@ -508,12 +513,12 @@ cdef class Sums:
         cdef list found = []
         for slot in slots:
             floor = floors[slot]
-            found.append(self[slot] if not floor else (self[slot] + floor * SLOTS) & _MASK)
+            found.append(self[slot] if not floor else (self[slot] + floor * self.table.slot_count) & _MASK)
         return found
 
     def mark(self) -> bytes:
         """Return a copy of all sums, to find changes later."""
-        return PyBytes_FromStringAndSize(<char*>self.table.sums, SLOTS * sizeof(uint64_t))
+        return PyBytes_FromStringAndSize(<char*>self.table.sums, self.table.slot_count * sizeof(uint64_t))
 
 
 @cython.final
@@ -526,15 +531,15 @@ cdef class Dead:
         self.table = table
 
     def __len__(self) -> int:
-        return SLOTS
+        return self.table.slot_count
 
     def __getitem__(self, object place):
         if isinstance(place, slice):
-            return [self.table.dead[at] for at in range(*place.indices(SLOTS))]
-        return self.table.dead[_checked(place)]
+            return [self.table.dead[at] for at in range(*place.indices(self.table.slot_count))]
+        return self.table.dead[self.table.checked(place)]
 
     def __setitem__(self, int slot, int64_t value) -> None:
-        self.table.dead[_checked(slot)] = value
+        self.table.dead[self.table.checked(slot)] = value
 
 
 @cython.final
@@ -547,15 +552,15 @@ cdef class Dated:
         self.table = table
 
     def __len__(self) -> int:
-        return SLOTS
+        return self.table.slot_count
 
     def __getitem__(self, object place):
         if isinstance(place, slice):
-            return [self.table.dated[at] for at in range(*place.indices(SLOTS))]
-        return self.table.dated[_checked(place)]
+            return [self.table.dated[at] for at in range(*place.indices(self.table.slot_count))]
+        return self.table.dated[self.table.checked(place)]
 
     def __setitem__(self, int slot, int64_t value) -> None:
-        self.table.dated[_checked(slot)] = value
+        self.table.dated[self.table.checked(slot)] = value
 
 
 @cython.final
@@ -568,15 +573,15 @@ cdef class Dates:
         self.table = table
 
     def __len__(self) -> int:
-        return SLOTS
+        return self.table.slot_count
 
     def __getitem__(self, object place):
         if isinstance(place, slice):
-            return [self.table.dates[at] for at in range(*place.indices(SLOTS))]
-        return self.table.dates[_checked(place)]
+            return [self.table.dates[at] for at in range(*place.indices(self.table.slot_count))]
+        return self.table.dates[self.table.checked(place)]
 
     def __setitem__(self, int slot, object value) -> None:
-        self.table.dates[_checked(slot)] = value & _MASK
+        self.table.dates[self.table.checked(slot)] = value & _MASK
 
 
 @cython.final
@@ -589,17 +594,11 @@ cdef class AbsentAt:
         self.table = table
 
     def __len__(self) -> int:
-        return SLOTS
+        return self.table.slot_count
 
     def __getitem__(self, int slot) -> int:
-        cdef Stamp stamp = self.table.absent_at[_checked(slot)]
+        cdef Stamp stamp = self.table.absent_at[self.table.checked(slot)]
         return stamp_as_int(stamp.clock, stamp.node)
 
     def __setitem__(self, int slot, object value) -> None:
-        self.table.absent_at[_checked(slot)] = stamp_from_int(value)
-
-
-cdef int _checked(int slot) except -1:
-    if not 0 <= slot < SLOTS:
-        raise IndexError(slot)
-    return slot
+        self.table.absent_at[self.table.checked(slot)] = stamp_from_int(value)

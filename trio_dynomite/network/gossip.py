@@ -8,16 +8,13 @@ resolved, its datagrams are dropped. Later the known address stays in use while 
 from __future__ import annotations
 
 import socket
-from collections.abc import Callable
-from math import inf
 from typing import TYPE_CHECKING
 
 import trio
 from attrs import define, field
 
 from trio_dynomite.errors import DynomiteError
-from trio_dynomite.membership.events import Event
-from trio_dynomite.membership.gossip import Gossip
+from trio_dynomite.membership.endpoint import Endpoint
 
 if TYPE_CHECKING:
     from trio_dynomite.hub.hub import Hub
@@ -34,14 +31,11 @@ _DATAGRAMS_A_TURN = 64
 class GossipTask:
     """The gossip of one node on a socket. All but the resolution of names happens in turns of the hub."""
 
-    gossip: Gossip
+    endpoint: Endpoint
     hub: Hub
     host: str
     """The address to listen on."""
     port: int
-    clock: Callable[[], float]
-    on_events: Callable[[list[Event]], None]
-    """Called with new events, in a turn."""
     seal: Seal | None = None
     """Authenticates datagrams, if the nodes have a secret."""
     scope: trio.CancelScope = field(factory=trio.CancelScope)
@@ -61,6 +55,7 @@ class GossipTask:
         self._sock = sock = _bind(self.host, self.port)
         self.fd = sock.fileno()
         self.hub.add(self)
+        self.endpoint.send = self._send
         try:
             with self.scope:
                 task_status.started()
@@ -68,31 +63,7 @@ class GossipTask:
         finally:
             self.hub.remove(self)
             sock.close()
-            self._sock = None
-
-    @property
-    def due_s(self) -> float:
-        """The time at which the next tick has work. A time in the past means as soon as possible."""
-        return inf if self._sock is None else self.gossip.due_s
-
-    def tick(self) -> None:
-        """Do the work that is due."""
-        if self._sock is not None:
-            self.gossip.tick(self.clock())
-            self.flush()
-
-    def leave(self) -> None:
-        """Announce that this node stops."""
-        self.gossip.leave(self.clock())
-        self.flush()
-
-    def flush(self) -> None:
-        """Send the queued datagrams, and report new events."""
-        for (host, port), data in self.gossip.take_datagrams():
-            self._send(host, port, data)
-        events = self.gossip.take_events()
-        if events:
-            self.on_events(events)
+            self._sock = self.endpoint.send = None
 
     def on_ready(self, event: int) -> None:
         """Read the received datagrams."""
@@ -105,10 +76,9 @@ class GossipTask:
                 break
             opened = data if self.seal is None else self.seal.open(data)
             if opened is None:
-                self.gossip.counters.foreign += 1
+                self.endpoint.gossip.counters.foreign += 1
             else:
-                self.gossip.receive(opened, (source[0], source[1]), self.clock())
-        self.flush()
+                self.endpoint.receive(opened, (source[0], source[1]))
 
     def close(self, reason: str = "") -> None:
         """Stop gossiping."""
@@ -137,7 +107,7 @@ class GossipTask:
             if len(self._hosts) > HOSTS_MAX:
                 del self._hosts[next(iter(self._hosts))]
         address, again_s = known
-        if self.clock() >= again_s and len(self._wanted) < HOSTS_MAX:
+        if self.endpoint.clock() >= again_s and len(self._wanted) < HOSTS_MAX:
             self._wanted[host] = None
             self._wakeup.set()
         return address
@@ -169,9 +139,9 @@ class GossipTask:
         try:
             found = await trio.socket.getaddrinfo(host, self.port, **self._wish())
         except (OSError, UnicodeError):
-            again_s = self.clock() + 1.0
+            again_s = self.endpoint.clock() + 1.0
         else:
-            address, again_s = str(found[0][4][0]), self.clock() + LOOKUP_AGAIN_S
+            address, again_s = str(found[0][4][0]), self.endpoint.clock() + LOOKUP_AGAIN_S
         self._hosts[host] = address, again_s
 
 

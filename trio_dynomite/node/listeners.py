@@ -13,6 +13,7 @@ from attrs import define, field
 from trio_dynomite.config.addresses import host_of
 from trio_dynomite.hub.handshakes import Handshakes
 from trio_dynomite.logs import get_logger
+from trio_dynomite.node.sockets import open_client
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.listener import Listener, endpoint
@@ -128,9 +129,7 @@ class Listeners:
         server = self.server
         session = server.open_session(pipe, address, endpoint(channel.sock.getsockname()))
         session.share, session.is_secure = server.is_shard_of if of_shard else None, pipe is not channel
-        pipe.open(session)
-        if server.native is not None:
-            server.native.serve(session, channel)
+        open_client(self.hub, session, pipe, channel)
         others = 0 if self.memcached is None else len(self.memcached.sessions)
         if len(server.sessions) + others > server.settings.limits.clients:
             server.rejected += 1

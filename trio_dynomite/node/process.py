@@ -1,4 +1,4 @@
-"""A node: the composition root. Every part is made here, and every task started here, by name.
+"""A node in this process: it gives a `RawNode` sockets and disks, and starts every task, by name.
 
 Optional parts (memcached's protocol, seeds, storage servers) are imported only by nodes that use them.
 
@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import random
 import secrets
-import time
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
@@ -23,19 +22,16 @@ from trio_dynomite.admin.draining import drain
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
 from trio_dynomite.config import Settings
-from trio_dynomite.coordinator.engine import LAPSE_S, Engine
-from trio_dynomite.coordinator.pulse import Pulse
+from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import NoRoomError, TakenError
 from trio_dynomite.hints.keeper import HintKeeper
 from trio_dynomite.hints.task import HintTask
 from trio_dynomite.hub.alarm import Alarm
-from trio_dynomite.hub.clock import both_clocks, wall_ms
+from trio_dynomite.hub.clock import both_clocks
 from trio_dynomite.hub.handshakes import Handshakes
 from trio_dynomite.hub.hub import Hub
 from trio_dynomite.logs import get_logger
-from trio_dynomite.membership.gossip import make_gossip
-from trio_dynomite.membership.member import Member
-from trio_dynomite.model import Node, NodeState
+from trio_dynomite.model import NodeState
 from trio_dynomite.network.calling import Caller
 from trio_dynomite.network.certificates import Certificates
 from trio_dynomite.network.entrance import Entrance
@@ -43,15 +39,14 @@ from trio_dynomite.network.gossip import GossipTask
 from trio_dynomite.network.sealing import Seal
 from trio_dynomite.network.supervisor import Supervisors
 from trio_dynomite.node import collector, store_factory
-from trio_dynomite.node.engine_factory import build_engine, gossip_settings
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.listeners import Listeners
+from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.node.services import Services, unless_set
-from trio_dynomite.peers.gossip_view import GossipView
+from trio_dynomite.node.sockets import make_hub
 from trio_dynomite.peers.security import Security
-from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.listener import endpoint
-from trio_dynomite.server.native import core_of, native_server
+from trio_dynomite.server.native import core_of
 from trio_dynomite.server.server import Server
 
 if TYPE_CHECKING:
@@ -74,9 +69,9 @@ class NodeProcess:
     name: str
     managed: ManagedServer | None = None
     """The node's own storage server, if it has one. It outlives a session with it."""
+    raw: RawNode = field(init=False)
     engine: Engine = field(init=False)
     hub: Hub = field(init=False)
-    pulse: Pulse = field(init=False)
     alarm: Alarm = field(init=False)
     server: Server = field(init=False)
     keeper: HintKeeper | None = field(init=False)
@@ -99,74 +94,34 @@ class NodeProcess:
     caller: Caller = field(init=False)
     """Connects to other nodes."""
     admin: AdminTask = field(init=False)
-    gossip_view: GossipView = field(init=False)
     gossip: GossipTask = field(init=False)
     is_normal: trio.Event = field(factory=trio.Event)
 
     def __attrs_post_init__(self) -> None:
-        durable_nodes = self.settings.durable_nodes
-        self.settings = settings = self.settings.of_node(self.name)
-        self.engine = engine = build_engine(
-            settings,
+        self.raw = raw = assemble(
+            self.settings,
             self.name,
-            wall_ms(),
-            log_event,
-            random.Random(),
-            store_factory.store_maker(settings, self.name),
+            both_clocks(),
+            run_id=secrets.token_hex(20),
+            rng=random.Random(),
+            log=log_event,
+            make_store=store_factory.store_maker(self.settings.of_node(self.name), self.name),
         )
-        self.keeper = store_factory.make_keeper(settings, engine)
-        engine.look_at_clock = self._look_at_clock
-        self.hub = Hub(
-            lambda: engine.begin(*both_clocks()),
-            self._end,
-            lambda: engine.turn.has_more,
-            self._on_error,
-        )
+        self.engine, self.server = engine, server = raw.engine, raw.server
+        self.settings = settings = server.settings
+        self.keeper = raw.keeper = store_factory.make_keeper(settings, engine)
+        self.hub = make_hub(raw, self._on_error)
+        self.alarm = Alarm(self.hub)
+        raw.pulse.set_alarm = self.alarm.set
         self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)
         self.storage = self._make_storage()
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
-        run_id = secrets.token_hex(20)
-        identity = engine.roster.identity
-        identity.run, identity.durable_nodes = int(run_id[:16], 16), durable_nodes
-        identity.on_taken = self._on_taken
-        self.server = Server(
-            engine,
-            settings,
-            Limits(
-                bulk=settings.string_max,
-                multibulk=settings.limits.multibulk,
-                inline=settings.limits.inline,
-                unfinished=settings.limits.client_input,
-            ),
-            run_id,
-            wall_ms(),
-            settings.consistency.read,
-            settings.consistency.write,
-        )
-        if not engine.store.capabilities.has_stamps:
-            from trio_dynomite.passthrough.session import PassthroughSession
-
-            self.server.session_kind = PassthroughSession
-        self.server.native = native = native_server(self.server, self.hub.begin)
-        if native is not None:
-            self.hub.quick, self.hub.after = native.core, native.ended
-        self.hub.on_turn = self.server.durations.ended
-        self.alarm = Alarm(self.hub)
-        self.pulse = Pulse(
-            self._tick, lambda: self.server.due_s, self._beat, lambda: self._beat_due_s, self.alarm.set
-        )
-        self.pulse.on_late = engine.was_late
-        self.hub.on_wait = self.pulse.look
-        self.server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots
+        server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots
         self._make_connections()
-        engine.on_state = self._on_state
-        self._make_gossip(engine.node)
+        raw.on_state, engine.roster.identity.on_taken = self._on_state, self._on_taken
+        self._make_gossip()
         observer = Observer(self.server, self._turn)
         self.admin = AdminTask(observer, lambda: drain(engine, self.hub.turn), self.certificates)
-
-    def _look_at_clock(self) -> None:
-        if time.monotonic() - self.engine.turn.mono_s > LAPSE_S:
-            self.engine.begin(*both_clocks())
 
     def _make_storage(self) -> StorageSession | None:
         """Make the session with the storage server, if the node has one."""
@@ -193,48 +148,11 @@ class NodeProcess:
         self.peer_handshakes = Handshakes(self.hub)
         self.listeners.make(Entrance(roster, security, self.certificates, self.peer_handshakes))
 
-    def _make_gossip(self, node: Node) -> None:
-        roster = self.engine.roster
-        machine = make_gossip(
-            Member.of(node, wall_ms(), self.engine.own.state),
-            [Member.of(peer.node, 0) for peer in roster.peers.values()],
-            gossip_settings(self.settings.gossip),
-            (roster.settings.cluster, roster.settings.fingerprint),
-            random.Random(),
-            time.monotonic(),
-        )
-        self.gossip_view = roster.gossip_view = GossipView(roster, machine)
+    def _make_gossip(self) -> None:
         own, peers = self.settings.node(self.name), self.settings.peers
         encrypts = self.settings.gossip.encrypt
         seal = None if peers.secret is None else Seal(peers.secret, encrypts, peers.strict)
-        self.gossip = GossipTask(
-            machine, self.hub, own.host, own.peer_port, time.monotonic, self.gossip_view.hear, seal
-        )
-
-    def _tick(self) -> None:
-        self.server.tick()
-        self.gossip.tick()
-
-    def _beat(self) -> None:
-        self.engine.roster.tick()
-        self.gossip.tick()
-
-    @property
-    def _beat_due_s(self) -> float:
-        return min(self.engine.roster.rhythm.due_s, self.gossip.due_s)
-
-    def _end(self) -> None:
-        if self.server.native is not None:
-            self.server.native.collect(self.hub.read)
-        if self.engine.turn.mono_s >= self.pulse.may_s:
-            self.pulse.go_on(self.engine.turn.mono_s)
-        self.engine.end()
-        if self.server.touched:
-            # A reply may let commands run that waited for it, and those have effects to send.
-            self.server.end()
-            self.engine.end()
-        if self.keeper is not None:
-            self.keeper.commit()
+        self.gossip = GossipTask(self.raw.gossip, self.hub, own.host, own.peer_port, seal)
 
     def _on_error(self, error: Exception) -> None:
         """A handler ran into a mistake of ours; its connection is closed and the others go on."""
@@ -246,7 +164,6 @@ class NodeProcess:
     # Callbacks
 
     def _on_state(self, state: NodeState) -> None:
-        self.gossip.gossip.announce(time.monotonic(), state=state)
         if state is NodeState.NORMAL:
             self.is_normal.set()
 
@@ -323,7 +240,7 @@ class NodeProcess:
         if self.storage is not None:
             self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.hub.turn(lambda: self.engine.set_state(NodeState.JOINING))
-        self.pulse.begin()
+        self.raw.pulse.begin()
         await self.alarm.run(task_status=task_status)
 
     async def _hand_off_hints(self, *, task_status: trio.TaskStatus[None]) -> None:
@@ -365,7 +282,7 @@ class NodeProcess:
             await drain(self.engine, self.hub.turn)
         if limit.cancelled_caught:
             log.warning("stopped before it had finished")
-        self.hub.turn(self.gossip.leave)
+        self.hub.turn(self.raw.gossip.leave)
 
     def _statistics(self, pauses: collector.Pauses) -> Mapping[str, object]:
         return {
@@ -377,7 +294,7 @@ class NodeProcess:
             "gc_pause_ms_max": lambda: round(pauses.ms_max, 2),
             "gc_pause_ms_total": lambda: round(pauses.ms_total, 2),
             **(self.storage.statistics() if self.storage is not None else {}),
-            **self.gossip_view.facts(),
+            **self.raw.gossip_view.facts(),
             **(self._tls_facts(self.certificates) if self.certificates is not None else {}),
         }
 

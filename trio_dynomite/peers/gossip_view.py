@@ -28,7 +28,7 @@ FRESH = 0.5
 
 
 class NoGossip:
-    """For nodes without gossip, as in the simulator."""
+    """For a roster whose node is not assembled yet."""
 
     def is_alive(self, peer: Peer) -> bool:
         """Whether the peer has answered a datagram recently."""

@@ -23,3 +23,5 @@ PAUSED = 128
 """Node: CLIENT PAUSE."""
 TIMED = 256
 """Node: each command is timed on its own, not a whole pipeline."""
+LOOKING = 512
+"""Node: the same for a moment, after a slow pipeline. The native core goes on: its commands are quick."""

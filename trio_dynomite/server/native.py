@@ -1,34 +1,44 @@
-"""The interface between the native core and the server.
+"""The native core's place in the server.
 
-The core runs the requests of clients who are free for it. Here it learns, after each turn of Python's,
-whether it may, and where keys belong; and from here come the numbers of what it has run.
+All bytes of a client pass here before Python parses them, or they pass the loop around the core, which is a
+shortcut for the same. The core takes the requests that it can run, and Python goes on behind them. Only one
+of the two has requests of a client at a time, so replies leave in order.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from functools import partial
 from math import inf
-from typing import TYPE_CHECKING
+from time import perf_counter_ns
+from typing import TYPE_CHECKING, Any
+from weakref import WeakKeyDictionary
 
 from attrs import define, field
 
+from trio_dynomite.access.grants import grants
+from trio_dynomite.commands.table import ROWS
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding import bundles
+from trio_dynomite.data.databases import prefix_of
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.requests import Limits, RequestReader
+from trio_dynomite.server.modes import LOOKING
 from trio_dynomite.server.statistics.tallies import FAILURES
 from trio_dynomite.storage.memory import NativeStore
 
 if TYPE_CHECKING:
-    from collections.abc import Callable
-
+    from trio_dynomite.access.user import User
     from trio_dynomite.coordinator.routing.table import RouteTable
-    from trio_dynomite.data.effect import Flat
-    from trio_dynomite.hub.channel import Channel
-    from trio_dynomite.native.turn import Core
+    from trio_dynomite.native.clients import Client, Rights
+    from trio_dynomite.native.core import Core
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
     from trio_dynomite.topology.view import View
+
+
+def _fail(error: Exception) -> None:
+    raise error
 
 
 @define(eq=False)
@@ -37,107 +47,190 @@ class NativeServer:
 
     core: Core
     server: Server
+    on_error: Callable[[Exception], None] = _fail
+    """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
+    commands: int = 0
+    """The commands of this node's clients that the core has run or forwarded, as of `catch_up`."""
     _view: View | None = field(default=None, init=False)
     """The ring whose routes the core knows."""
+    _served: dict[Session, Client] = field(factory=dict, init=False)
+    """The clients that Python has served in this turn."""
+    _rights: WeakKeyDictionary[User, tuple[object, dict[int, Rights]]] = field(factory=WeakKeyDictionary)
+    """For each user: its selectors, and the rights that follow from them in each database."""
 
-    def serve(self, session: Session, channel: Channel) -> None:
-        """From now on the core has a part in serving this client."""
+    # Clients
+
+    def admit(self, session: Session) -> None:
+        """Give the core a part in serving a new client."""
         from trio_dynomite.native.clients import Client  # compiled, or not
 
-        session.client = channel.client = client = Client(channel.fd, session)
-        if (pipe := channel.tls) is not None:
-            from trio_dynomite.native.tls import Tls  # compiled, or not
+        session.client = client = Client(session, self.core.resumed)
+        client.resume = partial(self._resume, session, client)
 
-            client.tls = Tls(pipe.tls, pipe.incoming, pipe.outgoing)
-        self.core.add(client)
+    def received(self, session: Session, client: Client, data: bytes) -> None:
+        """Run the requests in bytes that Python has read from a client."""
+        if client.has_work():
+            client.keep(data)
+            session.pipe.hold(True)
+            return
+        client.is_free = False
+        if session.is_plain and self._may_serve_clients():
+            turn = self.server.engine.turn
+            self._describe(session, client)
+            self._learn_ring()
+            self.core.serve(client, data, turn.now_ms, turn.mono_s, perf_counter_ns)
+            client.hand_over()
+            data = client.take_rest() or b""
+        if data:
+            session.parse(data)
+        self._served[session] = client
 
-    def collect(self, read: Callable[[int], None]) -> None:
-        """A turn ends: what the core has for others goes with it. `read` goes on with a client's socket."""
+    def offer(self, session: Session, client: Client) -> None:
+        """Let the loop serve a client after this turn, if Python has nothing more to do for it."""
+        self._served[session] = client
+
+    def _resume(self, session: Session, client: Client) -> None:
+        """Go on with the bytes that the core has kept."""
+        is_declined, data = client.is_declined, client.take_rest()
+        if data is None or session.is_closing:
+            return
+        self._served[session] = client
+        if is_declined:
+            session.parse(data)
+            return
+        session.pipe.hold(False)
+        if data:
+            self.received(session, client, data)
+
+    def _describe(self, session: Session, client: Client) -> None:
+        client.read_level, client.write_level = session.read_level, session.write_level
+        client.resp = session.resp
+        client.prefix = prefix_of(session.database) if session.database else None
+        client.rights = None if session.user.is_all else self._rights_of(session.user, session.database)
+
+    def _rights_of(self, user: User, database: int) -> Rights:
+        selectors, known = self._rights.get(user, (None, {}))
+        if selectors is not user.selectors:
+            selectors, known = self._rights[user] = user.selectors, {}
+        if database not in known:
+            from trio_dynomite.native.clients import Rights  # compiled, or not
+            from trio_dynomite.native.commands import names  # compiled, or not
+
+            known[database] = Rights([list(grants(user, ROWS[name], database)) for name in names()])
+        return known[database]
+
+    def run_group(self, route: Any, requests: Any, replies: Any, resp: int) -> int:
+        """As `Core.run_group`, for requests from a peer."""
+        if route is None or self._counts_memory():
+            return 0
+        self._learn_ring()
+        return self.core.run_group(route, requests, replies, resp)
+
+    def _may_serve_clients(self) -> bool:
+        """False while something concerns every command: MONITOR, CLIENT PAUSE, timing each, `maxmemory`."""
+        return not (self.server.modes & ~LOOKING or self._counts_memory())
+
+    def _counts_memory(self) -> bool:
         engine = self.server.engine
-        engine.sender.dirty += self.core.take_dirty()
-        bundles.send(engine.forwarder, self.core)
-        for fd in self.core.take_resumed():
-            engine.turn.soon(partial(read, fd))
+        return (
+            engine.store.usage is not None
+            or engine.keyspace.accesses is not None
+            or engine.eviction.is_limited
+        )
 
-    def ended(self) -> None:
-        """Update the core after a turn in Python."""
-        server, engine = self.server, self.server.engine
-        keyspace, store = engine.keyspace, engine.keyspace.store
-        if engine.table.view is not self._view:
-            self._learn_routes(engine.table)
-        listens = store.written is not None or store.on_new is not None or keyspace.wants_events
-        counts = store.usage is not None or keyspace.accesses is not None or engine.eviction.is_limited
-        self.core.is_on = not (server.modes or listens or counts)
+    # Turns
 
-    def _learn_routes(self, table: RouteTable) -> None:
-        from trio_dynomite.native.clients import Route  # compiled, or not
-        from trio_dynomite.native.effects import Effects  # compiled, or not
+    def end(self) -> None:
+        """End a turn: go on with the requests that the core has kept, and send those for other nodes."""
+        if resumed := self.core.resumed:
+            clients = resumed[:]
+            resumed.clear()
+            for client in clients:
+                try:
+                    if not client.is_closed:
+                        client.resume()
+                except Exception as error:
+                    self.on_error(error)
+                    client.session.pipe.close("internal error")
+        bundles.send(self.server.engine.forwarder, self.core)
 
-        self._view = table.view
-        natives = []
-        for route in table.routes:
-            if route.native is None:
-                route.native = Route(route)
-                route.new_effects = Effects
-                route.batch.effects = _copied(Effects(), route.batch.effects)
-                route.note()
-            natives.append(route.native)
-        places = {id(route): at for at, route in enumerate(table.routes)}
-        numbers = [places[id(table.of_position(slot))] for slot in range(table.view.partitioner.slot_count)]
-        self.core.set_routes(natives, numbers)
+    def flushed(self) -> None:
+        """Prepare the core for turns without Python. The connections have sent what they could."""
+        self._learn_ring()
+        self.core.is_on = self._may_serve_clients()
+        if self._served:
+            for session, client in self._served.items():
+                if session.is_plain and not session.pipe.unsent:
+                    self._describe(session, client)
+                    client.is_free = True
+            self._served.clear()
+
+    def _learn_ring(self) -> None:
+        table = self.server.engine.table
+        if table.view is not self._view:
+            self._view = table.view
+            _set_ring(self.core, table)
 
     def catch_up(self) -> None:
         """Count what the core has run since the last time."""
-        sessions, commands, slow, *waits = self.core.report()
-        tallies, now_s = self.server.tallies, self.server.engine.turn.mono_s
-        hits, misses, received, sent, *errors = self.core.take_counts()
-        keyspace, traffic = self.server.engine.keyspace, self.server.traffic
-        keyspace.hits, keyspace.misses = keyspace.hits + hits, keyspace.misses + misses
+        server, ran, strings = self.server, self.core.tallies, self.core.keyspace
+        tallies, keyspace, traffic = server.tallies, server.engine.keyspace, server.traffic
+        keyspace.hits, keyspace.misses = keyspace.hits + strings.hits, keyspace.misses + strings.misses
+        strings.hits = strings.misses = 0
+        received, sent = ran.take_traffic()
         traffic.received, traffic.sent = traffic.received + received, traffic.sent + sent
-        for counts, total_s in waits:
-            self.server.durations.learn(counts, total_s)
-        for session, count, name in sessions:
+        server.durations.learn(*ran.take_waits())
+        for session, count, name in ran.take_clients():
             session.commands += count
-            session.last_command, session.last_active_s = name, now_s
-            self.server.commands += count
-        for reply, times in errors:
+            session.last_command, session.last_active_s = name, server.engine.turn.mono_s
+            server.commands += count
+            self.commands += count
+        for reply, times in ran.take_errors():
             if reply.startswith(FAILURES):
                 tallies.gave_failure(reply, times)
-        for name, (calls, usec, spans) in commands.items():
+        for name, (calls, usec, spans) in ran.take_commands().items():
             tallies.of(name).add(calls, usec, spans)
-        for session, data, seconds in slow:
+        for session, data, seconds in ran.take_slow():
             args = RequestReader(Limits()).feed(data)[0]
             tallies.on_slow(session, args[0].decode().lower(), args, seconds)
-        self.core.slow_ns = 0 if tallies.slow_s == inf else int(tallies.slow_s * 1e9)
+        ran.slow_ns = 0 if tallies.slow_s == inf else int(tallies.slow_s * 1e9)
 
 
-def _copied(to: Flat, effects: Flat) -> Flat:
-    to.extend(effects)
-    return to
+def _set_ring(core: Core, table: RouteTable) -> None:
+    from trio_dynomite.native.clients import Route  # compiled, or not
+    from trio_dynomite.native.effects import Effects  # compiled, or not
+    from trio_dynomite.native.ring import Ring  # compiled, or not
+
+    natives = []
+    for route in table.routes:
+        if route.native is None:
+            route.native, route.new_effects = Route(route), Effects
+            written, route.batch.effects = route.batch.effects, Effects()
+            route.batch.effects.extend(written)
+            route.note()
+        natives.append(route.native)
+    bounds = table.view.bounds
+    numbers = [table.of_position(bound).number for bound in bounds]
+    core.set_ring(Ring(table.view.partitioner, bounds, numbers), natives)
 
 
-def native_server(server: Server, begin: Callable[[], None]) -> NativeServer | None:
-    """The core for a server, where it can be of use."""
+def native_server(server: Server) -> NativeServer | None:
+    """Make the core for a server, where it can be of use."""
     engine = server.engine
-    store, partitioner = engine.keyspace.store, engine.table.view.partitioner
-    is_usual = (
-        type(engine) is Engine
-        and engine.read_repair is None
-        and partitioner.ring_size == partitioner.slot_count
-    )
-    if why_missing() or not isinstance(store, NativeStore) or not is_usual:
+    store = engine.store
+    if not isinstance(store, NativeStore) or type(engine) is not Engine or engine.read_repair is not None:
         return None
-    from trio_dynomite.native.turn import Core  # compiled, or not
+    from trio_dynomite.native.core import Core  # compiled, or not
 
     store.strings.count_as(engine.keyspace.origin)
-    core = Core(store.strings, engine.keyspace.clock, begin)
-    engine.serving.run_group = core.run_group
-    return NativeServer(core, server)
+    core = Core(store.strings, engine.keyspace, engine.turn, engine.sender, server.limits)
+    native = NativeServer(core, server)
+    engine.serving.run_group = native.run_group
+    return native
 
 
 def core_of(server: Server) -> str:
     """Describe which core runs simple commands, and why, if it is not the native one."""
     if server.native is not None:
         return "native"
-    why = why_missing() or "the native core needs storage in memory, slots, and no repair.read_chance"
-    return f"Python: {why}"
+    return f"Python: {why_missing() or 'the native core needs storage in memory, and no repair.read_chance'}"

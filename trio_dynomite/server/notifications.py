@@ -84,6 +84,7 @@ class Notifications:
         self.letters, self.since = letters, since or self.engine.keyspace.clock.next()
         keyspace = self.engine.keyspace
         keyspace.wants_events = bool(letters & {"K", "E"} and letters - {"K", "E"})
+        keyspace.event_classes = letters if keyspace.wants_events else frozenset()
         keyspace.on_event = self._happened if keyspace.wants_events else None
         keyspace.store.on_new = self._is_new if keyspace.wants_events and "n" in letters else None
 

@@ -16,6 +16,7 @@ from trio_dynomite.server.statistics.tallies import FAILURES
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.native.clients import Client
     from trio_dynomite.peers.batch import Batch
     from trio_dynomite.protocol.pipe import Pipe
     from trio_dynomite.server.server import Server
@@ -40,6 +41,8 @@ class Outbox:
     """Routes on which reads are unanswered: a later write waits, so that they cannot see it."""
     share: Callable[[Route], bool] | None = field(default=None, init=False)
     """The routes that commands on all keys cover; None: all."""
+    client: Client | None = field(default=None, init=False)
+    """The client in the native core, if there is one."""
     _queue: deque[Place] = field(factory=deque, init=False)
     _is_touched: bool = field(default=False, init=False)
     _is_apart: bool = field(default=False, init=False)
@@ -128,6 +131,8 @@ class Outbox:
         if self._pushed is not None:
             self._pushed.append(data)
         elif not self.is_closing:
+            if self.client is not None and self.client.is_free:
+                self.client.hand_over()  # another client's tracking redirects to this one
             queue = self._queue
             if not queue or (len(queue) == 1 and queue[0].blocks):
                 self.pipe.write(data)

@@ -29,7 +29,7 @@ from trio_dynomite.server.answers.info.rates import Rates
 from trio_dynomite.server.databases import Databases
 from trio_dynomite.server.idle import IdleClients
 from trio_dynomite.server.lua import host_scripts
-from trio_dynomite.server.modes import MONITORED, TIMED
+from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
 from trio_dynomite.server.monitor import Monitors
 from trio_dynomite.server.notifications import Notifications
 from trio_dynomite.server.outbox import Outbox
@@ -57,9 +57,10 @@ if TYPE_CHECKING:
 _PIPELINE_S = 0.001
 """A command that may not take even so long is looked at by itself: a pipeline of quick ones easily does."""
 _LOOK_S = 1.0
+"""Seconds for which each command is timed after a slow pipeline."""
 _REST_S = 9.0
+"""Seconds until the next time: timing costs, and pipelines are also slow when the machine is busy."""
 _FOREIGN_LOG_S = 60.0
-"""A pipeline is slow, too, when the machine is busy with other things, and looking costs: for a moment."""
 
 Gate = Callable[[Session, Row, list[bytes]], str | None]
 """Of a session in mode GATED: why it may not run this, or None when it may."""
@@ -140,8 +141,6 @@ class Server:
     """Whether INFO latencystats and LATENCY HISTOGRAM report the durations of commands."""
     percentiles: tuple[float, ...] = (50.0, 99.0, 99.9)
     """The percentiles in INFO latencystats."""
-    is_looking: bool = False
-    """A pipeline was slow: for a while each command is timed by itself."""
     _rests_until_s: float = 0.0
     notifications: Notifications = field(init=False)
     pushes_limits: Mapping[str, OutputLimit] = DEFAULT_LIMITS
@@ -150,7 +149,7 @@ class Server:
     """Clients that were disconnected because they left more unread."""
 
     native: NativeServer | None = None
-    """The native core beside it, if there is one."""
+    """The native core, if there is one."""
     _alarms: list[tuple[float, int, Callable[[], None]]] = field(factory=list)
     _alarms_set: int = 0
 
@@ -193,11 +192,7 @@ class Server:
             self.latency.threshold_ms = threshold_ms
         log_s = self.slowlog.threshold_usec / 1e6 if self.slowlog.threshold_usec >= 0 else inf
         self.tallies.slow_s = min(log_s, self.latency.threshold_ms / 1e3 or inf)
-        self._set_timed()
-
-    def _set_timed(self) -> None:
-        is_timed = self.is_looking or self.tallies.slow_s < _PIPELINE_S
-        self.modes = self.modes | TIMED if is_timed else self.modes & ~TIMED
+        self.modes = self.modes | TIMED if self.tallies.slow_s < _PIPELINE_S else self.modes & ~TIMED
 
     def _was_slow(self, session: Client, name: str, args: list[bytes], seconds: float) -> None:
         now_s, usec = self.engine.turn.now_ms // 1000, int(seconds * 1e6)
@@ -209,15 +204,13 @@ class Server:
         self.slowlog.add(now_s, usec, redacted(name, args), session.address, session.name)
 
     def _was_slow_together(self) -> None:
-        if not self.is_looking and self.engine.turn.mono_s >= self._rests_until_s:
-            self.is_looking = True
+        if not self.modes & LOOKING and self.engine.turn.mono_s >= self._rests_until_s:
+            self.modes |= LOOKING
             self._rests_until_s = self.engine.turn.mono_s + _LOOK_S + _REST_S
-            self._set_timed()
             self.after(_LOOK_S, self._stop_looking)
 
     def _stop_looking(self) -> None:
-        self.is_looking = False
-        self._set_timed()
+        self.modes &= ~LOOKING
 
     def open_session(self, pipe: Pipe, address: str, local_address: str) -> Session:
         """A client has connected."""
@@ -237,6 +230,8 @@ class Server:
         )
         session.enter(self.users.newcomer())
         self.sessions[session.id] = session
+        if self.native is not None:
+            self.native.admit(session)
         return session
 
     @property

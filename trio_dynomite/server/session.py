@@ -16,7 +16,7 @@ from attrs import define, field
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.pipeline import divide
-from trio_dynomite.data.databases import MARK, name_of, prefix_of
+from trio_dynomite.data.databases import MARK, name_of
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
@@ -34,7 +34,6 @@ from trio_dynomite.server.transaction import Transaction, databases_of
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
-    from trio_dynomite.native.clients import Client
 
 _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
 """Commands that other nodes are given in another form, in whatever database."""
@@ -89,8 +88,6 @@ class Session(Paced):
     """Keys that come before it in the order of bytes are names themselves."""
     is_secure: bool = False
     """It is connected with TLS."""
-    client: Client | None = None
-    """The client in the native core, if there is one."""
 
     new_reader: ClassVar[Callable[[Limits], RequestReader]] = RequestReader
     """Makes what reads its requests."""
@@ -98,8 +95,6 @@ class Session(Paced):
     def select(self, database: int) -> None:
         """From now on its commands run in `database`."""
         self.database, self._first_renamed = database, b"" if database else MARK
-        if self.client is not None:
-            self.client.prefix = prefix_of(database) if database else None
 
     def with_name(self, row: Row, args: list[bytes]) -> list[bytes]:
         """A request with one key in its place, with its name there (`data/databases.py`)."""
@@ -117,7 +112,15 @@ class Session(Paced):
         self.modes = self.modes & ~GATED if user.is_all else self.modes | GATED
 
     def received(self, data: bytes) -> None:
-        """Bytes from the client: run every command in them."""
+        """Run every command in bytes from the client."""
+        native = self.server.native
+        if native is None or self.client is None:
+            self.parse(data)
+        else:
+            native.received(self, self.client, data)
+
+    def parse(self, data: bytes) -> None:
+        """Run the commands in bytes that the native core has not taken."""
         mistake: ProtocolError | None = None
         if self.modes & GATED and permission.leaves_too_much_unread(self):
             self.pipe.close("it has not logged in and does not read its replies")
@@ -142,20 +145,18 @@ class Session(Paced):
             else:
                 self._last_words = replies.error(f"ERR Protocol error: {mistake}")
             self._end_in_error()
-        if self.client is not None:
-            self._offer(self.client)
 
     def drain(self) -> None:
         """As for any client; then the core may serve it again."""
         super().drain()
-        if self.client is not None and not self._queue:
-            self._offer(self.client)
+        if self.server.native is not None and self.client is not None and not self._queue:
+            self.server.native.offer(self, self.client)
 
-    def _offer(self, client: Client) -> None:
-        """Let the core serve this client, if no request is pending and no feature needs Python."""
-        client.resp, client.read_level, client.write_level = self.resp, self.read_level, self.write_level
-        client.is_free = not (
-            self.modes
+    @property
+    def is_plain(self) -> bool:
+        """Whether the native core may run its next request: none is pending, and no mode needs Python."""
+        return not (
+            (self.modes and (self.modes != GATED or self.user is self.server.users.stranger))
             or self._queue
             or self._is_put_off
             or self._last_words
@@ -389,4 +390,6 @@ class Session(Paced):
         return blocked or self in self.server.pause.held
 
     def _forget(self) -> None:
+        if self.client is not None:
+            self.client.close()
         self.server.forget(self)

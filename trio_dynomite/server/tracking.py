@@ -87,6 +87,7 @@ class TrackingTable:
 
     def __attrs_post_init__(self) -> None:
         engine = self.server.engine
+        engine.store.watched.tracked, engine.store.watched.prefixes = self.readers, self.prefixes
         self.following = Invalidation(
             engine.node, engine.table, engine.broadcasts, engine.written_keys, engine.parking, self.written
         )

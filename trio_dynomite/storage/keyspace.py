@@ -49,7 +49,7 @@ from trio_dynomite.data.record import (
     written,
 )
 from trio_dynomite.data.sequence import LIST
-from trio_dynomite.data.stamp import NODE_BITS, TICK, HybridClock, milliseconds, pack
+from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, milliseconds, pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.accesses import Accesses
 from trio_dynomite.storage.copies import copied
@@ -60,8 +60,6 @@ from trio_dynomite.storage.sizes import size_of
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.views import HashView, SetView, SortedSetView
 
-_CLOCKS_MS = 5_000
-"""The clocks of nodes that serve differ by less."""
 _TOUCHED_MAX = 4096
 
 
@@ -90,6 +88,8 @@ class StoreKeyspace(Reads):
     on_event: Callable[[str, bytes], None] | None = None
     """Called with keyspace events, if anybody listens."""
     wants_events: bool = False
+    event_classes: frozenset[str] = frozenset()
+    """The letters of the events that are published. The native core makes no others."""
     touched: dict[bytes, int] = field(factory=dict)
     """For the latest few thousand keys, the wall-clock milliseconds of their last TOUCH."""
     accesses: Accesses | None = None
@@ -340,7 +340,7 @@ class StoreKeyspace(Reads):
         A key that has just expired is deleted, too, since it may still exist by another node's clock."""
         is_there, slot = self._live(key) is not None, self.store.slot_of(key)
         expires_ms = self.store.get(slot, key)[EXPIRES]
-        if is_there or 0 < expires_ms <= self.clock.now_ms < expires_ms + _CLOCKS_MS:
+        if is_there or 0 < expires_ms <= self.clock.now_ms < expires_ms + CLOCKS_MS:
             stamp = self.clock.next()
             self.store.put(slot, key, stamp, None, 0)
             self.add_effect(PUT, slot, key, stamp >> NODE_BITS, None, 0)

@@ -23,9 +23,6 @@ if TYPE_CHECKING:
     from trio_dynomite.native.records import Table
 
 
-_NATIVE_SLOTS = SLOTS
-
-
 @define(repr=False)
 class MemoryStore(Store):
     """The records of one node in memory. Only a snapshot outlives the process."""
@@ -74,7 +71,7 @@ class NativeStore(MemoryStore):
             Table,
         )  # compiled, or not
 
-        self._table = table = Table()
+        self._table = table = Table(SLOTS)
         self.records = [Slot(table, slot) for slot in range(SLOTS)]
         self.sums, self.dead, self.absent_at = Sums(table), Dead(table), AbsentAt(table)
         self.dated, self.dates = Dated(table), Dates(table)
@@ -107,10 +104,9 @@ class NativeStore(MemoryStore):
 
     def apply(self, origin: int, effects: Flat) -> list[bytes]:
         """Merge effects; those in bytes are merged by the native core."""
-        is_watched = self.written is not None or self.on_new is not None or self.usage is not None
-        if type(effects) is list or is_watched:
+        if type(effects) is list or self.on_new is not None or self.usage is not None:
             return super().apply(origin, effects)
-        return self.strings.join(effects, origin, self._apply)
+        return self.strings.join(effects, origin, self, self._apply)
 
     def slot_digests(self, slots: list[int]) -> list[int]:
         """Return the digest of each slot."""
@@ -124,4 +120,4 @@ class NativeStore(MemoryStore):
 
 def memory_store(slot_of: Callable[[bytes], int]) -> MemoryStore:
     """Make a store in memory, with the native core's table if possible."""
-    return MemoryStore(slot_of) if why_missing() or SLOTS != _NATIVE_SLOTS else NativeStore(slot_of)
+    return MemoryStore(slot_of) if why_missing() else NativeStore(slot_of)

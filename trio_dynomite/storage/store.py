@@ -42,6 +42,7 @@ from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.listing import Listing
 from trio_dynomite.storage.usage import Usage
+from trio_dynomite.storage.watched import Watched
 
 
 @define(repr=False)
@@ -65,6 +66,8 @@ class Store(Listing):
     """Whether expired keys are removed in the background. Tests may turn it off."""
     written: list[bytes] | None = None
     """The keys written since the list was cleared; None while nobody needs them."""
+    watched: Watched = field(factory=Watched)
+    """The keys that are needed there."""
     newest: int = 0
     """The newest timestamp in the store when it was opened."""
     on_expired: Callable[[str, bytes], None] = lambda event, key: None

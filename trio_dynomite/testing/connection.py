@@ -42,14 +42,23 @@ class Connection:
     _waiting: deque[OnReply] = field(factory=deque)
 
     @classmethod
-    def open(cls, node: SimNode, level: Level, on_push: OnReply = lambda message: None) -> Connection:
-        """Connect to a node that is up."""
+    def open(
+        cls, node: SimNode, level: Level, on_push: OnReply = lambda message: None, *, is_raw: bool = False
+    ) -> Connection:
+        """Connect to a node that is up. `is_raw`: replies stay bytes; send one request at a time then."""
         made = cls(node, on_push=on_push)
+        if is_raw:
+            made._reader = _Unparsed()
         made.session = node.front.open_session(made, "10.0.0.9:5000", "127.0.0.1:7001")
         made.session.read_level = made.session.write_level = level
         made.session.levels_chosen = True
         node.connections[made] = None
         return made
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it is open, and all its requests have their replies."""
+        return self.is_open and not self._waiting
 
     # Called by the client
 
@@ -61,7 +70,7 @@ class Connection:
             return
         self._waiting += callbacks
         data = b"".join([_packed(request) for request in requests])
-        self.node.turn(lambda: None if self.session.is_closing else self.session.received(data))
+        self.node.receive(self.session, data)
 
     def leave(self) -> None:
         """Close the connection. The node still reads what was sent."""
@@ -109,6 +118,15 @@ class Connection:
                 self.on_push(reply)
             else:
                 self._waiting.popleft()(reply)
+
+
+class _Unparsed(deque[bytes]):
+    """A reader that takes each piece from the node for one reply."""
+
+    feed = deque.append
+
+    def gets(self) -> bytes | bool:
+        return self.popleft() if self else False
 
 
 def _packed(request: Sequence[bytes]) -> bytes:

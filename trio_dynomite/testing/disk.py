@@ -14,7 +14,6 @@ from attrs import define, field
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.data.record import newest
 from trio_dynomite.hints.keeper import HintKeeper
-from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -72,31 +71,29 @@ class SimDisk:
     _work_s: float = 0.0
     """The time of the next background jobs."""
 
-    def open_store(self, partitioner: Partitioner) -> Store:
+    def open_store(self, make: Callable[[Partitioner], Store], partitioner: Partitioner) -> Store:
         """The store of the previous run, detached from its engine."""
         store = self._store
         if store is None:
-            self._store = store = in_memory(partitioner)
+            self._store = store = make(partitioner)
         store.written = store.on_new = store.usage = None
         stamps = [newest(record) for records in store.records for record in records.values()]
         store.newest = max([*store.absent_at, *stamps])
         store.is_restored = bool(stamps)
         return store
 
-    def attach(self, engine: Engine, log: Callable[..., None]) -> None:
+    def attach(self, engine: Engine, log: Callable[..., None]) -> HintKeeper:
         """Attach the disk to a new run. Its hints continue those of the previous run."""
         self._keeper = HintKeeper(engine.roster.hints, self._folder, log)
         self._keeper.match(engine.roster.hint_queues())
+        return self._keeper
 
     def _folder(self, target: str) -> SimFolder:
         return self.folders.setdefault(target, SimFolder())
 
-    def commit(self, now_s: float) -> None:
-        """End a turn, and run the background jobs that are due. Real nodes run them in a thread."""
-        if self._keeper is None:
-            return
-        self._keeper.commit()
-        if now_s >= self._work_s:
+    def work(self, now_s: float) -> None:
+        """Run the background jobs that are due. Real nodes run them in a thread."""
+        if self._keeper is not None and now_s >= self._work_s:
             self._work_s = now_s + _WORK_EVERY_S
             for log in self._keeper.logs.values():
                 job = log.job()

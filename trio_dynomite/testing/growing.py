@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import ClassVar
 
-from attrs import define, evolve, field
+from attrs import define, field
 
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Settings
@@ -42,7 +42,7 @@ class GrowingStorm(Storm):
         first = [node.name for node in simulation.settings.nodes]
         simulation.nodes.clear()
         for node in simulation.settings.nodes:
-            simulation.add(evolve(node, host=node.name), first[:2])
+            simulation.add(node, first[:2])
 
     def _start(self) -> None:
         """Start the nodes in random order, some before their seeds."""

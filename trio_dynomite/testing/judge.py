@@ -132,6 +132,7 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
             "calls when something changes": len(engine.parking._calls),
             "hints": sum([len(peer.hints) for peer in engine.roster.peers.values()]),
             "blocked": len(engine.blocking.blocked),
+            "connections without a reply": sum([not one.is_idle for one in node.connections]),
             "guests": len(engine.blocking._of_peers),
             "keys waited for": len(engine.blocking.room),
             "arrivals": sum(map(len, engine.read_your_writes._waiting.values())),

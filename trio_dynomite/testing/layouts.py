@@ -22,6 +22,7 @@ def layout(
     nodes = [
         NodeSettings(
             name=f"d{dc}r{rack}n{number}",
+            host=f"d{dc}r{rack}n{number}",
             datacenter=f"dc{dc}",
             rack=f"rack{rack}",
             client_port=1,

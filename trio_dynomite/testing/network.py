@@ -63,8 +63,10 @@ class SimPipe:
     is_dead: bool = False
     """The machine lost power: data in transit is lost."""
     _out: list[bytes] = field(factory=list)
-    _held: list[bytes | None] = field(factory=list)
-    """Data sent during a cut; None is the end of the connection."""
+    _under_way: deque[bytes | None] = field(factory=deque)
+    """Data that has not arrived, oldest first; None is the end of the connection."""
+    _held: int = 0
+    """How many of these a cut has stopped. They are sent again when it heals."""
     _last_s: float = 0.0
     gate: Gate | None = None
     """Holds output until storage confirms the writes before it."""
@@ -104,33 +106,46 @@ class SimPipe:
             self.close("a write could not be stored")
 
     def _send(self, data: bytes | None) -> None:
-        if self.network.is_cut(self.owner, self.other):
-            self._held.append(data)
-            return
+        self._under_way.append(data)
+        self.network.sent += len(data or b"")
+        self._transmit()
+
+    def _transmit(self) -> None:
+        """Let the next piece arrive later. Which one that is, is decided then, so that none overtakes."""
         network = self.network
-        network.sent += len(data or b"")
+        if network.is_cut(self.owner, self.other):
+            self._held += 1
+            return
         self._last_s = max(network.timeline.now_s + network.delay_s(self.owner, self.other), self._last_s)
-        network.timeline.at(self._last_s, lambda: self._arrive(data))
+        network.timeline.at(self._last_s, self._arrive)
 
     def resend(self) -> None:
         """Send the held data: the cut has healed."""
-        held, self._held = self._held, []
-        for data in held:
-            self._send(data)
+        held, self._held = self._held, 0
+        for _ in range(held):
+            self._transmit()
 
-    def _arrive(self, data: bytes | None) -> None:
+    def _arrive(self) -> None:
         far, is_cut = self.far, self.network.is_cut(self.owner, self.other)
+        if is_cut and not far.is_closed:
+            self._held += 1
+            if self.is_reset:
+                self._drop_held()
+            return
+        data = self._under_way.popleft()
         if far.is_closed or (self.is_dead and data is not None):
             if far.is_reset and not is_cut and not self.is_closed:
                 self.turn(lambda: self.lose("connection reset"))
-            return
-        if is_cut:
-            if not self.is_reset:
-                self._held.append(data)
         elif data is None:
             far.turn(lambda: far.lose("closed by the other side"))
         else:
             far.turn(lambda: far.take(data))
+
+    def _drop_held(self) -> None:
+        """Drop as many pieces as a cut has stopped: the newest, so that the others have no gap."""
+        for _ in range(self._held):
+            self._under_way.pop()
+        self._held = 0
 
     def take(self, data: bytes) -> None:
         """Handle data from the other end."""
@@ -153,7 +168,7 @@ class SimPipe:
         A reset that is lost in a cut is not repeated. The other end gets one when it sends data."""
         if not self.is_closed:
             self._out.clear()
-            self._held.clear()
+            self._drop_held()
             self.is_reset = True
             if not self.network.is_cut(self.owner, self.other):
                 self._send(None)
@@ -173,7 +188,7 @@ class SimPipe:
     @property
     def unsent(self) -> int:
         """The number of bytes held by a cut."""
-        return sum(len(data) for data in self._held if data is not None)
+        return sum([len(self._under_way[-at] or b"") for at in range(1, self._held + 1)])
 
 
 @define(eq=False)
@@ -190,7 +205,8 @@ class Network:
     pipes: list[SimPipe] = field(factory=list)
     touched: list[SimPipe] = field(factory=list)
     sent: int = 0
-    """The number of bytes sent."""
+    """The number of bytes sent on connections."""
+    _datagrams: random.Random = field(factory=lambda: random.Random(0))
 
     def is_cut(self, source: str, target: str) -> bool:
         """Whether data from `source` to `target` is blocked."""
@@ -207,6 +223,12 @@ class Network:
         self.pipes = [pipe for pipe in self.pipes if not (pipe.is_closed and pipe.far.is_closed)]
         self.pipes += [near, far]
         return near, far
+
+    def send_datagram(self, source: str, target: str, receive: Callable[[], None]) -> None:
+        """Call `receive` when a datagram arrives. A cut drops it, and it may overtake others."""
+        if not self.is_cut(source, target):
+            delay_s = self._datagrams.uniform(self.delay_min_s, self.delay_max_s) + self.slow.get(source, 0.0)
+            self.timeline.after(delay_s, lambda: None if self.is_cut(source, target) else receive())
 
     def flush(self) -> None:
         """Send the output of a turn."""

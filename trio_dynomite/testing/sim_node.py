@@ -1,4 +1,4 @@
-"""A simulated node: the engine and the server of a real one, in virtual time."""
+"""A simulated node: it drives the `RawNode` of a real one in virtual time."""
 
 from __future__ import annotations
 
@@ -13,15 +13,17 @@ from attrs import define, field
 
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.pulse import TICK_S, Pulse
+from trio_dynomite.coordinator.pulse import TICK_S
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import NodeState
-from trio_dynomite.node.engine_factory import build_engine, in_memory
+from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.peers.peer import Peer
 from trio_dynomite.peers.question import Question
-from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.server import Server
+from trio_dynomite.server.session import Session
 from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.alarm import SimAlarm
@@ -41,7 +43,6 @@ _CONNECT_TIMEOUT_S = 0.5
 _ASK_S = 0.3
 _ROUNDED_S = 1e-6
 """Added to alarms, since rounding could make them ring too early."""
-_RUN_ID = "ab" * 20
 _SCRIPT_LOOK_S = 1.0
 """Seconds that pass between two checks of a script's time."""
 _PAUSE_MAX_S, _TURNS_MAX_S = 0.9, 0.06
@@ -109,8 +110,10 @@ class SimNode:
     """The storage was read, and the node may connect to peers."""
     run_number: int = 0
     """The number of starts. Events from earlier runs are ignored."""
+    has_core: bool = True
+    """Whether it uses the native core, where that is compiled."""
+    raw: RawNode = field(init=False)
     engine: Engine = field(init=False)
-    pulse: Pulse = field(init=False)
     front: Server = field(init=False)
     """Serves clients with a connection."""
     connections: dict[Connection, None] = field(factory=dict)
@@ -125,6 +128,7 @@ class SimNode:
     """The lanes of calls without a connection of their own."""
     _has_turn_ahead: bool = False
     _is_paused: bool = False
+    _busy: int = 0
     _waiting: list[Callable[[], None]] = field(factory=list)
 
     @property
@@ -138,33 +142,28 @@ class SimNode:
         self.run_number += 1
         self.is_up = True
         self.lanes = Lanes()
-        self.engine = build_engine(
+        run_id = f"{random.Random(f'{self.name} {self.run_number} {simulation.seed}').getrandbits(160):040x}"
+        self.raw = raw = assemble(
             self.settings,
             self.name,
-            self.wall_ms(),
-            simulation.note(self.name),
-            random.Random(simulation.rng.random()),
-            self._store_maker(),
+            self._now(),
+            run_id=run_id,
+            rng=random.Random(simulation.rng.random()),
+            log=simulation.note(self.name),
+            make_store=self._store_maker(),
         )
-        roster, alarm = self.engine.roster, SimAlarm(simulation.timeline, self.run_turn())
-        roster.identity.run = random.Random(f"{self.name} {self.run_number} {simulation.seed}").getrandbits(
-            64
-        )
-        self.front = self._open_front()
+        self.engine, self.front = raw.engine, raw.server
+        self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
         self.connections = {}
-        rhythm = roster.tick, lambda: roster.rhythm.due_s
-        self.pulse = Pulse(
-            self.front.tick,
-            lambda: self.front.due_s,
-            *rhythm,
-            lambda when_s: alarm.set(when_s + self.behind_s + _ROUNDED_S * (self.behind_s > 0)),
+        alarm = SimAlarm(simulation.timeline, self.run_turn())
+        raw.pulse.set_alarm = lambda when_s: alarm.set(
+            when_s + self.behind_s + _ROUNDED_S * (self.behind_s > 0)
         )
-        self.pulse.on_late = self.engine.was_late
         self.reply_gate = ReplyGate(self.engine.store.gate)
         if self.server is not None:
             self.server.turn, self.server.now_ms = self.run_turn(), self.wall_ms
         if self.disk is not None:
-            self.disk.attach(self.engine, simulation.note(self.name))
+            raw.keeper = self.disk.attach(self.engine, simulation.note(self.name))
         self.engine.roster.on_down = self._on_down
         members = self.engine.roster.members
         members.on_joined = lambda peer: self._connect_later(peer, 0.001)
@@ -180,8 +179,9 @@ class SimNode:
         self.is_open = True
         self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.engine.set_state(NodeState.JOINING)
+        self.raw.gossip.send = self._send_datagram
         run_number = self.run_number
-        begin_ticks = partial(self.run_turn(), self.pulse.begin)
+        begin_ticks = partial(self.run_turn(), self.raw.pulse.begin)
         simulation.timeline.after(simulation.rng.uniform(0, TICK_S), begin_ticks)
         for peer in self.engine.roster.peers.values():
             self._connect_later(peer, simulation.rng.uniform(0, 0.02))
@@ -191,13 +191,8 @@ class SimNode:
     def _store_maker(self) -> Callable[[Partitioner], Store]:
         if self.server is not None:
             return self.server.open_store
-        return in_memory if self.disk is None else self.disk.open_store
-
-    def _open_front(self) -> Server:
-        settings, levels = self.settings, self.settings.consistency
-        front = Server(self.engine, settings, Limits(), _RUN_ID, self.wall_ms(), levels.read, levels.write)
-        front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
-        return front
+        make = in_memory if self.has_core else _without_core
+        return make if self.disk is None else partial(self.disk.open_store, make)
 
     def crash(self, *, power: bool = False) -> None:
         """Stop immediately. Memory is lost, and peers see their connections end when the network allows it.
@@ -216,48 +211,94 @@ class SimNode:
             self.disk.crash()
 
     def pause(self) -> None:
-        """Pause, as with SIGSTOP. Events wait, and run in order afterwards."""
+        """Pause, as with SIGSTOP. Events wait."""
         self._is_paused = True
 
     def resume(self) -> None:
         """Resume."""
         self._is_paused = False
+        self._catch_up()
+
+    def keep_busy(self, seconds: float) -> None:
+        """Let events wait for a moment, as a long turn does."""
+
+        def go_on() -> None:
+            self._busy -= 1
+            self._catch_up()
+
+        self._busy += 1
+        self.simulation.timeline.after(seconds, go_on)
+
+    def _catch_up(self) -> None:
+        """Handle the events that have waited in one turn, as a real node does."""
         waiting, self._waiting = self._waiting, []
-        for act in waiting:
+
+        def act() -> None:
+            for one in waiting:
+                one()
+
+        if waiting:
             self.turn(act)
 
     def wall_ms(self) -> int:
         """The time of its wall clock."""
         return EPOCH_MS + int((self.simulation.timeline.now_s - self.behind_s) * 1000) + self.skew_ms
 
+    def _now(self) -> tuple[int, float]:
+        return self.wall_ms(), self.simulation.timeline.now_s - self.behind_s
+
+    def receive(self, session: Session, data: bytes) -> None:
+        """Handle bytes from a client. As in the loop around the native core, a free client's requests run
+        before the turn begins."""
+        native, client = self.front.native, session.client
+        if (
+            self.is_up
+            and not (self._is_paused or self._busy)
+            and native is not None
+            and native.core.is_on
+            and client is not None
+            and client.is_free
+            and not client.has_work()
+        ):
+            while not native.core.serve(client, data, *self._now(), int):
+                self.engine.set_time(*self._now())
+            self.turn(lambda: None)
+        else:
+            self.turn(lambda: None if session.is_closing else session.received(data))
+
     def turn(self, act: Callable[[], None]) -> None:
         """Run `act` in a turn, and schedule further turns for the remaining work."""
         if not self.is_up:
             return
-        if self._is_paused:
+        if self._is_paused or self._busy:
             self._waiting.append(act)
             return
-        self.engine.begin(self.wall_ms(), self.simulation.timeline.now_s - self.behind_s)
+        raw = self.raw
+        raw.begin(*self._now())
         act()
-        if self.engine.turn.mono_s >= self.pulse.may_s:
-            self.pulse.go_on(self.engine.turn.mono_s)
-        self.engine.end()
-        if self.front.touched:
-            # As in a real node, replies may release commands that waited for them.
-            self.front.end()
-            self.engine.end()
-        self.pulse.look()
+        raw.end()
+        if raw.server.native is not None:
+            raw.server.native.core.deliver()
         if self.disk is not None:
-            self.disk.commit(self.engine.turn.mono_s)
+            self.disk.work(self.engine.turn.mono_s)
         self.simulation.network.flush()
         self.reply_gate.end_turn()
-        if self.engine.turn.has_more and not self._has_turn_ahead:
+        raw.flushed()
+        raw.pulse.look()
+        if raw.has_more() and not self._has_turn_ahead:
             self._has_turn_ahead = True
             self.simulation.timeline.after(_TURN_S, self._turn_ahead)
 
     def _turn_ahead(self) -> None:
         self._has_turn_ahead = False
         self.turn(lambda: None)
+
+    def _send_datagram(self, host: str, port: int, data: bytes) -> None:
+        source = self.engine.node.host, self.engine.node.peer_port
+        for other in self.simulation.nodes.values():
+            if other.is_open and (other.engine.node.host, other.engine.node.peer_port) == (host, port):
+                receive = partial(other.run_turn(), partial(other.raw.gossip.receive, data, source))
+                self.simulation.network.send_datagram(self.name, other.name, receive)
 
     def _on_down(self, peer: Peer) -> None:
         if peer.link is not None:
@@ -326,6 +367,10 @@ class SimNode:
                 self.turn(act)
 
         return turn
+
+
+def _without_core(partitioner: Partitioner) -> Store:
+    return MemoryStore(partitioner.slot)
 
 
 def ask_seeds(node: SimNode, turn: Turn) -> None:

@@ -9,6 +9,7 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.config.settings import Settings
+from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.model import NodeState
 from trio_dynomite.testing.forms import LONG, SHORT, Form
 from trio_dynomite.testing.judge import are_alike, verdict
@@ -30,6 +31,9 @@ FEW_NODES: tuple[Callable[[], Settings], ...] = (
     lambda: layout([1, 1, 1], partitioner="murmur"),
     lambda: layout([2, 1]),
 )
+_CORE_SHARES = (1.0, 1.0, 0.5, 0.0)
+"""The share of a storm's nodes that have the native core. The seed chooses one."""
+_ROUNDING_MS = 20
 _CALM_S = 8.0
 _LOOK_S = 0.05
 _SETTLE_S = 2.5
@@ -60,11 +64,16 @@ class Storm:
     """The last fault has started."""
     converged_s: float = 0.0
     """Seconds from the end of the last fault and all writes until the replicas were equal."""
+    _skew_max_ms: int = field(default=0, init=False)
 
     def __attrs_post_init__(self) -> None:
         self.rng = random.Random(f"{self.kind} {self.seed}")
         layouts = self.few if self.form is SHORT else self.layouts
         self.simulation = Simulation(layouts[self.seed % len(layouts)](), self.seed)
+        cores = random.Random(f"cores {self.seed}")
+        share = cores.choice(_CORE_SHARES)
+        for node in self.simulation.nodes.values():
+            node.has_core = cores.random() < share
         self.is_partial = (self.seed + self.seed // len(layouts)) % 2 == 1
         self.workload = Workload(self.simulation, random.Random(f"load {self.seed}"), self.form)
 
@@ -74,16 +83,28 @@ class Storm:
         for node in simulation.nodes.values():
             node.skew_ms = self.rng.randint(-300, 300)
         self._start()
+        self._check_stamps()
         self._begin()
         end = simulation.timeline.now_s + self.rng.choice(self.form.strike_s)
         while simulation.timeline.now_s < end:
             simulation.run_for(self.rng.uniform(0.05, 0.8))
             self._strike()
+            self._check_stamps()
         self.is_last = True
         simulation.run_for(self.form.last_s)
         self._strike()
         self._calm()
+        self._check_stamps()
         return verdict(simulation, self.workload)
+
+    def _check_stamps(self) -> None:
+        """Check that no timestamp is ahead of the fastest clock so far: it would win over later writes."""
+        nodes = self.simulation.nodes.values()
+        self._skew_max_ms = max(self._skew_max_ms, *[node.skew_ms for node in nodes])
+        for node in [node for node in nodes if node.is_up]:
+            fastest_ms = node.wall_ms() - node.skew_ms + self._skew_max_ms
+            if (ahead_ms := milliseconds(node.engine.keyspace.clock.last) - fastest_ms) > _ROUNDING_MS:
+                self.workload.fault(f"timestamps of {node.name} are {ahead_ms} ms ahead of all clocks")
 
     def _start(self) -> None:
         """Start the nodes."""

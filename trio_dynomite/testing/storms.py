@@ -6,6 +6,7 @@ from types import MappingProxyType
 from trio_dynomite.testing.calling import CallingStorm
 from trio_dynomite.testing.collecting import CollectingStorm, ServedStorm
 from trio_dynomite.testing.growing import GrowingStorm, RestartingStorm
+from trio_dynomite.testing.pipelining import PipelinedStorm
 from trio_dynomite.testing.storm import (
     FlushedStorm,
     LastingStorm,
@@ -25,6 +26,7 @@ _KINDS = (
     GrowingStorm,
     ServedStorm,
     RestartingStorm,
+    PipelinedStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

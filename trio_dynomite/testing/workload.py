@@ -8,12 +8,16 @@ from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.requests.lanes import Lanes
+from trio_dynomite.data.databases import MARK
 from trio_dynomite.model import Level
 from trio_dynomite.testing.caches import Cache
 from trio_dynomite.testing.callers import Caller, Contested
+from trio_dynomite.testing.calls import LOST
 from trio_dynomite.testing.chaos import Chaos
 from trio_dynomite.testing.client import Client
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.consumers import Queue
 from trio_dynomite.testing.expiring_targets import Fading, FadingField, FadingHash, FadingLine, FadingScore
 from trio_dynomite.testing.forms import LONG, Form
@@ -82,6 +86,7 @@ class Workload:
     connections: int = 0
     """The number of connections that programs have opened."""
     _serial: int = 0
+    _pools: dict[tuple[str, Level], list[Connection]] = field(factory=dict)
     _impatient: list[SentRequest] = field(factory=list)
     """Requests whose clients have a timeout."""
 
@@ -91,7 +96,7 @@ class Workload:
         self._replenish()
         self._share(self._drawn(self._shareable(), self.form.shared))
         for kind in self._drawn(list(Queue.kinds), self.form.queues):
-            queue = Queue(self, b"queue:%b" % kind.encode(), self._home(), kind)
+            queue = Queue(self, b"queue:%b" % kind.encode(), self.home(), kind)
             self.queues.append(queue)
             queue.begin()
 
@@ -107,7 +112,7 @@ class Workload:
 
     def calls(self) -> None:
         """Start only programs with connections, on keys that they share."""
-        home = self._home()
+        home = self.home()
         keys = [Contested(self, b"contested:%d" % number, home) for number in range(self.form.contested)]
         self.shared.extend(keys)
         jobs = Jobs(self, b"jobs", home)
@@ -125,8 +130,8 @@ class Workload:
         return [
             *[SharedTally(self, b"tally:%b" % k.encode(), everywhere, k) for k in SharedTally.kinds],
             *[SharedElements(self, b"elements:%b" % k.encode(), everywhere, k) for k in SharedElements.kinds],
-            *[SharedSequence(self, b"pieces:%b" % k.encode(), self._home(), k) for k in SharedSequence.kinds],
-            Watched(self, b"watched", self._home()),
+            *[SharedSequence(self, b"pieces:%b" % k.encode(), self.home(), k) for k in SharedSequence.kinds],
+            Watched(self, b"watched", self.home()),
             Chaos(self, b"chaos", everywhere),
         ]
 
@@ -150,7 +155,7 @@ class Workload:
         for sent in self._impatient:
             sent.end(b"")
 
-    def _home(self) -> list[str]:
+    def home(self) -> list[str]:
         """The nodes of a random datacenter."""
         nodes = self.simulation.settings.nodes
         datacenter = self.rng.choice(sorted({node.datacenter for node in nodes}))
@@ -166,7 +171,7 @@ class Workload:
             ):
                 self._serial += 1
                 name = b"%s:%d" % (kind.__name__.lower().encode(), self._serial)
-                target = kind(self, name, self._home())
+                target = kind(self, name, self.home())
                 self.targets.append(target)
                 target.begin()
         self.simulation.timeline.after(0.5, self._replenish)
@@ -188,10 +193,15 @@ class Workload:
 
         Errors are faults, except those in `refusals` and those of the consistency levels."""
 
-        def send(on_answer: Callable[[bytes], None]) -> Client:
-            if isinstance(request[0], bytes):
+        def send(on_answer: Callable[[bytes], None]) -> Client | None:
+            if not isinstance(request[0], bytes):
+                return self.simulation.transact(name, level, request, on_answer, watched, Lanes())
+            # A session takes no names of numbered databases. Consumers end a blocked call through `client`.
+            if not sent.node.is_serving or max(request) >= MARK or lookup(request).blocking is not None:
                 return self.simulation.call(name, level, request, on_answer, Lanes())
-            return self.simulation.transact(name, level, request, on_answer, watched, Lanes())
+            connection = self._idle_connection(sent.node, level)
+            connection.send([request], [lambda reply: None if reply is LOST else on_answer(reply)])
+            return None
 
         sent = SentRequest(self.simulation.nodes[name], request, on_reply)
 
@@ -201,6 +211,15 @@ class Workload:
             sent.end(reply)
 
         return self._send(sent, send, answered, patience_s)
+
+    def _idle_connection(self, node: SimNode, level: Level) -> Connection:
+        """Take a connection from the pool, or open one."""
+        pool = self._pools.setdefault((node.name, level), [])
+        found = next((connection for connection in pool if connection.is_idle), None)
+        if found is None:
+            found = Connection.open(node, level, is_raw=True)
+            pool[:] = [*[connection for connection in pool if connection.is_open], found]
+        return found
 
     def watch(
         self, name: str, level: Level, keys: list[bytes], on_reply: Callable[[bytes], None]
@@ -217,7 +236,7 @@ class Workload:
     def _send(
         self,
         sent: SentRequest,
-        send: Callable[[Callable[[bytes], None]], Client],
+        send: Callable[[Callable[[bytes], None]], Client | None],
         on_answer: Callable[[bytes], None],
         patience_s: float | None,
     ) -> SentRequest:

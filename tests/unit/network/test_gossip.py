@@ -16,6 +16,7 @@ from trio_dynomite.coordinator.pulse import Pulse
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.hub.alarm import Alarm
 from trio_dynomite.hub.hub import Hub
+from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.membership.gossip import Gossip, make_gossip
 from trio_dynomite.membership.member import Member
@@ -37,10 +38,11 @@ class Node:
         self, machine: Gossip, listen: str, port: int, on_events: Callable[[list[Event]], None]
     ) -> None:
         self.hub = Hub(lambda: None, self._end)
-        self.task = GossipTask(machine, self.hub, listen, port, time.monotonic, on_events)
+        endpoint = Endpoint(machine, time.monotonic, on_events)
+        self.task = GossipTask(endpoint, self.hub, listen, port)
         self.alarm = Alarm(self.hub)
-        due_s = partial(getattr, self.task, "due_s")
-        self.pulse = Pulse(self.task.tick, due_s, self.task.tick, due_s, self.alarm.set)
+        due_s = partial(getattr, endpoint, "due_s")
+        self.pulse = Pulse(endpoint.tick, due_s, endpoint.tick, due_s, self.alarm.set)
         self.hub.on_wait = self.pulse.look
 
     def _end(self) -> None:
@@ -82,9 +84,8 @@ class Couple:
         self.heard.set()
 
     def know_each_other(self) -> bool:
-        return all(
-            known.incarnation == 5 for task in self.tasks for known in task.gossip.membership.members.values()
-        )
+        views = [task.endpoint.gossip.membership for task in self.tasks]
+        return all(known.incarnation == 5 for view in views for known in view.members.values())
 
     async def until(self, name: str) -> None:
         with trio.fail_after(PATIENCE_S):
@@ -126,7 +127,7 @@ async def test_who_leaves_is_heard(ports: list[int]) -> None:
         for node in couple.nodes:
             await node.start(nursery)
         await couple.until("know_each_other")
-        couple.tasks[0].leave()
+        couple.tasks[0].endpoint.leave()
         with trio.fail_after(PATIENCE_S):
             while not couple.heard.is_set():
                 await trio.sleep(0.01)
@@ -146,7 +147,7 @@ async def test_garbage_is_counted_and_harms_nobody(ports: list[int]) -> None:
                     sock.sendto(rng.randbytes(size), ("127.0.0.1", task.port))
         await couple.until("know_each_other")
         nursery.cancel_scope.cancel()
-    assert all(task.gossip.counters.foreign > 0 for task in couple.tasks)
+    assert all(task.endpoint.gossip.counters.foreign > 0 for task in couple.tasks)
 
 
 async def test_a_port_that_is_taken_is_said(ports: list[int]) -> None:
@@ -164,9 +165,9 @@ async def test_a_host_that_nobody_knows_costs_only_its_datagrams(ports: list[int
     async with trio.open_nursery() as nursery:
         for node in couple.nodes:
             await node.start(nursery)
-        task.gossip.add(evolve(member("ghost", 5), host="ghost.invalid"), time.monotonic())
-        task.gossip.check("ghost")
-        task.flush()
+        task.endpoint.gossip.add(evolve(member("ghost", 5), host="ghost.invalid"), time.monotonic())
+        task.endpoint.gossip.check("ghost")
+        task.endpoint.tick()
         await couple.until("know_each_other")
         assert task.unsent > 0
         nursery.cancel_scope.cancel()
@@ -178,8 +179,8 @@ async def test_gossip_can_be_ended_alone(ports: list[int]) -> None:
     async with trio.open_nursery() as nursery:
         await nursery.start(task.run)
         task.scope.cancel()
-    task.leave()
-    assert task.unsent > 0
+    task.endpoint.leave()
+    assert task.endpoint.send is None
     assert free_again(task.port)
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.server.answers_subject import Client, Subject, facts, heard, pass_time, resp3
 from trio_dynomite.server.answers.latency import draw
-from trio_dynomite.server.modes import TIMED
+from trio_dynomite.server.modes import LOOKING
 from trio_dynomite.server.statistics.latency import Event
 from trio_dynomite.server.statistics.slowlog import SlowLog, cut
 
@@ -68,9 +68,9 @@ class TestSlowLog:
     def test_a_slow_pipeline_is_looked_at_one_by_one_for_a_while(self, subject: Subject) -> None:
         server = subject.server
         server.tallies.ran_together({"get": 100}, 0.05)
-        assert server.modes & TIMED
+        assert server.modes & LOOKING
         pass_time(subject, 11)
-        assert not server.modes & TIMED
+        assert not server.modes & LOOKING
 
     @pytest.mark.parametrize("count", ["x", "-2"])
     def test_bad_counts(self, client: Client, count: str) -> None:

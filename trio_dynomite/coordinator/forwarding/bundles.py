@@ -1,9 +1,8 @@
 """Requests that the native core has collected in a turn from all its clients, for one route each.
 
-If another node is primary, they go there as one group. If they ran here, their replies wait for
-acknowledgements together. Reads at a quorum level compare one digest for each client. The core gives each
-client its replies. If a bundle comes back undone, or its connection ends, each client's requests go on like
-any others. See `native/turn.pyx`.
+If another node is primary, they go there as one group. Reads at a quorum level compare one digest for each
+client. The core gives each client its replies. If a bundle comes back undone, or its connection ends, each
+client's requests go on like any others. See `native/core.pyx`.
 """
 
 from __future__ import annotations
@@ -25,17 +24,14 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.native.clients import Bundle
     from trio_dynomite.native.clients import Client as NativeClient
+    from trio_dynomite.native.core import Core
     from trio_dynomite.native.packed import PackedList
-    from trio_dynomite.native.turn import Core
 
 
 def send(forwarder: Forwarder, core: Core) -> None:
-    """Send the requests that were collected, or let their replies wait. Called before the turn's effects
-    leave."""
+    """Send the requests that were collected. Called before the turn's effects leave."""
     for bundle in core.take_bundles():
-        if bundle.need > 0:
-            bundle.route.batch.waiting.append((bundle.need, Kept(core, bundle), b""))
-        elif not forwarder.load.has_room:
+        if not forwarder.load.has_room:
             forwarder.counters.refused += len(bundle.requests)
             core.answer(bundle, forwarder.load.refusal())
         elif bundle.is_away:
@@ -48,18 +44,6 @@ def _terms(bundle: Bundle) -> tuple[Level, Level, int]:
     """Return the read level, write level and protocol of the bundle's clients."""
     read_level, write_level, resp = bundle.terms
     return Level(read_level), Level(write_level), resp
-
-
-@define(eq=False)
-class Kept:
-    """Replies that wait for acknowledgements."""
-
-    core: Core
-    bundle: Bundle
-
-    def done(self, reply: bytes) -> None:
-        """Answer the clients: the acknowledgements have come, or `reply` is the error."""
-        self.core.answer(self.bundle, reply)
 
 
 @define(eq=False)

@@ -46,6 +46,7 @@ class Invalidation:
     """Nodes that missed a report: the next one says that any key may have changed."""
 
     def __attrs_post_init__(self) -> None:
+        self.written_keys.store.watched.followers = self._followers
         self.broadcasts.listen_late(Follow, self._on_follow)
         self.broadcasts.listen(KeysWritten, self._on_wrote)
 

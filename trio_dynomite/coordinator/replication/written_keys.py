@@ -25,7 +25,8 @@ class WrittenKeys:
     store: Store
     blocking: Blocking
     listeners: set[Callable[[list[bytes]], None]] = field(factory=set)
-    """Called at the end of a turn with the keys that were written or expired on this node."""
+    """Called at the end of a turn with the keys that were written or expired on this node. A listener
+    must enter the keys that it needs in `Store.watched`."""
     on_own: Callable[[Waiter, list[bytes]], None] | None = None
     """Called immediately with the keys that a held request has written, and who gets its reply."""
     on_flushed: Callable[[], None] = lambda: None
@@ -33,6 +34,9 @@ class WrittenKeys:
     _noticed: int = 0
     """How many of this turn's keys were handled already; -1 while commands are being called."""
     _read_elsewhere: list[bytes] = field(factory=list)
+
+    def __attrs_post_init__(self) -> None:
+        self.store.watched.awaited = self.blocking.room.queues
 
     def listen(self) -> None:
         """Start to list written keys."""

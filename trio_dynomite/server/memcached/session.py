@@ -21,7 +21,7 @@ from trio_dynomite.protocol.memcached import RequestReader
 from trio_dynomite.protocol.memcached_lines import Request
 from trio_dynomite.server.memcached import permission, requests
 from trio_dynomite.server.memcached.words import spoken
-from trio_dynomite.server.modes import MONITORED, TIMED
+from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 
@@ -73,7 +73,7 @@ class MemcachedSession(Paced):
         out: list[bytes] = []
         queue, engine, service = self._queue, self.server.engine, self.service
         counts: dict[bytes, int] = {}
-        watch = self.server.modes and self.server.modes & (MONITORED | TIMED)
+        watch = self.server.modes and self.server.modes & (MONITORED | TIMED | LOOKING)
         size, refused, started = 0, engine.counters.refused, perf_counter()
         for number, request in enumerate(commands):
             if (waits_for := self._must_wait_for(request)) is not None:

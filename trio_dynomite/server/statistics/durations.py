@@ -4,7 +4,7 @@ Replies leave when a turn ends, so all replies of a turn took as long as the tur
 for all of them. Replies that waited for other nodes note when they arrived. Blocking commands do not count.
 
 A duration is counted in one of a fixed set of buckets, four for each power of two of microseconds. The native
-core uses the same (`native/turn.pyx`).
+core uses the same (`native/tallies.pyx`).
 """
 
 from __future__ import annotations

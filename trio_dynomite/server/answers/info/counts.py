@@ -16,9 +16,12 @@ if TYPE_CHECKING:
 def count_fields(server: Server) -> Fields:
     """# Stats."""
     engine, denied = server.engine, server.users.log.counts
+    in_core = 0 if server.native is None else server.native.commands
     own: Fields = {
         "total_connections_received": server.connections,
         "total_commands_processed": server.commands,
+        "native_commands_processed": in_core,
+        "native_commands_perc": f"{100 * in_core / max(server.commands, 1):.2f}%",
         **_traffic_fields(server),
         "rejected_connections": server.rejected,
         "protocol_errors": server.protocol_errors,

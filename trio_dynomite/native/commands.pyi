@@ -1,0 +1,3 @@
+"""The function of `commands.pyx` that Python code uses."""
+
+def names() -> list[bytes]: ...

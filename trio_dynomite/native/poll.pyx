@@ -1,0 +1,202 @@
+"""The loop around the core: wait for sockets, read, let the core serve the bytes, send the replies.
+
+It touches only the sockets of clients that are free: Python has no request of theirs and no unsent output.
+Everything else is left to the hub (`hub/hub.py`). Turns that leave nothing to Python follow each other here
+for up to ten milliseconds. Only this module and `tls.pyx` have sockets or a clock.
+"""
+
+cimport cython
+from libc.errno cimport EAGAIN, EINTR, errno
+from libc.stdint cimport int64_t, uint8_t, uint32_t
+
+from trio_dynomite.native.clients cimport Client
+from trio_dynomite.native.core cimport Core
+from trio_dynomite.native.tls cimport Tls
+
+cdef extern from "<sys/epoll.h>" nogil:
+    ctypedef union epoll_data_t:
+        int fd
+
+    cdef struct epoll_event:
+        uint32_t events
+        epoll_data_t data
+
+    int epoll_wait(int epfd, epoll_event* events, int maxevents, int timeout)
+    enum: EPOLLIN
+
+cdef extern from "<sys/socket.h>" nogil:
+    ssize_t recv(int fd, void* data, size_t size, int flags)
+    ssize_t send(int fd, const void* data, size_t size, int flags)
+    int shutdown(int fd, int how)
+    enum: MSG_NOSIGNAL
+    enum: SHUT_RDWR
+
+cdef extern from "<time.h>" nogil:
+    cdef struct timespec:
+        int64_t tv_sec
+        int64_t tv_nsec
+
+    int clock_gettime(int clock, timespec* result)
+    enum: CLOCK_MONOTONIC
+    enum: CLOCK_REALTIME
+
+cdef enum:
+    EVENTS = 1024
+    READ_BYTES = 1 << 16
+    PLAIN_BYTES = READ_BYTES + (1 << 15)  # with the rest of an incomplete record that TLS may have kept
+
+cdef int64_t STAY_NS = 10_000_000
+"""The maximum time of consecutive turns in the loop. Then Python's other tasks run."""
+
+cdef epoll_event[EVENTS] _events
+cdef uint8_t[READ_BYTES] _input
+cdef uint8_t[PLAIN_BYTES] _plain  # of clients with TLS
+
+
+cdef int64_t _now_ns(int clock) noexcept nogil:
+    cdef timespec time
+    clock_gettime(clock, &time)
+    return time.tv_sec * 1_000_000_000 + time.tv_nsec
+
+
+@cython.final
+cdef class Socket:
+    """A client's connection."""
+
+    cdef int fd
+    cdef Client client
+    cdef Tls tls  # None without TLS
+    cdef object write  # gives Python the bytes that the socket did not accept
+
+
+@cython.final
+cdef class Loop:
+    """Runs the turns of one node that need no Python code."""
+
+    cdef Core core
+    cdef object set_time
+    cdef list sockets  # by file descriptor
+
+    def __init__(self, Core core not None, set_time) -> None:
+        """`set_time` tells the node the time, so that it checks its leases. It must run no request."""
+        self.core, self.set_time, self.sockets = core, set_time, []
+
+    def add(self, int fd, Client client not None, Tls tls, write) -> None:
+        """Serve a client whenever it is free."""
+        cdef Socket socket = Socket()
+        socket.fd, socket.client, socket.tls, socket.write = fd, client, tls, write
+        client.fd = fd
+        while len(self.sockets) <= fd:
+            self.sockets.append(None)
+        self.sockets[fd] = socket
+
+    def remove(self, int fd) -> None:
+        """Stop serving the client with this file descriptor, which may be reused."""
+        cdef Socket socket = self._socket(fd)
+        if socket is not None:
+            socket.client.fd = -1
+            self.sockets[fd] = None
+
+    cdef Socket _socket(self, int fd):
+        return <Socket>self.sockets[fd] if 0 <= fd < len(self.sockets) else None
+
+    def wait(self, int epoll, int wait_ms, bint once):
+        """Wait for sockets and run turns, until Python has something to do or the maximum time has passed.
+        With `once`, run only one turn.
+
+        Return (file descriptor, events) of each socket that is left to Python, or None if no socket was
+        ready."""
+        cdef Core core = self.core
+        cdef int count, at
+        cdef int64_t now_ns, until_ns = _now_ns(CLOCK_MONOTONIC) + STAY_NS
+        cdef list rest = []
+        cdef bint has_come = False
+        cdef Socket socket
+        if core.resumed:
+            wait_ms = 0
+        core.enter()
+        try:
+            while True:
+                with nogil:
+                    count = epoll_wait(epoll, _events, EVENTS, wait_ms)
+                if count <= 0:
+                    return [] if has_come else None
+                has_come = True
+                now_ns = _now_ns(CLOCK_MONOTONIC)
+                if not core.advance(_now_ns(CLOCK_REALTIME) // 1_000_000, now_ns):
+                    core.leave()
+                    self.set_time()
+                    core.enter()
+                    once = True  # Python may have something to send
+                for at in range(count):
+                    socket = self._socket(_events[at].data.fd)
+                    if socket is None or _events[at].events != EPOLLIN or not self._read(socket):
+                        rest.append((_events[at].data.fd, _events[at].events))
+                if core.needs_python():
+                    return rest
+                if not self._send_all() or rest or once or now_ns > until_ns:
+                    return rest
+        finally:
+            core.leave()
+
+    cdef bint _read(self, Socket socket) except -1:
+        """Read once from a client, and let the core serve it. Return False if Python must read."""
+        cdef Client client = socket.client
+        cdef const uint8_t* data = _input
+        cdef int64_t started_ns
+        if not (self.core.is_on and client.is_free) or client.has_work():
+            return False
+        cdef ssize_t size = recv(socket.fd, _input, READ_BYTES, 0)
+        if size <= 0:
+            return size < 0 and (errno == EAGAIN or errno == EINTR)
+        self.core.tallies.received += size
+        if socket.tls is not None:
+            data, size = _plain, socket.tls.decrypt(_input, size, _plain, PLAIN_BYTES)
+        started_ns = _now_ns(CLOCK_MONOTONIC)
+        self.core.run(client, data, size)
+        if self.core.tallies.number:
+            self.core.tallies.ran(client, _now_ns(CLOCK_MONOTONIC) - started_ns, data, size)
+        if socket.tls is not None and socket.tls.is_pythons:
+            client.keep(b"")
+        return True
+
+    def flush(self) -> None:
+        """Send all replies of the core."""
+        self._send_all()
+
+    cdef bint _send_all(self) except -1:
+        """Send all replies. Return False if Python has to send some."""
+        cdef list answered = self.core.answered
+        cdef Client client
+        cdef bint is_all = True
+        cdef int64_t now_ns
+        if not answered:
+            return True
+        self.core.answered = []
+        for client in answered:
+            if not client.out.size:
+                continue
+            if client.is_free and client.fd >= 0:
+                is_all &= self._send(<Socket>self.sockets[client.fd])
+            else:
+                client.hand_over()
+                is_all = False
+        now_ns = _now_ns(CLOCK_MONOTONIC)
+        for client in answered:
+            self.core.tallies.answered(client, now_ns)
+        return is_all
+
+    cdef bint _send(self, Socket socket) except -1:
+        """Send a client's replies. Return False if its socket did not accept all of them."""
+        cdef Client client = socket.client
+        if socket.tls is not None and not socket.tls.encrypt(&client.out):
+            client.clear()
+            shutdown(socket.fd, SHUT_RDWR)  # Python sees the end, and closes it
+            return True
+        cdef size_t sent = max(send(socket.fd, client.out.data, client.out.size, MSG_NOSIGNAL), 0)
+        self.core.tallies.sent += sent
+        if sent < client.out.size:
+            client.is_free = False
+            socket.write(client.out.data[sent:client.out.size])
+        client.clear()
+        return client.is_free

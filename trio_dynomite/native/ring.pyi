@@ -1,0 +1,7 @@
+"""What Python code uses of `ring.pyx`."""
+
+from trio_dynomite.topology.partitioner import Partitioner
+
+class Ring:
+    def __init__(self, partitioner: Partitioner, bounds: list[int], routes: list[int]) -> None: ...
+    def place(self, name: bytes) -> tuple[int, int]: ...

@@ -1,0 +1,155 @@
+"""A node without sockets, tasks or a clock: bytes and the time go in, and bytes come out.
+
+This is the only place where a node is put together. The process (`process.py`) and the simulator
+(`testing/sim_node.py`) drive it in the same way:
+
+1. `begin` with the time;
+2. bytes for the handlers of connections (`open_session`, `Roster.accept`, `Roster.open_link`), and datagrams
+   for `gossip`;
+3. `end`, then send what was written to the connections;
+4. `flushed`. If `has_more`, another turn follows; otherwise `pulse.look` sets the alarm.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.coordinator.pulse import Pulse
+from trio_dynomite.membership.endpoint import Endpoint
+from trio_dynomite.membership.gossip import make_gossip
+from trio_dynomite.membership.member import Member
+from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
+from trio_dynomite.peers.gossip_view import GossipView
+from trio_dynomite.protocol.requests import Limits
+from trio_dynomite.server.native import native_server
+from trio_dynomite.server.server import Server
+
+if TYPE_CHECKING:
+    from random import Random
+
+    from trio_dynomite.config import Settings
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.hints.keeper import HintKeeper
+    from trio_dynomite.model import NodeState
+    from trio_dynomite.storage.store import Store
+    from trio_dynomite.topology.partitioner import Partitioner
+
+
+@define(eq=False, repr=False)
+class RawNode:
+    """The parts of one node, and the order of their work in a turn. `assemble` makes one."""
+
+    engine: Engine
+    server: Server
+    gossip: Endpoint
+    gossip_view: GossipView
+    pulse: Pulse = field(init=False)
+    """Its driver sets `set_alarm`, and calls `begin`."""
+    keeper: HintKeeper | None = None
+    """Of the hints on a disk."""
+    on_state: Callable[[NodeState], None] = lambda state: None
+
+    def __attrs_post_init__(self) -> None:
+        self.pulse = Pulse(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
+        self.pulse.on_late = self.engine.was_late
+        self.engine.on_state = self._on_state
+
+    def begin(self, now_ms: int, mono_s: float) -> None:
+        """Begin a turn at this wall-clock and monotonic time."""
+        self.engine.begin(now_ms, mono_s)
+
+    def end(self) -> None:
+        """End a turn: do the periodic work that is due, and write everything to storage and connections."""
+        engine, server = self.engine, self.server
+        if server.native is not None:
+            server.native.end()
+        if engine.turn.mono_s >= self.pulse.may_s:
+            self.pulse.go_on(engine.turn.mono_s)
+        engine.end()
+        if server.touched:
+            # A reply may let commands run that waited for it, and those have effects to send.
+            server.end()
+            engine.end()
+        if self.keeper is not None:
+            self.keeper.commit()
+
+    def flushed(self) -> None:
+        """Take note that the connections have sent what they could."""
+        if self.server.native is not None:
+            self.server.native.flushed()
+
+    def has_more(self) -> bool:
+        """Whether another turn must follow, even if no bytes arrive."""
+        native = self.server.native
+        return self.engine.turn.has_more or (native is not None and bool(native.core.resumed))
+
+    def _tick(self) -> None:
+        self.server.tick()
+        self.gossip.tick()
+
+    def _beat(self) -> None:
+        self.engine.roster.tick()
+        self.gossip.tick()
+
+    def _beat_due_s(self) -> float:
+        return min(self.engine.roster.rhythm.due_s, self.gossip.due_s)
+
+    def _on_state(self, state: NodeState) -> None:
+        self.gossip.gossip.announce(self.gossip.clock(), state=state)
+        self.on_state(state)
+
+
+def assemble(
+    settings: Settings,
+    name: str,
+    now: tuple[int, float],
+    *,
+    run_id: str,
+    rng: Random,
+    log: Callable[..., None],
+    make_store: Callable[[Partitioner], Store] = in_memory,
+) -> RawNode:
+    """Make the node `name` of a cluster at this wall-clock and monotonic time.
+
+    `run_id` has 40 hexadecimal digits, which are new at every start."""
+    now_ms, mono_s = now
+    durable_nodes, settings = settings.durable_nodes, settings.of_node(name)
+    engine = build_engine(settings, name, now_ms, log, rng, make_store)
+    roster, limits = engine.roster, settings.limits
+    roster.identity.run, roster.identity.durable_nodes = int(run_id[:16], 16), durable_nodes
+    server = Server(
+        engine,
+        settings,
+        Limits(
+            bulk=settings.string_max,
+            multibulk=limits.multibulk,
+            inline=limits.inline,
+            unfinished=limits.client_input,
+        ),
+        run_id,
+        now_ms,
+        settings.consistency.read,
+        settings.consistency.write,
+    )
+    if not engine.store.capabilities.has_stamps:
+        from trio_dynomite.passthrough.session import PassthroughSession  # few nodes need it
+
+        server.session_kind = PassthroughSession
+    server.native = native_server(server)
+    gossip = make_gossip(
+        Member.of(engine.node, now_ms, engine.own.state),
+        [Member.of(peer.node, 0) for peer in roster.peers.values()],
+        gossip_settings(settings.gossip),
+        (roster.settings.cluster, roster.settings.fingerprint),
+        rng,
+        mono_s,
+    )
+    roster.gossip_view = view = GossipView(roster, gossip)
+    return RawNode(engine, server, Endpoint(gossip, lambda: engine.turn.mono_s, view.hear), view)
+
+
+def _ignore(when_s: float) -> None:
+    """Set no alarm."""

@@ -1,0 +1,63 @@
+"""Drive a node with a hub: this machine's sockets and clocks."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING, cast
+
+from trio_dynomite.coordinator.engine import LAPSE_S
+from trio_dynomite.hub.clock import both_clocks
+from trio_dynomite.hub.hub import Hub
+from trio_dynomite.hub.tls import TlsPipe
+
+if TYPE_CHECKING:
+    from trio_dynomite.hub.channel import Channel
+    from trio_dynomite.native.poll import Loop
+    from trio_dynomite.node.raw import RawNode
+    from trio_dynomite.server.session import Session
+
+
+def make_hub(
+    raw: RawNode,
+    on_error: Callable[[Exception], None],
+    read_clocks: Callable[[], tuple[int, float]] = both_clocks,
+) -> Hub:
+    """Make the hub that runs a node's turns, with the loop around its native core if it has one."""
+    engine, native = raw.engine, raw.server.native
+    hub = Hub(lambda: raw.begin(*read_clocks()), raw.end, raw.has_more, on_error)
+    hub.on_turn, hub.after, hub.on_wait = raw.server.durations.ended, raw.flushed, raw.pulse.look
+
+    def look_at_clock() -> None:
+        if time.monotonic() - engine.turn.mono_s > LAPSE_S:
+            hub.begin()
+
+    engine.look_at_clock = look_at_clock
+    if native is not None:
+        from trio_dynomite.native.poll import Loop  # compiled, or not
+
+        native.on_error = on_error
+        hub.quick = Loop(native.core, lambda: engine.set_time(*read_clocks()))
+    return hub
+
+
+def open_client(hub: Hub, session: Session, pipe: Channel | TlsPipe, channel: Channel) -> None:
+    """Start to read a client's requests. `pipe` is `channel`, or the TLS layer on top of it."""
+    client = channel.client = session.client
+    if client is not None:
+        tls = None
+        if isinstance(pipe, TlsPipe):
+            from trio_dynomite.native.tls import Tls  # compiled, or not
+
+            tls = Tls(pipe.tls, pipe.incoming, pipe.outgoing)
+            client.resume = _followed_by(client.resume, pipe.read_on)
+        cast("Loop", hub.quick).add(channel.fd, client, tls, channel.write)
+    pipe.open(session)
+
+
+def _followed_by(first: Callable[[], None], second: Callable[[], None]) -> Callable[[], None]:
+    def both() -> None:
+        first()
+        second()
+
+    return both

@@ -1,0 +1,23 @@
+"""The keys whose writes somebody wants to know."""
+
+from collections.abc import Set
+from typing import Any
+
+from attrs import define, field
+
+
+@define(eq=False)
+class Watched:
+    """Refers to the containers of those who read `Store.written`. They change these in place.
+
+    The native core lists a written key only if it is found here, so other keys cost a lookup and no more.
+    Python code lists all keys."""
+
+    awaited: dict[bytes, Any] = field(factory=dict)
+    """Has the names for which blocked commands wait."""
+    tracked: dict[bytes, Any] = field(factory=dict)
+    """Has the keys in the caches of clients. They count in all databases."""
+    prefixes: dict[bytes, Any] = field(factory=dict)
+    """Has the prefixes of such keys."""
+    followers: Set[object] = frozenset()
+    """The peers that want all written keys."""
