@@ -11,7 +11,6 @@ TANGLES = {
     "client.client": 6,
     "client.core": 10,
     "coordinator.remote.fetching": 2,
-    "hub.channel": 2,
     "hub.hub": 2,
     "peers.roster": 14,
     "repair.anti_entropy": 4,

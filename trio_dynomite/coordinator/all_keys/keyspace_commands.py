@@ -148,7 +148,7 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     cursor = cursor_argument(args[1])
     pattern, count, kind = _scan_options(args[2:])
     partitioner = walker.surveyor.table.view.partitioner
-    if cursor >= _END:
+    if cursor >= _END or not args[1].isdigit():
         return _BAD_CURSOR
     cursor = _place_of(cursor)
     found: list[bytes] = []
