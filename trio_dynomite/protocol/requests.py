@@ -82,8 +82,8 @@ class RequestReader:
 
     @property
     def is_within(self) -> bool:
-        """Whether a command is incomplete, or all of them need the slower parser."""
-        return bool(self._rest) or self._unfinished is not None or self._is_careful
+        """Whether a command is incomplete."""
+        return bool(self._rest) or self._unfinished is not None
 
     @property
     def announced(self) -> tuple[int, int]:

@@ -11,7 +11,7 @@ from attrs import define, evolve, field
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.config.settings import Settings
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.calls import LOST
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.programs import Program
@@ -155,3 +155,18 @@ class PipelinedStorm(Storm):
         for program in self._at_one:
             program.is_checking = False  # a fault may lose writes at DC_ONE
         super()._strike()
+
+    def _faults(self) -> list[Callable[[str], None]]:
+        return [*super()._faults(), self._stop, self._stop]
+
+    def _stop(self, victim: str) -> None:
+        """Stop a node while the others are busy: they hear of it in one turn with clients' requests."""
+        self._note(f"stop {victim}")
+        node, busy_s = self.simulation.nodes[victim], self.rng.uniform(0.02, 0.2)
+        for other in self.simulation.nodes.values():
+            if other is not node:
+                other.keep_busy(busy_s + _GAP_MAX_S)
+        self.simulation.run_for(busy_s)
+        node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
+        self.simulation.run_for(self.rng.uniform(0.05, 0.3))
+        self._crash(victim)
