@@ -15,7 +15,7 @@ TANGLES = {
     "peers.roster": 14,
     "repair.anti_entropy": 4,
     "server.memcached.session": 5,
-    "server.session": 52,
+    "server.session": 23,
     "storage.keyspace": 3,
     "testing.simulation": 3,
     "testing.workload": 12,

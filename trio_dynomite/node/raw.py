@@ -24,6 +24,7 @@ from trio_dynomite.membership.member import Member
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
 from trio_dynomite.peers.gossip_view import GossipView
 from trio_dynomite.protocol.requests import Limits
+from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.native import native_server
 from trio_dynomite.server.server import Server
 
@@ -133,6 +134,7 @@ def assemble(
         now_ms,
         settings.consistency.read,
         settings.consistency.write,
+        ANSWERS,
     )
     if not engine.store.capabilities.has_stamps:
         from trio_dynomite.passthrough.session import PassthroughSession  # few nodes need it

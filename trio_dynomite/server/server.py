@@ -80,6 +80,8 @@ class Server:
     read_level: Level
     """Of sessions that chose none."""
     write_level: Level
+    answers: Mapping[str, Callable[[Session, list[bytes]], bytes | None]]
+    """The commands on the node itself, by name (`answers/table.py`)."""
     snapshots: Saver | None = None
     """Makes snapshots or backups, if the storage has any."""
     statistics: Mapping[str, object] = field(factory=dict)

@@ -23,7 +23,6 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import guards, permission
-from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.lua import RUNS_SCRIPTS, for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, QUIET, TRACKING
 from trio_dynomite.server.outbox import Place
@@ -340,7 +339,7 @@ class Session(Paced):
             return self.server.engine.executor.execute(row, args, self.resp)
         self.server.catch_up()
         try:
-            return ANSWERS[row.name](self, args)
+            return self.server.answers[row.name](self, args)
         except CommandError as error:
             self.server.tallies.failed(row.name, str(error))
             return replies.error(str(error))

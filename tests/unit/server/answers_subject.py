@@ -9,11 +9,10 @@ from attrs import define, field
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.model import Level, NodeState
-from trio_dynomite.node.engine_factory import build_engine
+from trio_dynomite.model import NodeState
+from trio_dynomite.node.raw import assemble
 from trio_dynomite.peers.link import Link
 from trio_dynomite.peers.peer import Liveness, Peer
-from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
 
@@ -139,9 +138,13 @@ def make_subject(
         for at, host in enumerate(hosts, 1)
     )
     settings = Settings(cluster=Cluster(partitioner=partitioner), nodes=nodes)
-    engine = build_engine(settings, "n1", NOW_MS, lambda event, **facts: None, Random(1))
-    engine.begin(NOW_MS, 100.0)
-    server = Server(engine, settings, Limits(), "ab" * 20, NOW_MS - 5000, Level.DC_ONE, Level.DC_ONE)
+    raw = assemble(
+        settings, "n1", (NOW_MS, 100.0), run_id="ab" * 20, rng=Random(1), log=lambda event, **facts: None
+    )
+    engine, server = raw.engine, raw.server
+    raw.begin(NOW_MS, 100.0)
+    server.started_ms -= 5000
+    server.native = None  # these tests look at the queues of the Python code
     subject = Subject(server)
     engine.set_state(NodeState.NORMAL)
     subject.up(*engine.roster.peers)
