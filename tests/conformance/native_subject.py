@@ -110,11 +110,11 @@ class NativeSubject:
         return [(at, total & DIGEST_MASK, store.dead[at]) for at, total in enumerate(store.sums) if total]
 
     def counts(self) -> tuple[int, int, int, int]:
-        """Commands; keys that were read and found, and that were not there; keys that expire."""
+        """Keys that were read and found, and that were not there; keys that expire; commands."""
         self.server.catch_up()
         keyspace = self.server.engine.keyspace
         expiring = keyspace.store.expiring([(0, len(keyspace.store.records) - 1)], NOW_MS)[0]
-        return self.server.commands, keyspace.hits, keyspace.misses, expiring
+        return keyspace.hits, keyspace.misses, expiring, self.server.commands
 
     def joint_digest(self) -> int:
         """Of all keys that are known, and one that is not."""

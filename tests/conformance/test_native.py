@@ -156,3 +156,32 @@ def test_client_without_login_gets_nothing_from_the_core() -> None:
 
     assert asked(subject, subject.connect(), "GET a", "GET a").count(b"-NOAUTH") == 2
     subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_slow_request_is_logged_without_the_bytes_behind_it() -> None:
+    subject = NativeSubject(True)
+    wire = subject.connect()
+    asked(subject, wire, "PING")
+    subject.server.tallies.slow_s, subject.server.slowlog.threshold_usec = 1e-9, 0
+    subject.server.catch_up()
+
+    said = replies(subject, wire, [encoded((b"APPEND", b"k", b"x")) + b"*x\r\n"])
+
+    assert said.startswith(b":1\r\n-ERR Protocol error")
+    assert b"APPEND" in asked(subject, subject.connect(), "SLOWLOG GET")
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("is_native", [True, False])
+def test_key_that_is_written_just_after_its_expiry_has_its_event(is_native: bool) -> None:
+    subject = NativeSubject(is_native)
+    other, wire = subject.connect(), subject.connect()
+    asked(subject, other, "CONFIG SET notify-keyspace-events Ex", "SUBSCRIBE __keyevent@0__:expired")
+    asked(subject, wire, "SET lock 1 PX 2")
+    subject.passed_ms += 5
+
+    assert asked(subject, wire, "SET lock 2 NX") == b"+OK\r\n"
+    assert heard(other).count(b"lock") == 1
+    subject.close()

@@ -128,6 +128,8 @@ class TlsPipe:
         if pieces:
             self.handler.received(pieces[0] if len(pieces) == 1 else b"".join(pieces))
         if ended and not self.is_closed and not self.channel.waits_for_core():
+            if self._out:
+                self.flush()  # the replies to its last requests
             self._fail(ended)
 
     # Called by the handler

@@ -35,7 +35,7 @@ cdef class Core:
     cdef int leave(self) except -1
     cdef bint advance(self, int64_t now_ms, int64_t now_ns) noexcept
     cdef bint needs_python(self) noexcept
-    cdef int run(self, Client client, const uint8_t* data, size_t size) except -1
+    cdef Py_ssize_t run(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int _run_request(self, Client client, Command* command, Request* request) except -1
     cdef bint _is_within_limits(self, Request* request) noexcept
     cdef int _name_keys(self, Client client, Command* command, Request* request) except -1

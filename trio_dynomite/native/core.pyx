@@ -21,7 +21,7 @@ from trio_dynomite.native.buffers cimport (
 from trio_dynomite.native.clients cimport ASKED, AWAY, LONG_BYTES, Bundle, Client, Division, Portion, Route
 from trio_dynomite.native.commands cimport ALL, ARRAY, SUM, Command, command_of, commands
 from trio_dynomite.native.keys cimport mark_size
-from trio_dynomite.native.keyspace cimport GENERIC, NEW, STRING, Keyspace
+from trio_dynomite.native.keyspace cimport EXPIRED, GENERIC, NEW, STRING, Keyspace
 from trio_dynomite.native.packed cimport PackedList
 from trio_dynomite.native.records cimport IS_OBJECT, Entry, Stamp, stamp_as_int, stamp_from_int
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request, read_request
@@ -30,6 +30,8 @@ from trio_dynomite.native.tallies cimport Tallies
 
 cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
+cdef size_t _GROUP_BYTES = 16 << 20
+"""With more replies, the rest of a group is left to Python."""
 cdef int64_t _DRIFT_MS = 2
 """If the two clocks have moved apart by more, the wall clock has leapt or the machine has slept."""
 
@@ -70,7 +72,10 @@ cdef class Core:
         letters = host.event_classes
         if letters is not self.event_letters:
             self.event_letters = letters
-            keyspace.event_classes = GENERIC * ("g" in letters) | STRING * ("$" in letters) | NEW * ("n" in letters)
+            keyspace.event_classes = (
+                GENERIC * ("g" in letters) | STRING * ("$" in letters) | NEW * ("n" in letters)
+                | EXPIRED * ("x" in letters)
+            )
         self.has_effects = False
         return 0
 
@@ -106,14 +111,15 @@ cdef class Core:
         """Do for bytes from any connection what the loop does for those of a socket. Return False if nothing
         was done, because a turn must begin first. `timer` returns nanoseconds, for the statistics."""
         cdef int64_t started_ns
+        cdef size_t size
         self.enter()
         try:
             if not self.advance(now_ms, <int64_t>(mono_s * 1e9)):
                 return False
             started_ns = timer()
-            self.run(client, data, len(data))
+            size = self.run(client, data, len(data))
             if self.tallies.number:
-                self.tallies.ran(client, timer() - started_ns, data, len(data))
+                self.tallies.ran(client, timer() - started_ns, data, size)
             return True
         finally:
             self.leave()
@@ -129,9 +135,9 @@ cdef class Core:
 
     # Requests of clients
 
-    cdef int run(self, Client client, const uint8_t* data, size_t size) except -1:
+    cdef Py_ssize_t run(self, Client client, const uint8_t* data, size_t size) except -1:
         """Execute requests one after the other, and keep the rest for Python. The client must have no work
-        left. Call `tallies.ran` afterwards."""
+        left. Return the size of the requests that were taken, for `tallies.ran`."""
         cdef Keyspace keyspace = self.keyspace
         cdef const uint8_t* at = data
         cdef const uint8_t* end = data + size
@@ -140,7 +146,7 @@ cdef class Core:
         cdef size_t before
         cdef uint64_t hits, misses
         client.asked_ns = self.now_ns
-        while at < end and client.out.size <= LONG_BYTES and read_request(at, end, &request):
+        while at < end and _reply_bytes(client) <= LONG_BYTES and read_request(at, end, &request):
             command = _command_of(&request)
             if command == NULL:
                 break
@@ -159,7 +165,7 @@ cdef class Core:
         if at < end:
             client.keep(at[:end - at])
             client.is_declined = client.division is None
-        return 0
+        return at - data
 
     cdef int _run_request(self, Client client, Command* command, Request* request) except -1:
         """Execute a request, or let it wait for other nodes. Return 0 if Python must do it; then no record
@@ -230,6 +236,10 @@ cdef class Core:
             return command.run(keyspace, slot, request, out, resp)
         if keyspace.is_awaited(request.args[1], request.sizes[1]):
             return 0  # the blocked command must run before the next request does
+        if keyspace.event_classes & (EXPIRED | NEW) and not command.many and keyspace.is_due(
+            slot, request.args[1], request.sizes[1]
+        ):
+            return 0  # Python lets it expire first, with its event
         if route.effects is None and not route.is_alone:
             route.effects = route.owner.batch.effects
         keyspace.effects, keyspace.clock = route.effects, max(keyspace.clock, self.least_clock)
@@ -330,6 +340,7 @@ cdef class Core:
         values = <PackedList>division.lists[part]
         pack_bytes(&values.buffer, client.out.data + before, client.out.size - before)
         values.count += 1
+        division.size += client.out.size - before
         client.out.size = before
         return 1
 
@@ -463,7 +474,7 @@ cdef class Core:
                 if not _read_packed(&data, &request):
                     return at
                 command = _command_of(&request)
-                if command == NULL or _has_many(command, &request):
+                if command == NULL or _has_many(command, &request) or replies.buffer.size > _GROUP_BYTES:
                     return at
                 out.size = 0
                 self.ring.locate(request.args[1], request.sizes[1], &place)
@@ -489,6 +500,11 @@ cdef Command* _command_of(Request* request) noexcept nogil:
 cdef bint _has_many(Command* command, Request* request) noexcept nogil:
     """Whether the request has several keys, or a reply as if it had."""
     return command.many and (request.count > 2 + (command.many == ALL) or command.many == ARRAY)
+
+
+cdef inline size_t _reply_bytes(Client client) noexcept:
+    """Return the size of the replies that this node has made for a client, and not sent."""
+    return client.out.size + (0 if client.division is None else client.division.size)
 
 
 cdef inline int _step(Command* command) noexcept nogil:

@@ -6,10 +6,11 @@ from trio_dynomite.native.buffers cimport Packed
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.records cimport Date, Entry, Stamp, Table
 
-cdef enum:  # the classes of key-space events that the core's commands have
+cdef enum:  # the classes of key-space events that concern the core's commands
     GENERIC = 1
     STRING = 2
     NEW = 4
+    EXPIRED = 8
 
 cdef class Keyspace:
     cdef readonly Table table
@@ -32,6 +33,7 @@ cdef class Keyspace:
 
     cdef int look_at_watchers(self, object store) except -1
     cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1
+    cdef bint is_due(self, int slot, const uint8_t* key, size_t size) noexcept
     cdef int note(self, const uint8_t* key, size_t size) except -1
     cdef int event(self, int event_class, str name, const uint8_t* key, size_t size) except -1
     cdef uint64_t _stamp(self, const uint8_t* key, size_t size) except 0

@@ -120,6 +120,11 @@ cdef class Keyspace:
         """Whether a blocked command waits for a key."""
         return self.written is not None and len(self.awaited) and key[:size] in self.awaited
 
+    cdef bint is_due(self, int slot, const uint8_t* key, size_t size) noexcept:
+        """Whether a key may have expired without its event so far."""
+        cdef Entry* entry = self.table.find(slot, key, size) if self.table.dated[slot] else NULL
+        return entry != NULL and entry.form & (HAS_VALUE | IS_OBJECT) and not is_live(entry, self.now_ms)
+
     cdef int note(self, const uint8_t* key, size_t size) except -1:
         """Add a key to the store's written keys, if it is watched."""
         cdef size_t marked

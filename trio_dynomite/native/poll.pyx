@@ -153,7 +153,7 @@ cdef class Loop:
         if socket.tls is not None:
             data, size = _plain, socket.tls.decrypt(_input, size, _plain, PLAIN_BYTES)
         started_ns = _now_ns(CLOCK_MONOTONIC)
-        self.core.run(client, data, size)
+        size = self.core.run(client, data, size)
         if self.core.tallies.number:
             self.core.tallies.ran(client, _now_ns(CLOCK_MONOTONIC) - started_ns, data, size)
         if socket.tls is not None and socket.tls.is_pythons:

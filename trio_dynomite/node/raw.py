@@ -13,6 +13,7 @@ This is the only place where a node is put together. The process (`process.py`) 
 from __future__ import annotations
 
 from collections.abc import Callable
+from random import Random
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -29,8 +30,6 @@ from trio_dynomite.server.native import native_server
 from trio_dynomite.server.server import Server
 
 if TYPE_CHECKING:
-    from random import Random
-
     from trio_dynomite.config import Settings
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.hints.keeper import HintKeeper
@@ -146,7 +145,7 @@ def assemble(
         [Member.of(peer.node, 0) for peer in roster.peers.values()],
         gossip_settings(settings.gossip),
         (roster.settings.cluster, roster.settings.fingerprint),
-        rng,
+        Random(rng.random()),  # when gossip draws must not change what commands draw
         mono_s,
     )
     roster.gossip_view = view = GossipView(roster, gossip)

@@ -40,7 +40,8 @@ class IdleClients:
         self.server.catch_up()
         before_s = self.server.engine.turn.mono_s - self.timeout_s
         for session in list(self.server.sessions.values()):
-            waits = session.is_waiting or session.modes & (SUBSCRIBED | MONITORING)
+            in_core = session.client is not None and session.client.has_work()
+            waits = session.is_waiting or in_core or session.modes & (SUBSCRIBED | MONITORING)
             if session.last_active_s < before_s and not waits:
                 session.pipe.close("it was idle for longer than timeout")
         self.set_timeout(self.timeout_s)

@@ -53,7 +53,7 @@ from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, mi
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.accesses import Accesses
 from trio_dynomite.storage.copies import copied
-from trio_dynomite.storage.expiry import sweep
+from trio_dynomite.storage.expiry import expire_key, sweep
 from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView
 from trio_dynomite.storage.sizes import size_of
@@ -108,6 +108,13 @@ class StoreKeyspace(Reads):
         """Report that `name` happened to `key`."""
         if self.on_event is not None:
             self.on_event(name, key)
+
+    def expire_if_due(self, key: bytes) -> None:
+        """Let a key expire before it is written, if its events are wanted: no later check would find it."""
+        if self.store.expires_actively and not self.event_classes.isdisjoint("xn"):
+            record = self.store.get(self.store.slot_of(key), key)
+            if record[VALUE] is not None and 0 < record[EXPIRES] <= self.clock.now_ms:
+                expire_key(self.store, key, self.clock.now_ms)
 
     def hash_at(self, key: bytes) -> HashView:
         """The hash at `key`."""

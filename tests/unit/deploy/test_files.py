@@ -117,4 +117,4 @@ def test_the_unit_runs_a_node_and_knows_its_exit_codes() -> None:
     assert (options.file, options.node) == ("/etc/trio-dynomite/cluster.toml", "%i")
     assert int(unit["RestartPreventExitStatus"]) == exits.MISUSE
     settings = load(TOP / "cluster.toml", {})
-    assert float(unit["TimeoutStopSec"].removesuffix("s")) > settings.timeouts.stop
+    assert float(unit["TimeoutStopSec"].removesuffix("min")) * 60 > settings.timeouts.stop

@@ -29,6 +29,8 @@ VERIFIED = -2
 UNREACHABLE = -1
 HELD_FOR_ALL_S = 0.001
 """How long a batch waits for slow replicas when a faster one is ready."""
+HELD_FOR_ANY_S = 0.25
+"""How long it waits if all are slow. The deadline of its requests begins only when it is sent."""
 HELD_MAX = 500 * FIELDS
 """A batch with more values than this is sent immediately."""
 
@@ -101,8 +103,7 @@ class Route:
         """Whether to keep the batch, because replicas have not acknowledged the one before.
 
         A frame then has the writes of a round trip, not of a turn, which costs less for each write. The batch
-        waits for all replicas for a moment, and for the fastest as long as that takes, so a slow replica
-        delays nobody."""
+        waits for all replicas for a moment, and longer for the fastest, so a slow replica delays nobody."""
         batch = self.batch
         if batch.is_urgent or self.direct.effects or len(batch.effects) > HELD_MAX:
             return False
@@ -112,7 +113,7 @@ class Route:
             return False
         if batch.held_since_s is None:
             batch.held_since_s = now_s
-        return busy == len(links) or now_s - batch.held_since_s < HELD_FOR_ALL_S
+        return now_s - batch.held_since_s < (HELD_FOR_ANY_S if busy == len(links) else HELD_FOR_ALL_S)
 
     def everywhere(self) -> Iterable[Peer]:
         """Iterate over all other replicas."""

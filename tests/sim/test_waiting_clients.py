@@ -1,0 +1,50 @@
+"""Clients whose requests wait for other nodes, with the native core and without."""
+
+import pytest
+from attrs import evolve
+
+from trio_dynomite.model import Level
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+HERE = "d1r1n1"
+REQUEST_S = 4.0
+
+
+@pytest.fixture(params=[True, False], ids=["core", "Python"])
+def frozen(request: pytest.FixtureRequest) -> Simulation:
+    """A cluster in which two of three nodes have just been paused, and are not given up soon."""
+    settings = layout([1, 1, 1])
+    timeouts = evolve(settings.timeouts, request=REQUEST_S, down_after=30.0, idle=1.0)
+    simulation = Simulation(evolve(settings, timeouts=timeouts), 1)
+    for node in simulation.nodes.values():
+        node.has_core = request.param
+    simulation.start()
+    for name in simulation.nodes.keys() - {HERE}:
+        simulation.nodes[name].pause()
+    return simulation
+
+
+def write(simulation: Simulation, *, is_primary: bool) -> list[object]:
+    """Write at a quorum on a new connection. The reply is added to the result."""
+    node, replies = simulation.nodes[HERE], []
+    keys = (b"k%d" % number for number in range(100))
+    key = next(key for key in keys if node.engine.table.of_key(key).is_primary is is_primary)
+    Connection.open(node, Level.DC_QUORUM).send([[b"SET", key, b"v"]], [replies.append])
+    return replies
+
+
+def test_waiting_client_is_not_idle(frozen: Simulation) -> None:
+    replies = write(frozen, is_primary=False)
+    frozen.run_for(REQUEST_S + 1)
+
+    assert str(replies[0]).startswith("UNKNOWN")
+
+
+def test_write_behind_an_unacknowledged_batch_has_a_deadline(frozen: Simulation) -> None:
+    write(frozen, is_primary=True)
+    replies = write(frozen, is_primary=True)
+    frozen.run_for(REQUEST_S + 1)
+
+    assert [str(reply)[:7] for reply in replies] == ["UNKNOWN"]
