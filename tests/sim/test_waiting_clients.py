@@ -4,6 +4,7 @@ import pytest
 from attrs import evolve
 
 from trio_dynomite.model import Level
+from trio_dynomite.native import why_missing
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -48,3 +49,22 @@ def test_write_behind_an_unacknowledged_batch_has_a_deadline(frozen: Simulation)
     frozen.run_for(REQUEST_S + 1)
 
     assert [str(reply)[:7] for reply in replies] == ["UNKNOWN"]
+
+
+@pytest.mark.skipif(why_missing() is not None, reason="there is no native core here")
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+def test_core_makes_a_megabyte_of_replies_behind_a_waiting_request(level: Level) -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.start()
+    node, value, replies = simulation.nodes[HERE], b"v" * 300_000, []
+    keys = [b"k%d" % number for number in range(100)]
+    by_way = {node.engine.table.of_key(key).is_away: key for key in keys}
+    near, far = by_way[False], by_way[True]
+    simulation.ask(HERE, Level.DC_QUORUM, b"SET", near, value)
+
+    Connection.open(node, level).send([[b"SET", far, b"v"], *[[b"GET", near]] * 20], [replies.append] * 21)
+    node.front.catch_up()
+
+    assert node.front.commands == 1 + 4
+    simulation.run_for(1.0)
+    assert replies == [b"OK", *[value] * 20]

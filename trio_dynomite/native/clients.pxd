@@ -39,7 +39,7 @@ cdef class Division:
     cdef Part[PARTS_MAX] parts
     cdef list lists  # the replies of each part
     cdef Buffer order  # the part of each reply
-    cdef size_t size  # of the replies that were made on this node
+    cdef size_t size  # of the replies that this node makes
     cdef int missing  # the number of parts that wait
     cdef int find(self, PyObject* route, int need) noexcept
     cdef int part(self, PyObject* route, int need) except -2

@@ -30,8 +30,6 @@ from trio_dynomite.native.tallies cimport Tallies
 
 cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
-cdef size_t _GROUP_BYTES = 16 << 20
-"""With more replies, the rest of a group is left to Python."""
 cdef int64_t _DRIFT_MS = 2
 """If the two clocks have moved apart by more, the wall clock has leapt or the machine has slept."""
 
@@ -307,6 +305,7 @@ cdef class Core:
         cdef int part
         cdef Division division = client.division
         cdef PackedList values
+        cdef Entry* entry
         cdef size_t before = client.out.size
         cdef int need = _need(route, client, command)
         if division is not None and division.find(<PyObject*>route, AWAY) >= 0:
@@ -326,6 +325,9 @@ cdef class Core:
         part = division.part(<PyObject*>route if need else NULL, need)
         if part < 0:
             return 0
+        if need == ASKED:  # it runs later, and its reply has about this size
+            entry = self.keyspace.table.find(slot, request.args[1], request.sizes[1])
+            division.size += 0 if entry == NULL else entry.value_size
         if need < 0:
             _pack_request(self._bundle(route, need, client, part).requests, request)
             return 1
@@ -474,7 +476,7 @@ cdef class Core:
                 if not _read_packed(&data, &request):
                     return at
                 command = _command_of(&request)
-                if command == NULL or _has_many(command, &request) or replies.buffer.size > _GROUP_BYTES:
+                if command == NULL or _has_many(command, &request):
                     return at
                 out.size = 0
                 self.ring.locate(request.args[1], request.sizes[1], &place)

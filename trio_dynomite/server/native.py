@@ -24,6 +24,7 @@ from trio_dynomite.data.databases import prefix_of
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server.modes import LOOKING
+from trio_dynomite.server.paced import TURN_BYTES
 from trio_dynomite.server.statistics.tallies import FAILURES
 from trio_dynomite.storage.memory import NativeStore
 
@@ -74,7 +75,8 @@ class NativeServer:
             session.pipe.hold(True)
             return
         client.is_free = False
-        if session.is_plain and self._may_serve_clients():
+        # Python delays the requests of a client that does not read its replies.
+        if session.is_plain and self._may_serve_clients() and session.pipe.unsent < TURN_BYTES:
             turn = self.server.engine.turn
             self._describe(session, client)
             self._learn_ring()
