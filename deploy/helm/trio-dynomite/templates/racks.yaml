@@ -24,7 +24,7 @@ spec:
     spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 900 # longer than timeouts.stop and the last snapshot
       securityContext:
         runAsNonRoot: true
         runAsUser: 10001
