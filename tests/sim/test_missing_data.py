@@ -267,6 +267,26 @@ def test_restarted_replica_counts_when_there_is_nothing_to_wait_for(way: str) ->
     assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
 
 
+def test_replica_without_its_disk_is_no_quorum_with_a_restarted_peer() -> None:
+    simulation = filled(1, 1, 1)
+    simulation.crash(SECOND)
+    simulation.run_for(2.0)
+    assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"lock", b"v", b"NX") == OK
+    for name in (A, THIRD):
+        simulation.crash(name)
+    simulation.nodes[A].disk = None
+
+    start(simulation, A, SECOND)
+    simulation.run_for(5.0)
+
+    for name in (A, SECOND):
+        reply = simulation.ask(name, Level.DC_QUORUM, b"SET", b"lock", b"again", b"NX")
+        assert reply.startswith(b"-NOREPLICAS")
+    start(simulation, THIRD)
+    wait_serving(simulation)
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"lock") == VALUE
+
+
 def test_new_cluster_has_a_quorum_without_a_silent_node() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     simulation.isolate([A])

@@ -72,11 +72,14 @@ class Identity:
             self.founders = frozenset(() if is_copy else kept["founders"])
             self.data = kept["data"] if kept.get("node") == roster.node.name else self.run
         roster.members.begin()
+        for name, data in ({} if is_copy else kept.get("peers", {})).items():
+            if name in roster.peers:
+                roster.peers[name].first_data = data
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.own.view)
         self.keep()
 
     def keep(self) -> None:
-        """Store the identity, with the holdings: they describe the same data."""
+        """Store the identity, with the holdings, which describe the same data, and the peers' data ids."""
         store = self.roster.store
         stored: dict[str, Any] = {
             "cluster": self._cluster_name,
@@ -86,6 +89,8 @@ class Identity:
         }
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
+            peers = self.roster.peers.values()
+            stored["peers"] = {peer.name: peer.first_data for peer in peers if peer.first_data}
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
 
@@ -166,7 +171,10 @@ class Identity:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
-        peer.first_data = peer.first_data or claim.data
+        if claim.data and not peer.first_data:
+            peer.first_data = claim.data
+            if self._has_begun:  # or the stored identity would be overwritten before it is read
+                self.keep()
         self.roster.holdings.was_lost |= claim.saw_other_data and self.roster.holdings.ring is None
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:

@@ -87,7 +87,7 @@ class Peer:
     data: int = 0
     """The id of its data."""
     first_data: int = 0
-    """The first data id that this node has seen of it."""
+    """The first data id that this node has seen of it, also in earlier runs."""
     rival: int = 0
     """The run id of another process that has connected under the same name."""
     rival_s: float = 0.0
