@@ -147,6 +147,28 @@ def test_added_node_copies_from_a_node_that_starts_with_it() -> None:
     assert values(simulation, B) == {VALUE}
 
 
+def test_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
+    simulation, added = Simulation(layout([3]), seed=1), "d1r1n3"
+    simulation.give_disks()
+    edit(simulation, simulation.settings.nodes[:2])
+    start(simulation, A, B)
+    simulation.run_for(2.0)
+    fill(simulation, A)
+    simulation.crash(A)
+    edit(simulation, simulation.settings.nodes)
+    start(simulation, added, A)
+    simulation.run_for(5.0)
+    assert reason(simulation, added).endswith(f"must restart with this node in [[nodes]] ({B})")
+    simulation.crash(B)
+    simulation.run_for(3.0)
+    assert reason(simulation, added)
+
+    start(simulation, B)
+    wait_serving(simulation)
+
+    assert values(simulation, added) == {VALUE}
+
+
 def test_removed_node_is_replaced_from_another_rack() -> None:
     simulation = filled(2, 2)
     stop_all(simulation)

@@ -23,6 +23,7 @@ from attrs import define
 
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import NodeState
+from trio_dynomite.peers.members import unknown_peer
 from trio_dynomite.protocol.messages import Claim, Refuse
 
 if TYPE_CHECKING:
@@ -186,6 +187,7 @@ class Identity:
         reason = refusal.reason
         if peer is not None:
             peer.was_refused = False  # something listens there
+            peer.ran_without_us |= reason.startswith(unknown_peer(self.roster.node.name))
             if peer.refusal != reason:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason

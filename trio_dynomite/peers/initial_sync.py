@@ -106,6 +106,10 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return "" if part.formers & read else _why_moved(roster, sorted(part.formers))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
+    earlier = [peer for peer in roster.peers.values() if peer.ran_without_us and peer.name not in read]
+    awaited = [peer.name for peer in earlier if _may_have_data(roster, peer)]
+    if awaited and not roster.members.is_open:
+        return f"nodes that may have them must restart with this node in [[nodes]] ({', '.join(awaited)})"
     silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
 

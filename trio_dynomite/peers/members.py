@@ -40,6 +40,11 @@ Address = tuple[str, int]
 """Host and peer port."""
 
 
+def unknown_peer(name: str) -> str:
+    """How the refusal of a node that is no member begins. Older versions use the same words."""
+    return f"no peer {name!r} is known here"
+
+
 @define(eq=False)
 class Members:
     """All members that one node knows, including itself."""
@@ -268,7 +273,7 @@ class Members:
         """Why a HELLO does not match a known peer; None if it does."""
         peer = self.roster.peers.get(name)
         if peer is None:
-            return f"no peer {name!r} is known here"
+            return unknown_peer(name)
         node = peer.node
         if (node.datacenter, node.rack) != (datacenter, rack):
             return f"{name!r} is in {node.datacenter}/{node.rack} here, you say {datacenter}/{rack}"
@@ -294,7 +299,7 @@ class Members:
         known = self.known.get(member.name)
         if known is None:
             if not self.is_open:
-                return f"no peer {member.name!r} is known here, and cluster.seeds is not given"
+                return f"{unknown_peer(member.name)}, and cluster.seeds is not given"
             return why_not_beside(member, self.known.values(), self._ring_size)
         peer = self.roster.peers.get(member.name)
         is_there = (known.host, known.peer_port) == (member.host, member.peer_port)
