@@ -88,6 +88,20 @@ def test_moved_ranges_are_copied_before_they_are_served(
     assert values(simulation, A) == {VALUE}
 
 
+def test_copy_of_another_nodes_disk_is_not_taken_for_a_swap() -> None:
+    simulation, twin = filled(2), filled(2)
+    stop_all(simulation)
+    stop_all(twin)
+    simulation.nodes[A].disk = twin.nodes[B].disk
+
+    start(simulation)
+    simulation.run_for(5.0)
+
+    assert reason(simulation, A).endswith(f"this node has the data of {B}, which has no records of them")
+    accept_loss(simulation, A)
+    assert values(simulation, A) == {VALUE, ABSENT}
+
+
 def test_moved_range_waits_for_its_former_owner_also_after_a_restart() -> None:
     simulation = filled(2)
     stop_all(simulation)

@@ -29,6 +29,8 @@ class Missing:
     """Its other replicas."""
     formers: frozenset[str] | None
     """The other nodes that had it before; None if the data knows no former ring."""
+    guessed: str | None = None
+    """The one of `formers` that has it only if the two nodes' data was swapped."""
 
 
 @define(eq=False)
@@ -93,7 +95,9 @@ class Holdings:
                     # If this node had it, and now has the data of another, that one may have this node's.
                     formers = {self.owner if name == self.me else name for name in before.placement.all}
                     ends = max(part.first, before.first), min(part.last, before.last)
-                    yield Missing(range(slot_of(ends[0]), slot_of(ends[1]) + 1), replicas, frozenset(formers))
+                    slots = range(slot_of(ends[0]), slot_of(ends[1]) + 1)
+                    guessed = self.owner if self.me in before.placement.all else None
+                    yield Missing(slots, replicas, frozenset(formers), guessed)
 
     def may_get_from(self, name: str, view: View) -> bool:
         """Whether the peer `name` may have missing data, and was not read yet."""

@@ -103,7 +103,12 @@ def _why_missing(roster: Roster, part: Missing) -> str:
     if any(peer.name in read and peer.is_serving and peer.has_all_data for peer in replicas):
         return ""
     if part.formers is not None:
-        return "" if part.formers & read else _why_moved(roster, sorted(part.formers))
+        formers = part.formers
+        if part.guessed in read and not _was_swapped(roster):
+            formers -= {part.guessed}
+        if not formers:
+            return f"this node has the data of {part.guessed}, which has no records of them"
+        return "" if formers & read else _why_moved(roster, sorted(formers))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     earlier = [peer for peer in roster.peers.values() if peer.ran_without_us and peer.name not in read]
@@ -112,6 +117,12 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return f"nodes that may have them must restart with this node in [[nodes]] ({', '.join(awaited)})"
     silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
+
+
+def _was_swapped(roster: Roster) -> bool:
+    """Whether records of this node's former ranges have arrived. One is enough: a range can be empty."""
+    parts = [part for part in roster.holdings.missing(roster.own.view) if part.guessed]
+    return any(len(roster.store.records[slot]) for part in parts for slot in part.slots)
 
 
 def _why_moved(roster: Roster, formers: list[str]) -> str:
