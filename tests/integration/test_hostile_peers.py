@@ -170,7 +170,7 @@ def hello(node: LocalNode) -> bytes:
         0,
         0,
         0,
-        0,
+        False,
         encode_member(member(node)),
     )
 
@@ -226,7 +226,7 @@ def test_who_proves_nothing_is_told_what_is_missing(guarded: LocalCluster, secur
                 with closing(call(node)) as wire:
                     wire.sendall(said)
                     ((kind, (reason, _)),) = frames(heard(wire))
-                assert kind == Kind.REFUSE
+                assert kind == Kind.REFUSE, reason
                 assert setting in reason
         assert setting in refusals(node, 0)[-1]
 
@@ -364,6 +364,6 @@ def test_a_certificate_is_for_one_node(secure: LocalCluster, shown: str) -> None
                 prove(agreed, SECRET)
                 agreed.sendall(said)
                 ((kind, (reason, *_)),) = frames(heard(agreed))
-            assert kind == Kind.REFUSE
+            assert kind == Kind.REFUSE, reason
             assert told in reason
     assert told in refusals(node, 0)[-1]

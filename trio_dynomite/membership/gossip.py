@@ -125,8 +125,9 @@ class Gossip:
         self._spread_rumours(LEAVE_FANOUT)
 
     def add(self, member: Member, now_s: float) -> None:
-        """Add a member that is known from elsewhere. Its own information replaces this one."""
-        if member.name not in self.table.records:
+        """Add a member that is known from elsewhere, or correct its address. Its own information wins."""
+        known = self.table.get(member.name)
+        if known is None or (not known.incarnation and address_of(known) != address_of(member)):
             self.table.put(member, now_s, spread=False)
 
     def check(self, name: str) -> None:

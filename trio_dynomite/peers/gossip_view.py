@@ -86,7 +86,8 @@ class GossipView(NoGossip):
         silent_s = self.roster.turn.mono_s - heard_s
         if peer.liveness is not Liveness.DOWN and silent_s > FRESH * self.roster.settings.down_after_s:
             self.gossip.check(peer.name)
-        if peer.name not in self.gossip.table.records:
+        known = self.gossip.table.get(peer.name)
+        if known is None or not known.incarnation:
             self.gossip.add(Member.of(peer.node, 0), self.roster.turn.mono_s)
 
     def keep_step(self) -> None:
@@ -101,7 +102,8 @@ class GossipView(NoGossip):
             if event.kind is not EventKind.CHANGED:  # peers report their states themselves
                 self.roster.log(f"gossip.{event.kind.value}", member=member.name, **detail)
             peer = self.roster.peers.get(member.name)
-            if peer is not None and member.status is Status.ALIVE:
+            # Without an incarnation, it is no announcement, but what some node once knew.
+            if peer is not None and member.status is Status.ALIVE and member.incarnation:
                 self._move(peer, member.host, member.peer_port)
 
     def _move(self, peer: Peer, host: str, port: int) -> None:

@@ -141,3 +141,17 @@ def test_info_counts_members_by_status() -> None:
     assert isinstance(gossip_view, GossipView)
     facts = {name: value() for name, value in gossip_view.facts().items()}
     assert (facts["gossip_members"], facts["gossip_alive"], facts["gossip_dead"]) == (2, 1, 1)
+
+
+def test_remembered_address_does_not_replace_a_newer_one() -> None:
+    pair, there, _, gossip = gossiping()
+    peer, view = peer_of(pair), pair.engines[A].roster.gossip_view
+    port = peer.node.peer_port
+    pair.turn(A, lambda: there.link.close("it was killed"))
+    remembered = evolve(Member.of(peer.node, 0), peer_port=port + 100)
+    gossip.table.put(remembered, pair.now_s)
+
+    pair.turn(A, lambda: view.hear([Event(EventKind.JOINED, remembered)]))
+    pair.turn(A, lambda: view.look(peer))
+
+    assert peer.node.peer_port == gossip.table.get(B).peer_port == port
