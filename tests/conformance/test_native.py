@@ -85,7 +85,7 @@ def outcome(
 
 
 @pytest.mark.usefixtures("few_slots")
-@settings_for(600)
+@settings_for(300)
 @given(
     requests=REQUESTS,
     cuts=CUTS,

@@ -320,6 +320,7 @@ def test_replica_without_its_disk_is_no_quorum_with_a_restarted_peer() -> None:
         assert reply.startswith(b"-NOREPLICAS")
     start(simulation, THIRD)
     wait_serving(simulation)
+    simulation.run_for(1.0)  # the others connect to it, and read it
     assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"lock") == VALUE
 
 

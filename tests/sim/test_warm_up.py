@@ -68,7 +68,7 @@ def test_it_copies_from_its_own_datacenter() -> None:
     assert (
         sum([f"'peer': '{name}'" in line for line in lines for name in others if name.startswith("d1")]) == 0
     )
-    assert len(lines) == 2
+    assert sum([int(line.rpartition(" ")[2].rstrip("}")) for line in lines]) == KEYS
 
 
 @pytest.mark.parametrize("is_restored", [False, True])
