@@ -68,3 +68,17 @@ def test_core_makes_a_megabyte_of_replies_behind_a_waiting_request(level: Level)
     assert node.front.commands == 1 + 4
     simulation.run_for(1.0)
     assert replies == [b"OK", *[value] * 20]
+
+
+def test_pipeline_does_not_wait_for_other_nodes_before_each_command_on_several_keys() -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.start()
+    node, replies = simulation.nodes[HERE], []
+    keys = (b"k%d" % number for number in range(100))
+    far = next(key for key in keys if node.engine.table.of_key(key).is_away)
+    requests = [[b"SET", far, b"v"], [b"DEL", far, b"{%b}other" % far]] * 200
+
+    Connection.open(node, Level.DC_ONE).send(requests, [replies.append] * len(requests))
+    simulation.run_for(0.1)  # about 30 round trips
+
+    assert replies == [b"OK", 1] * 200

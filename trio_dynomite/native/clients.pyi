@@ -29,6 +29,7 @@ class Client:
     resume: Callable[[], None]
     is_free: bool
     is_declined: bool
+    is_held: bool
     is_closed: bool
     resp: int
     read_level: int

@@ -199,11 +199,11 @@ cdef class Client:
 
     cpdef keep(self, bytes data):
         """Keep bytes until all earlier requests have their replies. Then `resume` is called."""
-        self.is_declined = False
+        self.is_held = True
         if self.rest is not None:
             self.rest += data
             return
-        self.rest = data
+        self.rest, self.is_declined = data, False
         if self.division is None:
             self.resumed.append(self)
 

@@ -162,7 +162,8 @@ cdef class Core:
             self._complete(client)
         if at < end:
             client.keep(at[:end - at])
-            client.is_declined = client.division is None
+            client.is_held = False
+            client.is_declined = client.division is None or _reply_bytes(client) <= LONG_BYTES
         return at - data
 
     cdef int _run_request(self, Client client, Command* command, Request* request) except -1:

@@ -80,7 +80,8 @@ class NativeServer:
             turn = self.server.engine.turn
             self._describe(session, client)
             self._learn_ring()
-            self.core.serve(client, data, turn.now_ms, turn.mono_s, perf_counter_ns)
+            is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s, perf_counter_ns)
+            assert is_served, "the time of the turn needs no check"
             client.hand_over()
             data = client.take_rest() or b""
         if data:
@@ -93,15 +94,15 @@ class NativeServer:
 
     def _resume(self, session: Session, client: Client) -> None:
         """Go on with the bytes that the core has kept."""
-        is_declined, data = client.is_declined, client.take_rest()
+        data = client.take_rest()
         if data is None or session.is_closing:
             return
         self._served[session] = client
-        if is_declined:
-            session.parse(data)
-            return
-        session.pipe.hold(False)
-        if data:
+        if client.is_held:
+            session.pipe.hold(False)
+        if client.is_declined:
+            session.parse(data)  # all of it: the core would wait for other nodes before each such request
+        elif data:
             self.received(session, client, data)
 
     def _describe(self, session: Session, client: Client) -> None:
