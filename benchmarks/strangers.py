@@ -14,7 +14,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 
-from trio_dynomite.peers.proof import MAGIC, NONCE_BYTES
+from trio_dynomite.cluster.peers.proof import MAGIC, NONCE_BYTES
 
 SLOW = 2000
 """The number of concurrent connections that never finish their handshake."""

@@ -13,7 +13,7 @@ from tests.engines import MAKERS, MakeStore
 from tests.search import TIMES
 from tests.servers import HoldPorts
 from trio_dynomite.testing.local import held_ports
-from trio_dynomite.testing.small_ring import small_ring
+from trio_dynomite.testing.storms.small_ring import small_ring
 
 TIMEOUT_S = 240.0 * max(TIMES, 1)
 """What a test may take, unless its mark says otherwise."""

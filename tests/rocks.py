@@ -13,7 +13,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.calendar import due
 from trio_dynomite.storage.rocksdb.figures import counters
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
-from trio_dynomite.testing.soundness import plain, unsound
+from trio_dynomite.testing.storms.soundness import plain, unsound
 from trio_dynomite.topology.partitioner import redis_slot
 
 COUNTERS = ("rocksdb.number.keys.read", "rocksdb.number.db.next", "rocksdb.number.db.seek")

@@ -12,7 +12,7 @@ from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage import expiry
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.testing.soundness import plain, unsound
+from trio_dynomite.testing.storms.soundness import plain, unsound
 from trio_dynomite.topology.partitioner import redis_slot
 
 NOW = 7_258_118_400_000

@@ -25,7 +25,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         _stop_quietly_until_started()
         _ignore_what_means_nothing()
     try:
-        from trio_dynomite.launch import command_line
+        from trio_dynomite.cli.launch import command_line
 
         return command_line.run(arguments)
     except ModuleNotFoundError as missing:

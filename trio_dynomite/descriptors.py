@@ -9,7 +9,7 @@ import resource
 from attrs import evolve
 
 from trio_dynomite.config import Settings, kinds
-from trio_dynomite.hub.handshakes import WAITING_MAX
+from trio_dynomite.network.hub.handshakes import WAITING_MAX
 
 _BESIDE = 64
 """For listeners, logs, libraries, and files of a database other than tables."""

@@ -18,8 +18,9 @@ from attrs import define, field
 
 from tests.chaos.loads import Asker
 from tests.chaos.wire import Client
-from trio_dynomite.testing.calls import LOST, Call, History, any_call, note, swap
+from trio_dynomite.testing.connection import LOST
 from trio_dynomite.testing.replies import Result, result_of
+from trio_dynomite.testing.storms.calls import Call, History, any_call, note, swap
 
 _KEYS = 3
 _serial = itertools.count(1)

@@ -17,7 +17,7 @@ import hiredis
 import trio
 from attrs import define, field
 
-from trio_dynomite.testing.calls import LOST
+from trio_dynomite.testing.connection import LOST
 
 PATIENCE_S = 4.0
 """Longer than `timeouts.request`: a node that lives has answered by then."""

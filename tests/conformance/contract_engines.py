@@ -29,7 +29,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.store import Store
-from trio_dynomite.testing.soundness import plain
+from trio_dynomite.testing.storms.soundness import plain
 
 SlotOf = Callable[[bytes], int]
 

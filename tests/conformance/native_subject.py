@@ -8,14 +8,14 @@ from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.hints.queue import HintQueue
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Limits, Settings
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.record import DIGEST_MASK
-from trio_dynomite.hints.queue import HintQueue
-from trio_dynomite.hub.channel import Channel
-from trio_dynomite.hub.hub import Hub
 from trio_dynomite.model import NodeState
+from trio_dynomite.network.hub.channel import Channel
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.node.raw import assemble
 from trio_dynomite.node.sockets import make_hub, open_client
 from trio_dynomite.server.server import Server

@@ -1,6 +1,6 @@
 """Scripts whose replies must be Valkey's, byte by byte: one a line, or one a text.
 
-They follow what `tests/unit/scripting.tcl` of Redis asks for, and what the C sources decide.
+They follow what `tests/unit/commands/scripting.tcl` of Redis asks for, and what the C sources decide.
 """
 
 CONVERSIONS = r"""

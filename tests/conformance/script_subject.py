@@ -6,14 +6,14 @@ from typing import Any
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls
+from trio_dynomite.commands.scripting.function_commands import function_command
+from trio_dynomite.commands.scripting.host import ScriptHost
+from trio_dynomite.commands.scripting.script_commands import script_command
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK, ZERO, error
-from trio_dynomite.scripting.calls import NOT_ALLOWED, Calls
-from trio_dynomite.scripting.function_commands import function_command
-from trio_dynomite.scripting.host import ScriptHost
-from trio_dynomite.scripting.script_commands import script_command
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 

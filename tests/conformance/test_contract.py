@@ -40,7 +40,7 @@ from trio_dynomite.storage.expiry import expire, expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.tombstones import raise_cutoff
-from trio_dynomite.testing.soundness import unsound
+from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import redis_slot
 
 OWN, OTHER = 1000, 2000

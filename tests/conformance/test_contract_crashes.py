@@ -20,7 +20,7 @@ from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.remote.store import RemoteStore
-from trio_dynomite.testing.soundness import unsound
+from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import redis_slot
 
 OWN = 1000

@@ -10,9 +10,9 @@ import trustme
 from attrs import define, field
 
 from tests.conformance.native_subject import NativeSubject
-from trio_dynomite.hub.channel import Channel
-from trio_dynomite.hub.tls import TlsPipe
 from trio_dynomite.native import why_missing
+from trio_dynomite.network.hub.channel import Channel
+from trio_dynomite.network.hub.tls import TlsPipe
 from trio_dynomite.node.sockets import open_client
 
 if why_missing():

@@ -9,11 +9,11 @@ import pytest
 import tomli
 
 from tests.fuzz.spoiling import fuzz, spoil
-from tests.unit.migration.samples import RACK, REDIS, REDIS_TLS
+from tests.unit.cli.migration.samples import RACK, REDIS, REDIS_TLS
+from trio_dynomite.cli.migration.converting import converted
 from trio_dynomite.config.load import load
 from trio_dynomite.errors import ConfigError, ConfigProblem, MigrationError
 from trio_dynomite.membership.seeds import parse_seeds
-from trio_dynomite.migration.converting import converted
 
 SETTINGS = b"""\
 [cluster]

@@ -7,12 +7,12 @@ import hiredis
 
 from tests.fuzz.spoiling import RUNS, TEMPTING, WRITES, fuzz, spoil
 from tests.unit.commands.payloads import PAYLOADS
+from trio_dynomite.cli.migration.aof_file import AppendOnly
+from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.large import steps_of
+from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.commands.dump.dump import decode, sealed
 from trio_dynomite.errors import CommandError, DamagedFile
-from trio_dynomite.migration.aof_file import AppendOnly
-from trio_dynomite.migration.entries import Entry
-from trio_dynomite.migration.large import steps_of
-from trio_dynomite.migration.rdb_file import RdbFile, verify
 
 DUMPED = [bytes.fromhex(payload) for _, _, payload, _ in PAYLOADS]
 FOOTER = 10

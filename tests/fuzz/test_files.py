@@ -9,11 +9,11 @@ from struct import Struct
 from zlib import crc32
 
 from tests.fuzz.spoiling import RUNS, WRITES, fuzz, spoil, spoil_packed
-from tests.unit.hints.log_subject import Life
+from tests.unit.cluster.hints.log_subject import Life
+from trio_dynomite.cluster.hints import block
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.errors import ConfigError
-from trio_dynomite.hints import block
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.folder import SNAPSHOT
@@ -24,7 +24,7 @@ from trio_dynomite.storage.rocksdb.summaries import SUMMARIES
 from trio_dynomite.storage.snapshotter import restored
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.disk import SimFolder
-from trio_dynomite.testing.soundness import unsound
+from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import make
 
 PARTITIONER = make("slots", "{}")

@@ -5,11 +5,11 @@ from random import Random
 import pytest
 
 from tests.fuzz.spoiling import RUNS, spoil, spoil_packed, spoilt, watched
-from tests.unit.peers.peer_subject import A, B, Pair, Pipe, acquainted
+from tests.unit.cluster.peers.peer_subject import A, B, Pair, Pipe, acquainted
+from trio_dynomite.cluster.peers.acceptor import Acceptor
+from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
-from trio_dynomite.peers.acceptor import Acceptor
-from trio_dynomite.peers.link import Link
 from trio_dynomite.protocol.frames import PROTOCOL, Kind, encode
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.verify import verify

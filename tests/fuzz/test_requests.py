@@ -4,7 +4,7 @@ from functools import partial
 
 from tests.fuzz.spoiling import fuzz
 from tests.fuzz.streams import find_the_same
-from trio_dynomite.passthrough.whole_requests import WholeReader
+from trio_dynomite.node.passthrough.whole_requests import WholeReader
 from trio_dynomite.protocol import memcached
 from trio_dynomite.protocol.requests import Limits, RequestReader
 

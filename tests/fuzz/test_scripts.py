@@ -8,10 +8,10 @@ import msgspec
 
 from tests.fuzz.spoiling import TEMPTING, fuzz, spoil
 from tests.keyspace import memory_keyspace
+from trio_dynomite.commands.scripting.calls import Calls
+from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.execute import Executor
-from trio_dynomite.scripting.calls import Calls
-from trio_dynomite.scripting.host import ScriptHost
 
 DECODERS = b"""\
 local data, told = ARGV[1], {}

@@ -160,7 +160,7 @@ def _become(variables: Mapping[str, str], received: Sequence[int], wanted: Seque
 
 def _main() -> int:
     from trio_dynomite import __main__, streams
-    from trio_dynomite.launch import command_line, commands, foreground
+    from trio_dynomite.cli.launch import command_line, commands, foreground
     from trio_dynomite.node import lifecycle, reload
 
     del streams, command_line, commands, foreground, lifecycle, reload

@@ -19,11 +19,11 @@ import trio
 
 from trio_dynomite import logs
 from trio_dynomite.__main__ import _stop_quietly_until_started
+from trio_dynomite.cli.launch import foreground
+from trio_dynomite.cli.launch.backoff import Backoff
+from trio_dynomite.cli.launch.supervisor import Supervisor
 from trio_dynomite.config import NodeSettings, Settings, Timeouts
 from trio_dynomite.errors import ConfigError, ConfigProblem, DynomiteError, NoRoomError
-from trio_dynomite.launch import foreground
-from trio_dynomite.launch.backoff import Backoff
-from trio_dynomite.launch.supervisor import Supervisor
 
 
 class Node:

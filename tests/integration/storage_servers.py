@@ -17,9 +17,9 @@ import trio
 from attrs import define, field
 
 from tests.servers import MEMCACHED, program
-from trio_dynomite.hub.dialling import call
-from trio_dynomite.hub.hub import Hub
 from trio_dynomite.model import Endpoint
+from trio_dynomite.network.hub.dialling import call
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
 from trio_dynomite.storage.servers.connection import Connection

@@ -12,8 +12,8 @@ import trio
 
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration.admin_port import base, get
-from trio_dynomite.launch import command_line
-from trio_dynomite.seeds.fetch import fetch
+from trio_dynomite.cli.launch import command_line
+from trio_dynomite.network.seeds.fetch import fetch
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration

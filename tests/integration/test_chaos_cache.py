@@ -9,8 +9,8 @@ import trio
 from tests.chaos.programs import Cache, Calls
 from tests.chaos.wire import Argument, Client
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.calls import History
 from trio_dynomite.testing.local import LocalNode
+from trio_dynomite.testing.storms.calls import History
 
 pytestmark = pytest.mark.integration
 

@@ -15,8 +15,8 @@ from tests.integration.storage_servers import asked
 from tests.servers import HoldPorts, program
 from trio_dynomite.config import Memcached, Redis, Settings, Storage, kinds
 from trio_dynomite.errors import ConfigError, DynomiteError
-from trio_dynomite.hub.hub import Hub
 from trio_dynomite.model import Endpoint
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.node import storage_session
 from trio_dynomite.node.storage_session import Wishes, connection_to, facts_of, managed_server
 from trio_dynomite.storage.servers.connection import Connection

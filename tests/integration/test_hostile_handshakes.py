@@ -22,8 +22,8 @@ from tests.clusters import PatientCluster, wait_logged
 from tests.integration.certificates import certify, certify_client
 from tests.integration.cluster import key_led_by
 from tests.integration.hostile import Bystander, command, resident
-from trio_dynomite.hub.handshakes import WAITING_MAX
-from trio_dynomite.hub.tls import client_context
+from trio_dynomite.network.hub.handshakes import WAITING_MAX
+from trio_dynomite.network.hub.tls import client_context
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration

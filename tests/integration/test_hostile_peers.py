@@ -17,15 +17,15 @@ from tests.clusters import SUSPICIOUS, PatientCluster, whole_log
 from tests.integration.certificates import certify, certify_client
 from tests.integration.conftest import MakeCluster
 from tests.integration.hostile import Bystander
-from trio_dynomite.hub.tls import client_context
+from trio_dynomite.cluster.peers.proof import MAGIC, NONCE_BYTES, Proof, ProofError, key_of
+from trio_dynomite.cluster.peers.refusals import ADDRESSES_MAX, REASONS_MAX
+from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX
 from trio_dynomite.membership.member import Member, encode_member
 from trio_dynomite.membership.messages import Kind as Datagram
 from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.membership.messages import encode as datagram
+from trio_dynomite.network.hub.tls import client_context
 from trio_dynomite.network.sealing import Seal
-from trio_dynomite.peers.proof import MAGIC, NONCE_BYTES, Proof, ProofError, key_of
-from trio_dynomite.peers.refusals import ADDRESSES_MAX, REASONS_MAX
-from trio_dynomite.peers.strangers import STRANGERS_MAX
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
 

@@ -8,7 +8,7 @@ from tests.integration.cluster import QUORUM, Writers, assert_kept, wait_converg
 from tests.integration.conftest import MakeCluster
 from tests.integration.every_type import READS, WRITES
 from tests.integration.storage_servers import kill_server, wait_replaced
-from trio_dynomite.launch import exits
+from trio_dynomite.cli.launch import exits
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration

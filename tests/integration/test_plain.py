@@ -12,8 +12,8 @@ from tests.clusters import SUSPICIOUS, PatientCluster, wait_logged
 from tests.integration.cluster import client, key_led_by, primary_of, redis_cluster, wait_missed, wait_read
 from tests.integration.conftest import MakeCluster
 from tests.integration.storage_servers import facts, kill_server, wait_replaced
-from trio_dynomite.launch import exits
-from trio_dynomite.passthrough.store import MARK
+from trio_dynomite.cli.launch import exits
+from trio_dynomite.node.passthrough.store import MARK
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
 
 pytestmark = [

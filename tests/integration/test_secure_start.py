@@ -16,7 +16,7 @@ import redis
 from tests.clusters import PatientCluster, wait_logged
 from tests.servers import HoldPorts
 from trio_dynomite.admin.application import ENDPOINTS
-from trio_dynomite.launch.foreground import READY
+from trio_dynomite.cli.launch.foreground import READY
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster
 
 pytestmark = pytest.mark.integration

@@ -11,10 +11,10 @@ import hiredis
 import pytest
 import trio
 
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.config import Settings, load
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.storage_session import managed_server
-from trio_dynomite.peers.peer import Liveness, Peer
 from trio_dynomite.testing.local import HOST, held_ports
 
 Cluster = Callable[..., Settings]

@@ -15,8 +15,8 @@ from attrs import define
 from tests.integration.storage_servers import Events, asked, connection, managed
 from tests.servers import CHOSEN, MEMCACHED, REDIS, VALKEY, program
 from trio_dynomite.errors import DynomiteError
-from trio_dynomite.hub.hub import Hub
 from trio_dynomite.model import Endpoint
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.storage.servers.connection import Connection
 from trio_dynomite.storage.servers.folder import ServerFolder
 from trio_dynomite.storage.servers.handshake import packed

@@ -35,7 +35,7 @@ from tests.writes import (
 from trio_dynomite.data.effect import record_effect, unpack_record
 from trio_dynomite.data.record import digest, version
 from trio_dynomite.errors import CommandError
-from trio_dynomite.testing.soundness import plain
+from trio_dynomite.testing.storms.soundness import plain
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 seeds = st.integers(0, 2**32)

@@ -9,7 +9,7 @@ from trio_dynomite.config.settings import Cluster, Repair, Settings, Timeouts
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.sim_node import PEER_PORT
 from trio_dynomite.testing.simulation import Simulation
-from trio_dynomite.testing.soundness import plain
+from trio_dynomite.testing.storms.soundness import plain
 
 TIMEOUTS = Timeouts(request=2.0, heartbeat=0.2, down_after=1.0, warm_up=3.0)
 

@@ -4,8 +4,8 @@ import os
 
 import pytest
 
-from trio_dynomite.testing.forms import SHORT
-from trio_dynomite.testing.storms import STORMS
+from trio_dynomite.testing.storms.forms import SHORT
+from trio_dynomite.testing.storms.kinds import STORMS
 
 SEEDS_MAX = int(os.environ.get("PLANTED_SEEDS", "250"))
 

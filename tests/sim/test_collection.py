@@ -6,11 +6,11 @@ from typing import Any
 import pytest
 from attrs import define
 
+from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import RaiseCutoff
-from trio_dynomite.repair.tombstones import TombstoneCollection
 from trio_dynomite.storage.snapshot import load, pieces
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.layouts import layout

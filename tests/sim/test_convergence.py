@@ -7,10 +7,10 @@ import pytest
 
 from trio_dynomite.model import Level
 from trio_dynomite.testing.contents import READS, parsed, read
-from trio_dynomite.testing.judge import verdict
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
-from trio_dynomite.testing.workload import Workload
+from trio_dynomite.testing.storms.judge import verdict
+from trio_dynomite.testing.storms.workload import Workload
 
 HERE, THERE = b"here", b"there"
 UNIONS: dict[str, tuple[Any, Any]] = {

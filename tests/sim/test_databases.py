@@ -11,10 +11,10 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.model import Level
 from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.contents import parsed
-from trio_dynomite.testing.judge import verdict
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
-from trio_dynomite.testing.workload import Workload
+from trio_dynomite.testing.storms.judge import verdict
+from trio_dynomite.testing.storms.workload import Workload
 
 DATABASES = (0, 1, 7)
 KEYS = [b"key:%d" % number for number in range(60)]

@@ -7,10 +7,10 @@ import pytest
 
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
 from trio_dynomite.model import Level
-from trio_dynomite.testing.judge import are_alike
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
 from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.storms.judge import are_alike
 
 FUTURE = (EPOCH_MS + 10 * 365 * 86_400_000) << (COUNTER_BITS + NODE_BITS)
 TYPES: dict[bytes, tuple[list[bytes], list[bytes], list[bytes], bytes]] = {

@@ -2,12 +2,12 @@
 
 import pytest
 
+from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.model import Level
-from trio_dynomite.peers.peer import Peer
 from trio_dynomite.testing.disk import SimDisk
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
-from trio_dynomite.testing.storm import LastingStorm
+from trio_dynomite.testing.storms.storm import LastingStorm
 
 NODES = AWAY, *KEEPERS = ["d1r1n1", "d1r2n1", "d1r3n1"]
 KEYS = [b"key:%d" % number for number in range(100)]

@@ -2,9 +2,9 @@
 
 import pytest
 
+from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.peers.rhythm import MERGED_A_SECOND
 from trio_dynomite.model import Level
-from trio_dynomite.peers.peer import Liveness
-from trio_dynomite.peers.rhythm import MERGED_A_SECOND
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 

@@ -10,11 +10,11 @@ from hypothesis.stateful import RuleBasedStateMachine, initialize, precondition,
 
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.contents import parsed
-from trio_dynomite.testing.judge import verdict
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.replies import DURABLE
 from trio_dynomite.testing.simulation import Simulation
-from trio_dynomite.testing.workload import Workload
+from trio_dynomite.testing.storms.judge import verdict
+from trio_dynomite.testing.storms.workload import Workload
 
 NODES = ["d1r1n1", "d1r2n1", "d1r3n1"]
 KEYS = [b"a", b"b", b"c"]

@@ -10,6 +10,10 @@ from typing import Any
 import pytest
 
 from tests.sim.planting import find
+from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.peers.delivery import Delivery
+from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.repair.tombstones import Round, TombstoneCollection
 from trio_dynomite.coordinator.blocking.blocking import Blocked
 from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.coordinator.replication.quorum import VerifiedWrite
@@ -19,10 +23,6 @@ from trio_dynomite.data import effect, elements, record
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.record import STAMP, VALUE
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.peers.batch import Batch
-from trio_dynomite.peers.delivery import Delivery
-from trio_dynomite.peers.replica import Replica
-from trio_dynomite.repair.tombstones import Round, TombstoneCollection
 from trio_dynomite.storage import store
 from trio_dynomite.storage.memory import MemoryStore
 

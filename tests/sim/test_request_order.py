@@ -10,13 +10,13 @@ import pytest
 from attrs import define, evolve, field
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
+from trio_dynomite.cluster.peers.clocks import Offset
 from trio_dynomite.config import Settings
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.engine_factory import build_engine
-from trio_dynomite.peers.clocks import Offset
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation

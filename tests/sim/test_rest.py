@@ -5,9 +5,9 @@ from itertools import pairwise
 
 import pytest
 
+from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.coordinator.pulse import BEAT_S
 from trio_dynomite.model import Level
-from trio_dynomite.peers.link import Link
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation

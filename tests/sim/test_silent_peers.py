@@ -5,8 +5,8 @@ from collections.abc import Callable
 import pytest
 from attrs import evolve
 
+from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.peers.peer import Peer
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation

@@ -10,9 +10,9 @@ import pytest
 from attrs import evolve
 
 from trio_dynomite.testing.__main__ import distribution
-from trio_dynomite.testing.forms import LONG, SHORT, Form
-from trio_dynomite.testing.storm import Storm
-from trio_dynomite.testing.storms import STORMS
+from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
+from trio_dynomite.testing.storms.kinds import STORMS
+from trio_dynomite.testing.storms.storm import Storm
 
 SEEDS = int(os.environ.get("SIM_SEEDS", "135"))
 """Short storms, of all kinds together."""

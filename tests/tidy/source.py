@@ -83,7 +83,7 @@ def _name_of(function: ast.expr) -> str:
 
 
 def _own(dotted: str) -> str:
-    """`trio_dynomite.peers.link.Link` → `peers.link`; `trio.Event` → `!trio.Event`."""
+    """`trio_dynomite.cluster.peers.link.Link` → `peers.link`; `trio.Event` → `!trio.Event`."""
     head, _, rest = dotted.partition(".")
     if head != PACKAGE:
         return f"!{dotted}"

@@ -11,14 +11,14 @@ TANGLES = {
     "client.client": 6,
     "client.core": 10,
     "coordinator.remote.fetching": 2,
-    "hub.hub": 2,
-    "peers.roster": 14,
-    "repair.anti_entropy": 4,
+    "network.hub.hub": 2,
+    "cluster.peers.roster": 14,
+    "cluster.repair.anti_entropy": 4,
     "server.memcached.session": 5,
     "server.session": 23,
     "storage.keyspace": 3,
     "testing.simulation": 3,
-    "testing.workload": 12,
+    "testing.storms.workload": 12,
 }
 """The exceptions. A tangle is a group of modules that all import each other, directly or not. Each entry has
 the central module of a tangle, and the most modules that it may have. Lower a number or remove an entry;

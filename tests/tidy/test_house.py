@@ -12,19 +12,19 @@ FUNCTION_LINES_MAX = 60
 NURSERIES = [
     "admin.serving:serve",
     "admin.task:AdminTask.run",
+    "cli.launch.child:Child._run_process",
+    "cli.launch.foreground:run",
+    "cli.launch.supervisor:Supervisor.run",
+    "cli.launch.supervisor:Supervisor.run",
+    "cli.migration.nursery:open_nursery",
     "client.on_trio:Dynomite.__aenter__",
     "client.trio_io:TrioIO.run",
-    "launch.child:Child._run_process",
-    "launch.foreground:run",
-    "launch.supervisor:Supervisor.run",
-    "launch.supervisor:Supervisor.run",
-    "migration.nursery:open_nursery",
+    "network.seeds.asking:Asking.round",
     "network.supervisor:Supervisors.run",
     "node.lifecycle:run",
     "node.process:NodeProcess.run",
     "node.services:unless_set",
     "node.storage_session:StorageSession.run",
-    "seeds.asking:Asking.round",
 ]
 """Every place that starts tasks; one line a nursery."""
 
@@ -65,7 +65,7 @@ def test_tasks_are_started_in_few_known_places() -> None:
 
 def test_only_the_launcher_prints() -> None:
     printing = {where for module in modules() for where in module.calls("print")}
-    assert {where.partition(".")[0] for where in printing} <= {"launch"}
+    assert all(where.startswith("cli.launch.") for where in printing)
 
 
 def body_lines(function: ast.FunctionDef | ast.AsyncFunctionDef) -> int:

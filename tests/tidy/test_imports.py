@@ -11,28 +11,26 @@ LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
     (frozenset({"topology"}),),
     (frozenset({"commands"}),),
     (frozenset({"native"}),),
-    (frozenset({"access"}), frozenset({"scripting"})),
+    (frozenset({"access"}),),
     (frozenset({"storage"}), frozenset({"config"})),
-    (frozenset({"hints"}),),
-    (frozenset({"peers"}),),
-    (frozenset({"repair"}),),
+    (frozenset({"cluster"}),),
     (frozenset({"coordinator"}),),
-    (frozenset({"hub"}), frozenset({"logs", "streams"})),
-    (frozenset({"descriptors"}),),
+    (frozenset({"logs", "streams"}),),
     (frozenset({"network"}),),
-    (frozenset({"seeds"}),),
+    (frozenset({"descriptors"}),),
     (frozenset({"server"}),),
-    (frozenset({"passthrough"}), frozenset({"admin"})),
+    (frozenset({"admin"}),),
     (frozenset({"node"}),),
     (frozenset({"testing"}),),
     (frozenset({"client"}),),
-    (frozenset({"migration"}),),
-    (frozenset({"cli"}),),
-    (frozenset({"launch", "__main__"}),),
+    (frozenset({"cli", "__main__"}),),
 )
 """Lowest first. What stands in one set may import each other; sets of one layer may not."""
 
 FOLDERS = {
+    "cli": ({"migration"}, {""}, {"launch"}),
+    "cluster": ({""}, {"hints"}, {"peers"}, {"repair"}),
+    "commands": ({""}, {"scripting"}),
     "coordinator": (
         {"requests", "routing", "counters"},
         {"forwarding"},
@@ -41,6 +39,8 @@ FOLDERS = {
         {""},
         {"remote"},
     ),
+    "network": ({"hub"}, {""}, {"seeds"}),
+    "node": ({"passthrough"}, {""}),
     "storage": ({""}, {"servers"}, {"remote"}, {"redis", "memcached", "rocksdb"}),
 }
 """At run time, the same between the folders inside a part, lowest first; "" has the part's own modules."""
@@ -107,15 +107,13 @@ def names() -> set[str]:
     ("importer", "imported", "allowed"),
     [
         ("coordinator", "data", True),
-        ("coordinator", "peers", True),
-        ("peers", "coordinator", False),
-        ("repair", "coordinator", False),
-        ("peers", "repair", False),
+        ("coordinator", "cluster", True),
+        ("cluster", "coordinator", False),
         ("data", "coordinator", False),
         ("topology", "config", False),
-        ("coordinator", "hub", False),
-        ("hub", "server", False),
-        ("launch", "node", True),
+        ("coordinator", "network", False),
+        ("network", "server", False),
+        ("cli", "node", True),
         ("server", "testing", False),
         ("server", "client", False),
     ],
@@ -125,14 +123,14 @@ def test_the_rule_itself(importer: str, imported: str, allowed: bool) -> None:
 
 
 def test_what_is_for_type_checking_only_is_no_import_at_run_time() -> None:
-    link = next(module for module in modules() if module.name == "peers.link")
-    assert "peers.roster" not in link.imports()
-    assert "peers.roster" in link.imports(has_types=True)
+    link = next(module for module in modules() if module.name == "cluster.peers.link")
+    assert "cluster.peers.roster" not in link.imports()
+    assert "cluster.peers.roster" in link.imports(has_types=True)
     assert "protocol.frames" in link.imports()
 
 
 def test_imports_inside_functions_count() -> None:
-    commands = next(module for module in modules() if module.name == "launch.commands")
+    commands = next(module for module in modules() if module.name == "cli.launch.commands")
     assert "node.lifecycle" in commands.imports()
 
 

@@ -9,16 +9,17 @@ import ast
 from tests.tidy.source import Module, modules
 
 PURE_PARTS = {
-    *("errors", "model", "turn", "data", "protocol", "topology", "config", "commands", "access", "scripting"),
-    *("native", "storage", "hints", "coordinator", "peers", "repair", "membership"),
+    *("errors", "model", "turn", "data", "protocol", "topology", "config", "commands", "access"),
+    *("native", "storage", "cluster", "coordinator", "membership"),
 }
 PURE_MODULES = {
-    *("launch.backoff", "launch.exits", "launch.welcome", "engine_factory"),
-    *("passthrough.engine", "passthrough.outcomes", "passthrough.store", "passthrough.whole_requests"),
+    *("cli.launch.backoff", "cli.launch.exits", "cli.launch.welcome", "engine_factory"),
+    *("node.passthrough.engine", "node.passthrough.outcomes", "node.passthrough.store"),
+    "node.passthrough.whole_requests",
 }
 NOT_PURE = {
-    "hints.folder": "the files of hints",
-    "hints.task": "the task that looks after them",
+    "cluster.hints.folder": "the files of hints",
+    "cluster.hints.task": "the task that looks after them",
     "storage.files": "files that are written as a whole",
     "storage.folder": "looks at the files in a node's directory",
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
@@ -43,7 +44,7 @@ IMPURE = {
 
 KNOWN = {
     "native → os": "whether there is a core is asked of the environment once, when the first store is made",
-    "launch.backoff → random": "names the type of the generator that it is given, and draws from no other",
+    "cli.launch.backoff → random": "names the type of the generator that it is given, and uses no other",
 }
 
 
@@ -84,8 +85,8 @@ def test_only_the_configuration_and_what_ships_with_the_package_is_read_from_fil
     }
     pure = [module for module in modules() if is_pure(module)]
     openers = {where.partition(":")[0] for module in pure for where in module.calls("open")}
-    shipped = {"commands.reference", "scripting.sources", "storage.redis.library", "native"}
-    shipped.add("passthrough.store")
+    shipped = {"commands.reference", "commands.scripting.sources", "storage.redis.library", "native"}
+    shipped.add("node.passthrough.store")
     assert readers | openers == {"config.load", "config.secrets", "config.sources", "config.text", *shipped}
 
 

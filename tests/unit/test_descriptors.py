@@ -5,7 +5,7 @@ from attrs import evolve
 
 from trio_dynomite import descriptors
 from trio_dynomite.config import Limits, NodeSettings, RocksDB, Settings, Storage
-from trio_dynomite.hub.handshakes import WAITING_MAX
+from trio_dynomite.network.hub.handshakes import WAITING_MAX
 
 NODES = tuple(
     NodeSettings(name=f"node{at}", rack=f"rack{at}", client_port=at, peer_port=at + 10, admin_port=at + 20)

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from trio_dynomite.testing.linearizability import Operation, has_order
+from trio_dynomite.testing.storms.linearizability import Operation, has_order
 
 
 def write(

@@ -25,7 +25,8 @@ class Command(Protocol):
 
 def names() -> list[str]:
     """The names of all commands."""
-    return sorted(module.name for module in iter_modules(__path__) if not module.name.startswith("_"))
+    modules = [module.name for module in iter_modules(__path__) if not module.ispkg]
+    return sorted(name for name in modules if not name.startswith("_"))
 
 
 def command(name: str) -> Command:

@@ -31,8 +31,8 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Print it; returns the exit code."""
+    from trio_dynomite.cli.migration.converting import converted
     from trio_dynomite.errors import MigrationError
-    from trio_dynomite.migration.converting import converted
 
     try:
         draft = converted(Path(options.file), options.host)

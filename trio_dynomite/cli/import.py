@@ -58,7 +58,7 @@ def run(options: Namespace) -> int:
     """Copy; returns the exit code."""
     import sys
 
-    from trio_dynomite.migration import command
+    from trio_dynomite.cli.migration import command
 
     def say(text: str) -> None:
         sys.stdout.write(text + "\n")

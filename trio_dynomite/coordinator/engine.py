@@ -14,6 +14,11 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.acceptor import Answer
+from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common
+from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.all_keys.survey import Surveyor, perform
@@ -41,25 +46,20 @@ from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.data.effect import last_clock
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.peers.acceptor import Answer
-from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.broadcast import Broadcasts, Common
-from trio_dynomite.peers.replica import Replica
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
-from trio_dynomite.repair.anti_entropy import AntiEntropy
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.own_state import OwnState
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.data.effect import Flat
-    from trio_dynomite.peers.acceptor import Acceptor
-    from trio_dynomite.peers.own_state import OwnState
-    from trio_dynomite.peers.peer import Peer
-    from trio_dynomite.peers.roster import Roster
     from trio_dynomite.protocol.messages import GroupEntry, RunEntry
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn

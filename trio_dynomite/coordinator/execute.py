@@ -19,9 +19,9 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Batch
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.peers.batch import Batch
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
 _INTERNAL = replies.error("ERR internal error; the node's log tells more")

@@ -1,1 +1,1 @@
-"""Connections between nodes: calling a peer, letting one in, and what both prove to each other first."""
+"""Sockets: the event loop, connections between nodes and what both ends prove first, and asking seeds."""

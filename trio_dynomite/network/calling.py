@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING
 import trio
 from attrs import define, field
 
-from trio_dynomite.hub.channel import Channel, Traffic
-from trio_dynomite.hub.tls import FAILED, TlsPipe
-from trio_dynomite.peers.proof import Proof, ProofError
-from trio_dynomite.peers.security import Security, why_not
+from trio_dynomite.cluster.peers.proof import Proof, ProofError
+from trio_dynomite.cluster.peers.security import Security, why_not
+from trio_dynomite.network.hub.channel import Channel, Traffic
+from trio_dynomite.network.hub.tls import FAILED, TlsPipe
 from trio_dynomite.protocol.pipe import Handler, LinkPipe
 
 if TYPE_CHECKING:
-    from trio_dynomite.hub.hub import Hub
     from trio_dynomite.network.certificates import Certificates
+    from trio_dynomite.network.hub.hub import Hub
 
 Connect = Callable[[], Awaitable[socket.socket]]
 Way = tuple[bool, bool]

@@ -12,19 +12,19 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
+from trio_dynomite.cluster.peers.identity import UNPROVEN
+from trio_dynomite.cluster.peers.proof import MAGIC, Proof, ProofError
+from trio_dynomite.cluster.peers.security import Security, why_not
 from trio_dynomite.config.addresses import host_of
-from trio_dynomite.hub.channel import Channel
-from trio_dynomite.hub.handshakes import HANDSHAKE
-from trio_dynomite.hub.tls import TlsPipe
-from trio_dynomite.peers.identity import UNPROVEN
-from trio_dynomite.peers.proof import MAGIC, Proof, ProofError
-from trio_dynomite.peers.security import Security, why_not
+from trio_dynomite.network.hub.channel import Channel
+from trio_dynomite.network.hub.handshakes import HANDSHAKE
+from trio_dynomite.network.hub.tls import TlsPipe
 from trio_dynomite.protocol.messages import Refuse
 
 if TYPE_CHECKING:
-    from trio_dynomite.hub.handshakes import Handshakes
+    from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.network.certificates import Certificates
-    from trio_dynomite.peers.roster import Roster
+    from trio_dynomite.network.hub.handshakes import Handshakes
 
 
 @define(eq=False)

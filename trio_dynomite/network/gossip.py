@@ -17,7 +17,7 @@ from trio_dynomite.errors import DynomiteError
 from trio_dynomite.membership.endpoint import Endpoint
 
 if TYPE_CHECKING:
-    from trio_dynomite.hub.hub import Hub
+    from trio_dynomite.network.hub.hub import Hub
     from trio_dynomite.network.sealing import Seal
 
 LOOKUP_AGAIN_S = 10.0

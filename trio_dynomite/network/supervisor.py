@@ -15,11 +15,11 @@ from functools import partial
 import trio
 from attrs import define, field
 
-from trio_dynomite.hub.connecting import connect, is_unknown_host
+from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.peers.roster import Roster
 from trio_dynomite.network.calling import Caller, Line, UnprovenError
-from trio_dynomite.peers.link import Link
-from trio_dynomite.peers.peer import Peer
-from trio_dynomite.peers.roster import Roster
+from trio_dynomite.network.hub.connecting import connect, is_unknown_host
 
 BACKOFF_FIRST_S = 0.05
 BACKOFF_MAX_S = 2.0

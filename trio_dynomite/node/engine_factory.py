@@ -3,6 +3,14 @@
 from collections.abc import Callable
 from functools import partial
 
+from trio_dynomite.cluster.hints.queue import HintBudget
+from trio_dynomite.cluster.peers.broadcast import Broadcasts
+from trio_dynomite.cluster.peers.members import Members
+from trio_dynomite.cluster.peers.own_state import OwnState
+from trio_dynomite.cluster.peers.peer import make_peer
+from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.peers.roster import Roster
+from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
 from trio_dynomite.coordinator.engine import Engine
@@ -11,18 +19,10 @@ from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.replication.read_repair import ReadRepair
 from trio_dynomite.coordinator.routing.table import make_routes
 from trio_dynomite.data.stamp import HybridClock
-from trio_dynomite.hints.queue import HintBudget
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.settings import GossipSettings
 from trio_dynomite.model import Capabilities
 from trio_dynomite.native import compiled
-from trio_dynomite.peers.broadcast import Broadcasts
-from trio_dynomite.peers.members import Members
-from trio_dynomite.peers.own_state import OwnState
-from trio_dynomite.peers.peer import make_peer
-from trio_dynomite.peers.replica import Replica
-from trio_dynomite.peers.roster import Roster
-from trio_dynomite.peers.settings import RosterSettings
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import memory_store
@@ -117,7 +117,7 @@ def _kind(store: Store, settings: Settings) -> Callable[..., Engine]:
         from trio_dynomite.coordinator.remote.fetching import FetchingEngine
 
         return partial(FetchingEngine, warm_up_s=settings.memcached.warm_up)
-    from trio_dynomite.passthrough.engine import PassthroughEngine
+    from trio_dynomite.node.passthrough.engine import PassthroughEngine
 
     return PassthroughEngine
 

@@ -10,8 +10,8 @@ import trio
 from attrs import define
 
 from trio_dynomite.config import Settings, kinds
-from trio_dynomite.hub.connecting import until_resolved
 from trio_dynomite.logs import get_logger
+from trio_dynomite.network.hub.connecting import until_resolved
 from trio_dynomite.node import ports, store_factory
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.services import unless_set

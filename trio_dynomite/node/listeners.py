@@ -11,19 +11,19 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.config.addresses import host_of
-from trio_dynomite.hub.handshakes import Handshakes
 from trio_dynomite.logs import get_logger
+from trio_dynomite.network.hub.handshakes import Handshakes
 from trio_dynomite.node.sockets import open_client
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.listener import Listener, endpoint
 
 if TYPE_CHECKING:
-    from trio_dynomite.hub.channel import Channel
-    from trio_dynomite.hub.hub import Hub
-    from trio_dynomite.hub.tls import TlsPipe
     from trio_dynomite.network.certificates import Certificates
     from trio_dynomite.network.entrance import Entrance
+    from trio_dynomite.network.hub.channel import Channel
+    from trio_dynomite.network.hub.hub import Hub
+    from trio_dynomite.network.hub.tls import TlsPipe
     from trio_dynomite.server.memcached.service import Memcached
     from trio_dynomite.server.server import Server
 

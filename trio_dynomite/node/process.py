@@ -21,21 +21,22 @@ from trio_dynomite import __version__, logs
 from trio_dynomite.admin.draining import drain
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
+from trio_dynomite.cluster.hints.keeper import HintKeeper
+from trio_dynomite.cluster.hints.task import HintTask
+from trio_dynomite.cluster.peers.security import Security
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import NoRoomError, TakenError
-from trio_dynomite.hints.keeper import HintKeeper
-from trio_dynomite.hints.task import HintTask
-from trio_dynomite.hub.alarm import Alarm
-from trio_dynomite.hub.clock import both_clocks
-from trio_dynomite.hub.handshakes import Handshakes
-from trio_dynomite.hub.hub import Hub
 from trio_dynomite.logs import get_logger
 from trio_dynomite.model import NodeState
 from trio_dynomite.network.calling import Caller
 from trio_dynomite.network.certificates import Certificates
 from trio_dynomite.network.entrance import Entrance
 from trio_dynomite.network.gossip import GossipTask
+from trio_dynomite.network.hub.alarm import Alarm
+from trio_dynomite.network.hub.clock import both_clocks
+from trio_dynomite.network.hub.handshakes import Handshakes
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.network.sealing import Seal
 from trio_dynomite.network.supervisor import Supervisors
 from trio_dynomite.node import collector, store_factory
@@ -44,7 +45,6 @@ from trio_dynomite.node.listeners import Listeners
 from trio_dynomite.node.raw import RawNode, assemble
 from trio_dynomite.node.services import Services, unless_set
 from trio_dynomite.node.sockets import make_hub
-from trio_dynomite.peers.security import Security
 from trio_dynomite.server.listener import endpoint
 from trio_dynomite.server.native import core_of
 from trio_dynomite.server.server import Server
@@ -264,8 +264,8 @@ class NodeProcess:
 
     async def _ask_seeds(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Ask the seeds for the members, until cancelled."""
-        from trio_dynomite.seeds.asking import Asking
-        from trio_dynomite.seeds.sources import source_of
+        from trio_dynomite.network.seeds.asking import Asking
+        from trio_dynomite.network.seeds.sources import source_of
 
         assert self.settings.cluster.seeds is not None
         source = source_of(self.settings.cluster.seeds)

@@ -18,21 +18,21 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.gossip_view import GossipView
 from trio_dynomite.coordinator.pulse import Pulse
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.gossip import make_gossip
 from trio_dynomite.membership.member import Member
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
-from trio_dynomite.peers.gossip_view import GossipView
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.native import native_server
 from trio_dynomite.server.server import Server
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.hints.keeper import HintKeeper
     from trio_dynomite.config import Settings
     from trio_dynomite.coordinator.engine import Engine
-    from trio_dynomite.hints.keeper import HintKeeper
     from trio_dynomite.model import NodeState
     from trio_dynomite.storage.store import Store
     from trio_dynomite.topology.partitioner import Partitioner
@@ -136,7 +136,7 @@ def assemble(
         ANSWERS,
     )
     if not engine.store.capabilities.has_stamps:
-        from trio_dynomite.passthrough.session import PassthroughSession  # few nodes need it
+        from trio_dynomite.node.passthrough.session import PassthroughSession  # few nodes need it
 
         server.session_kind = PassthroughSession
     server.native = native_server(server)

@@ -7,13 +7,13 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, cast
 
 from trio_dynomite.coordinator.engine import LAPSE_S
-from trio_dynomite.hub.clock import both_clocks
-from trio_dynomite.hub.hub import Hub
-from trio_dynomite.hub.tls import TlsPipe
+from trio_dynomite.network.hub.clock import both_clocks
+from trio_dynomite.network.hub.hub import Hub
+from trio_dynomite.network.hub.tls import TlsPipe
 
 if TYPE_CHECKING:
-    from trio_dynomite.hub.channel import Channel
     from trio_dynomite.native.poll import Loop
+    from trio_dynomite.network.hub.channel import Channel
     from trio_dynomite.node.raw import RawNode
     from trio_dynomite.server.session import Session
 

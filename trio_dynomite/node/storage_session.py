@@ -21,12 +21,12 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import learn
 from trio_dynomite.config import Memcached, Redis, Settings, kinds
 from trio_dynomite.errors import ConfigError, ConfigProblem
-from trio_dynomite.hub.dialling import CalledLine, call
-from trio_dynomite.hub.hub import Hub
-from trio_dynomite.hub.tls import client_context
 from trio_dynomite.model import Endpoint
+from trio_dynomite.network.hub.dialling import CalledLine, call
+from trio_dynomite.network.hub.hub import Hub
+from trio_dynomite.network.hub.tls import client_context
 from trio_dynomite.node.events import log_event
-from trio_dynomite.passthrough.store import PassthroughStore
+from trio_dynomite.node.passthrough.store import PassthroughStore
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
 from trio_dynomite.storage.redis.library import load_steps, size_step

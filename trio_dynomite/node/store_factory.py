@@ -13,13 +13,13 @@ from typing import TYPE_CHECKING
 
 import attrs
 
+from trio_dynomite.cluster.hints.folder import DiskFolder
+from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import ConfigError, ConfigProblem
-from trio_dynomite.hints.folder import DiskFolder
-from trio_dynomite.hints.keeper import HintKeeper
-from trio_dynomite.hub.clock import wall_ms
+from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.storage.folder import has_data, other_data
@@ -100,7 +100,7 @@ def _from_snapshot(path: Path) -> Callable[[Partitioner], Store]:
 
 def _on_server(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     if settings.is_passthrough:
-        from trio_dynomite.passthrough.store import PassthroughStore
+        from trio_dynomite.node.passthrough.store import PassthroughStore
 
         return lambda partitioner: PassthroughStore(partitioner.slot)
     return _on_redis(settings, path) if settings.storage.engine == kinds.REDIS else _on_memcached(settings)

@@ -14,9 +14,9 @@ from collections.abc import Callable
 from attrs import define, field
 
 from trio_dynomite.errors import DynomiteError
-from trio_dynomite.hub.channel import Channel, Traffic
-from trio_dynomite.hub.gated import GatedChannel
-from trio_dynomite.hub.hub import Hub
+from trio_dynomite.network.hub.channel import Channel, Traffic
+from trio_dynomite.network.hub.gated import GatedChannel
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.storage.gate import Gate
 
 _ACCEPTING_S = 0.00005

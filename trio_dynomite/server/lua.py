@@ -12,20 +12,20 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from trio_dynomite.access import gate
+from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls
+from trio_dynomite.commands.scripting.host import ScriptHost
+from trio_dynomite.commands.scripting.shared import Change
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.coordinator.multi_key.atomic import may_touch
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
-from trio_dynomite.peers.broadcast import Entries, Topic
 from trio_dynomite.protocol.calls import Publish, PublishToShard
 from trio_dynomite.protocol.replies import OK, PONG, array, bulk, integer
-from trio_dynomite.scripting.calls import NOT_ALLOWED, Calls
-from trio_dynomite.scripting.host import ScriptHost
-from trio_dynomite.scripting.shared import Change
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.topology.partitioner import SLOTS
 

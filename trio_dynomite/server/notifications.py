@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.data.databases import split
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.peers.broadcast import Entries, Topic
 from trio_dynomite.protocol.calls import KeyEvents, NotifyClasses
 
 if TYPE_CHECKING:

@@ -15,9 +15,9 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.server.statistics.tallies import FAILURES
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Batch
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.native.clients import Client
-    from trio_dynomite.peers.batch import Batch
     from trio_dynomite.protocol.pipe import Pipe
     from trio_dynomite.server.server import Server
 

@@ -14,9 +14,9 @@ from trio_dynomite.access.denial import NOT_AUTHENTICATED, Denial, Reason
 from trio_dynomite.access.passwords import HASH_MARK
 from trio_dynomite.access.user import User
 from trio_dynomite.access.words import DEFAULT
+from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.commands.row import Row
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.peers.broadcast import Entries, Topic
 from trio_dynomite.server.answers.client.line import client_line
 from trio_dynomite.server.modes import MULTI
 

@@ -12,15 +12,15 @@ from attrs import define, field
 from trio_dynomite.access.users import Users
 from trio_dynomite.commands.memcached.rows import shown_as
 from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.table import named
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.hub.channel import Traffic
 from trio_dynomite.model import Level
+from trio_dynomite.network.hub.channel import Traffic
 from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.protocol.requests import Limits
-from trio_dynomite.scripting.host import ScriptHost
 from trio_dynomite.server import permission
 from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
 from trio_dynomite.server.answers.info.census import Census

@@ -7,10 +7,10 @@ how long the replicas took to converge after the last fault, in simulated second
 import sys
 from contextlib import nullcontext
 
-from trio_dynomite.testing.forms import LONG, SHORT, Form
-from trio_dynomite.testing.small_ring import small_ring
-from trio_dynomite.testing.storm import Storm
-from trio_dynomite.testing.storms import STORMS
+from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
+from trio_dynomite.testing.storms.kinds import STORMS
+from trio_dynomite.testing.storms.small_ring import small_ring
+from trio_dynomite.testing.storms.storm import Storm
 
 
 def main(arguments: list[str]) -> int:

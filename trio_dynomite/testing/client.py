@@ -6,11 +6,11 @@ from collections.abc import Callable
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.model import Level
-from trio_dynomite.peers.batch import Batch
 
 OnReply = Callable[[bytes], None]
 """Called with the reply."""

@@ -15,11 +15,12 @@ from attrs import define, field
 
 from trio_dynomite.model import Level
 from trio_dynomite.server.session import Session
-from trio_dynomite.testing.calls import LOST
 
 if TYPE_CHECKING:
     from trio_dynomite.testing.sim_node import SimNode
 
+LOST = object()
+"""Replaces a reply that will not arrive."""
 OnReply = Callable[[Any], None]
 """Called with a parsed reply. Errors are `hiredis.ReplyError`; `LOST` means that no reply will arrive."""
 
@@ -30,7 +31,9 @@ class Connection:
 
     node: SimNode
     session: Session = field(init=False)
-    on_push: OnReply = lambda message: None
+    on_push: LOST = object()
+"""Replaces a reply that will not arrive."""
+OnReply = lambda message: None
     """Called with messages that the node pushes (RESP3)."""
     is_open: bool = True
     has_left: bool = False
@@ -43,7 +46,9 @@ class Connection:
 
     @classmethod
     def open(
-        cls, node: SimNode, level: Level, on_push: OnReply = lambda message: None, *, is_raw: bool = False
+        cls, node: SimNode, level: Level, on_push: LOST = object()
+"""Replaces a reply that will not arrive."""
+OnReply = lambda message: None, *, is_raw: bool = False
     ) -> Connection:
         """Connect to a node that is up. `is_raw`: replies stay bytes; send one request at a time then."""
         made = cls(node, on_push=on_push)

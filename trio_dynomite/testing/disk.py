@@ -11,9 +11,9 @@ from collections.abc import Callable, Iterable
 
 from attrs import define, field
 
+from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.data.record import newest
-from trio_dynomite.hints.keeper import HintKeeper
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.peers.question import Question
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.pulse import TICK_S
@@ -18,8 +20,6 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.raw import RawNode, assemble
-from trio_dynomite.peers.peer import Peer
-from trio_dynomite.peers.question import Question
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
 from trio_dynomite.storage.gate import Gate

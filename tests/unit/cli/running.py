@@ -2,7 +2,7 @@
 
 import pytest
 
-from trio_dynomite.launch import command_line
+from trio_dynomite.cli.launch import command_line
 
 
 class Typed:

@@ -13,9 +13,9 @@ import pytest
 
 from tests.unit.cli.running import Typed
 from trio_dynomite.cli import _authority
+from trio_dynomite.cluster.peers.security import why_not
 from trio_dynomite.config import Settings, load
 from trio_dynomite.network import certificates
-from trio_dynomite.peers.security import why_not
 
 PEERS = "[peers]\ntls = 'all'\nsecret = 'sixteen letters or more'"
 

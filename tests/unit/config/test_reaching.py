@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.unit.config.files import File, node
+from trio_dynomite.cli.migration.arguments import target_options
 from trio_dynomite.config.reaching import Ports, admin_ports, client_ports, shown_certificate
-from trio_dynomite.migration.arguments import target_options
 
 HOST = "127.0.0.1"
 

@@ -5,12 +5,12 @@ from random import Random
 import pytest
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.routing.routes import UNREACHABLE, VERIFIED
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.engine_factory import build_engine
-from trio_dynomite.peers.link import Link
-from trio_dynomite.peers.peer import Liveness, Peer
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
 from trio_dynomite.topology.partitioner import redis_slot

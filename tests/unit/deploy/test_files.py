@@ -6,9 +6,9 @@ from pathlib import Path
 
 from trio_dynomite.admin.health import ENDPOINTS
 from trio_dynomite.cli import _parsers
+from trio_dynomite.cli.launch import exits
 from trio_dynomite.config import NodeSettings, Settings, load
 from trio_dynomite.config.load import KEYS
-from trio_dynomite.launch import exits
 
 TOP = Path(__file__).parents[3]
 DEPLOY = TOP / "deploy"

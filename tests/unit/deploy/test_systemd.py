@@ -11,9 +11,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from trio_dynomite.cli.launch import exits, foreground
+from trio_dynomite.cli.launch.systemd import Service
 from trio_dynomite.config import NodeSettings, Settings
-from trio_dynomite.launch import exits, foreground
-from trio_dynomite.launch.systemd import Service
 from trio_dynomite.testing.local import PATIENCE_S
 
 NODE = NodeSettings(name="node1", rack="rack1", client_port=1, peer_port=2, admin_port=3)

@@ -14,14 +14,14 @@ from tests.servers import HoldPorts
 from tests.unit.membership.gossip_subject import member
 from trio_dynomite.coordinator.pulse import Pulse
 from trio_dynomite.errors import DynomiteError
-from trio_dynomite.hub.alarm import Alarm
-from trio_dynomite.hub.hub import Hub
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.membership.gossip import Gossip, make_gossip
 from trio_dynomite.membership.member import Member
 from trio_dynomite.membership.settings import GossipSettings
 from trio_dynomite.network.gossip import GossipTask
+from trio_dynomite.network.hub.alarm import Alarm
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.testing.local import PATIENCE_S
 
 

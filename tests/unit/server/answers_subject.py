@@ -6,13 +6,13 @@ from typing import Any
 import hiredis
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.raw import assemble
-from trio_dynomite.peers.link import Link
-from trio_dynomite.peers.peer import Liveness, Peer
 from trio_dynomite.server.server import Server
 from trio_dynomite.server.session import Session
 

@@ -7,7 +7,7 @@ import pytest
 from tests.servers import HoldPorts
 from tests.unit.server.cluster_subject import Cluster, ClusterClient
 from trio_dynomite.config.settings import Timeouts
-from trio_dynomite.hub.hub import Hub
+from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.server.listener import Listener
 
 

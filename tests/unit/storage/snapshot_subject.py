@@ -6,7 +6,7 @@ from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.tombstones import raise_cutoff
-from trio_dynomite.testing.soundness import plain
+from trio_dynomite.testing.storms.soundness import plain
 from trio_dynomite.topology.partitioner import make
 
 PARTITIONER = make("slots", "{}")

@@ -7,7 +7,7 @@ from trio_dynomite.data.merge import merge
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.storage.memory import MemoryStore
-from trio_dynomite.testing.soundness import unsound
+from trio_dynomite.testing.storms.soundness import unsound
 
 SLOT = 5
 NODE = 7

@@ -12,8 +12,8 @@ from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.snapshot import MARK, _frame, load, pieces
 from trio_dynomite.storage.store import Store
-from trio_dynomite.testing.soundness import unsound
-from trio_dynomite.testing.storm import FlushedStorm
+from trio_dynomite.testing.storms.soundness import unsound
+from trio_dynomite.testing.storms.storm import FlushedStorm
 
 FACTS = {"node": "n1", "time_ms": 5, "partitioner": PARTITIONER.fingerprint}
 

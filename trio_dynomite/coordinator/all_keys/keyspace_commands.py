@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import evolve
 
+from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.dump.modules import may_be_module_type
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.patterns import pattern_argument
@@ -31,7 +32,6 @@ from trio_dynomite.coordinator.all_keys.walk import (
 )
 from trio_dynomite.coordinator.multi_key.scatter import shortfall_of
 from trio_dynomite.errors import CommandError
-from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, ScanPage, Survey
 from trio_dynomite.storage.contract import SLOTS

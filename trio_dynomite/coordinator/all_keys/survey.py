@@ -17,13 +17,13 @@ from typing import TYPE_CHECKING, Any
 import xxhash
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.patterns import compile_glob
 from trio_dynomite.coordinator.requests.internal_commands import DROP
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
-from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, ScanPage, Survey
 from trio_dynomite.protocol.replies import OK, error, is_error
 from trio_dynomite.storage.contract import SLOTS

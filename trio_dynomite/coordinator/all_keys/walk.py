@@ -12,12 +12,12 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field, frozen
 
+from trio_dynomite.cluster.peers.batch import Waiter, partly_done
+from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
 from trio_dynomite.coordinator.routing.routes import Route
-from trio_dynomite.peers.batch import Waiter, partly_done
-from trio_dynomite.peers.link import Link
-from trio_dynomite.peers.peer import Liveness, Peer
 from trio_dynomite.protocol.calls import Survey
 from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.contract import SLOTS

@@ -38,15 +38,15 @@ from trio_dynomite.protocol.calls import Block, Leave, Queued, Ready
 from trio_dynomite.protocol.replies import NULL_ARRAY, error, is_error
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.peers.broadcast import Broadcasts
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.peers.acceptor import Acceptor
-    from trio_dynomite.peers.batch import Waiter
-    from trio_dynomite.peers.broadcast import Broadcasts
-    from trio_dynomite.peers.peer import Peer
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 

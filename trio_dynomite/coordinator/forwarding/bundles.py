@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.link import LATE
+from trio_dynomite.cluster.peers.packed import raw
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
 from trio_dynomite.coordinator.forwarding.parts import Replies, run_each
 from trio_dynomite.model import Level
-from trio_dynomite.peers.link import LATE
-from trio_dynomite.peers.packed import raw
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:

@@ -11,15 +11,15 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.link import NO_LANE, LanePlace
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, final_reply
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
 from trio_dynomite.coordinator.requests.internal_commands import AS
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
 from trio_dynomite.coordinator.requests.request import Request, over_limit, run_late
-from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.link import NO_LANE, LanePlace
-from trio_dynomite.peers.peer import Liveness, Peer
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:

@@ -14,18 +14,18 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
-from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.link import LOST, NO_LANE, LanePlace, Terms
+from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.link import LOST, NO_LANE, LanePlace, Terms
 from trio_dynomite.protocol.calls import Block, Command, Empty, Flush, Survey
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.peers.peer import Peer
     from trio_dynomite.turn import Turn
 
 

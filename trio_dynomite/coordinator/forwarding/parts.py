@@ -7,12 +7,12 @@ from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import Batch, nothing_done
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.model import Level
-from trio_dynomite.peers.batch import Batch, nothing_done
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:

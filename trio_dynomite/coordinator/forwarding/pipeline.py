@@ -11,12 +11,12 @@ from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import Waiter
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies
 from trio_dynomite.coordinator.requests.request import Caller
-from trio_dynomite.peers.batch import Waiter
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.forward import Forwarder

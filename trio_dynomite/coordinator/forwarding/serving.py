@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define
 
+from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, route_of, row_of, run_each, undone
@@ -15,13 +16,12 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.coordinator.routing.routes import UNREACHABLE
 from trio_dynomite.model import Level
-from trio_dynomite.peers.acceptor import Answer
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.requests.router import Router
-    from trio_dynomite.peers.acceptor import Acceptor
     from trio_dynomite.protocol.messages import GroupEntry
     from trio_dynomite.turn import Turn
 

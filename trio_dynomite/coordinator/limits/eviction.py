@@ -29,10 +29,10 @@ from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.usage import Usage
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.broadcast import Broadcasts
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.routing.table import RouteTable
-    from trio_dynomite.peers.broadcast import Broadcasts
-    from trio_dynomite.peers.peer import Peer
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn

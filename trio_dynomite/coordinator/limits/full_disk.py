@@ -20,9 +20,9 @@ from trio_dynomite.coordinator.requests.internal_commands import OWNED, TRANSACT
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.limits.eviction import Eviction
     from trio_dynomite.coordinator.replication.sending import Sender
-    from trio_dynomite.peers.roster import Roster
 
 
 BEHIND_MAX = 64 << 20

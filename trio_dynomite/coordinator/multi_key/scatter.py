@@ -11,11 +11,11 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import Waiter, is_undone, nothing_done, partly_done
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.model import Level
-from trio_dynomite.peers.batch import Waiter, is_undone, nothing_done, partly_done
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import OK, array, error, integer, is_error
 

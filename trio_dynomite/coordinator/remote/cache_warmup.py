@@ -14,14 +14,14 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.peers.link import LOST
+from trio_dynomite.cluster.peers.link import LOST
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
 
 if TYPE_CHECKING:
     from collections.abc import Callable
 
+    from trio_dynomite.cluster.peers.replica import Replica
     from trio_dynomite.coordinator.forwarding.forward import Forward
-    from trio_dynomite.peers.replica import Replica
     from trio_dynomite.storage.remote.store import RemoteStore
     from trio_dynomite.turn import Turn
 

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field
 
+from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.dump.dump import decode, put_loaded
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, run_late
 from trio_dynomite.coordinator.routing.routes import VERIFIED
 from trio_dynomite.data.record import COUNTS, is_live
 from trio_dynomite.errors import CommandError, ProtocolError
-from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.redis.modules import (
     OTHER_PROTOCOL,

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.module_rows import knows_its_keys
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row
@@ -21,7 +22,6 @@ from trio_dynomite.coordinator.replication.quorum import nobody_to_compare_with
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
 from trio_dynomite.coordinator.routing.routes import VERIFIED
-from trio_dynomite.peers.batch import nothing_done
 from trio_dynomite.protocol.replies import error, is_error
 from trio_dynomite.storage.redis.modules import OTHER_PROTOCOL, Place, beside, replies_in, undisturbed
 from trio_dynomite.storage.remote.listed import ListedStore

@@ -17,18 +17,18 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import Batch, Waiter
+from trio_dynomite.cluster.peers.link import LATE, LOST, Link
+from trio_dynomite.cluster.peers.packed import encode_effects
+from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.model import Level
-from trio_dynomite.peers.batch import Batch, Waiter
-from trio_dynomite.peers.link import LATE, LOST, Link
-from trio_dynomite.peers.packed import encode_effects
-from trio_dynomite.peers.peer import Peer
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.replica import Replica
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.peers.replica import Replica
     from trio_dynomite.turn import Turn
 
 _LARGE_BYTES = 16 << 10

@@ -11,18 +11,18 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.peers.link import LOST
+from trio_dynomite.cluster.peers.link import LOST
 from trio_dynomite.protocol.calls import Follow, KeysWritten
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.broadcast import Broadcasts
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Node
-    from trio_dynomite.peers.acceptor import Acceptor
-    from trio_dynomite.peers.broadcast import Broadcasts
-    from trio_dynomite.peers.link import Link
-    from trio_dynomite.peers.peer import Peer
 
 FLUSHED = b""
 """Among the written keys, it means that any key may have changed."""

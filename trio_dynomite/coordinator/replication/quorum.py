@@ -9,23 +9,23 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.link import NO_LANE
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.request import Request, over_limit
 from trio_dynomite.model import Level
-from trio_dynomite.peers.batch import nothing_done
-from trio_dynomite.peers.link import NO_LANE
 from trio_dynomite.protocol.replies import error, is_error
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.peers.peer import Peer
 
 
 @define(eq=False)

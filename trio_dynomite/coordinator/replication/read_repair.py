@@ -12,10 +12,10 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.model import Level
-from trio_dynomite.peers.peer import Peer
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.keyspace import Chance

@@ -12,16 +12,16 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.data.effect import Flat
-from trio_dynomite.peers.batch import Batch
-from trio_dynomite.peers.packed import encode_effects
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Node
-    from trio_dynomite.peers.peer import Peer
     from trio_dynomite.turn import Turn
 
 NOT_AGREED = 0xFFFF_FFFF

@@ -11,16 +11,16 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.peers.batch import Batch
+from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.protocol.calls import WaitForReplicas
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.broadcast import Broadcasts
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Node
-    from trio_dynomite.peers.acceptor import Acceptor
-    from trio_dynomite.peers.broadcast import Broadcasts
     from trio_dynomite.turn import Turn
 
 _ANY = 1 << 31

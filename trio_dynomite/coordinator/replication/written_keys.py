@@ -12,9 +12,9 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.blocking.blocking import Blocking
-    from trio_dynomite.peers.batch import Waiter
     from trio_dynomite.storage.store import Store
 
 

@@ -14,9 +14,9 @@ from typing import TYPE_CHECKING, Protocol
 from attrs import define, field
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.peers.link import Link
-    from trio_dynomite.peers.peer import Peer
 
 
 class Ordered(Protocol):

@@ -7,11 +7,11 @@ from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.peers.acceptor import Answer
+from trio_dynomite.cluster.peers.batch import Batch, Waiter
 from trio_dynomite.commands.row import Row
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.model import Level
-from trio_dynomite.peers.acceptor import Answer
-from trio_dynomite.peers.batch import Batch, Waiter
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.deadlines import Deadlines

@@ -8,12 +8,12 @@ from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import Caller, Request
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Level
-    from trio_dynomite.peers.batch import Waiter
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
 

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.peers.own_state import OwnState
+from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.coordinator.routing.levels import needed, quorum, shortfall
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.data.effect import FIELDS, Flat
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.peers.batch import Batch
-from trio_dynomite.peers.own_state import OwnState
-from trio_dynomite.peers.peer import Peer
 from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:

@@ -8,12 +8,12 @@ from collections.abc import Callable, Mapping
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.own_state import OwnState
+from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.transition import Former, unsynced
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
-from trio_dynomite.peers.own_state import OwnState
-from trio_dynomite.peers.peer import Peer
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.view import Placement, View

@@ -18,7 +18,7 @@ from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
-    from trio_dynomite.peers.peer import Peer
+    from trio_dynomite.cluster.peers.peer import Peer
 
 
 @define(eq=False)

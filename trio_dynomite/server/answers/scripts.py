@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from trio_dynomite.scripting.function_commands import function_command, repeated
-from trio_dynomite.scripting.script_commands import script_command
-from trio_dynomite.scripting.shared import Change
+from trio_dynomite.commands.scripting.function_commands import function_command, repeated
+from trio_dynomite.commands.scripting.script_commands import script_command
+from trio_dynomite.commands.scripting.shared import Change
 from trio_dynomite.server import lua
 from trio_dynomite.server.answers.answer import Answer
 

@@ -27,7 +27,7 @@ from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
-    from trio_dynomite.peers.batch import Batch
+    from trio_dynomite.cluster.peers.batch import Batch
     from trio_dynomite.server.memcached.service import Memcached
 
 _ERROR = 45

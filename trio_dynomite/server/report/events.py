@@ -11,8 +11,8 @@ from typing import Any
 
 import msgspec
 
+from trio_dynomite.cluster.peers.peer import NOT_YET
 from trio_dynomite.logs import Record
-from trio_dynomite.peers.peer import NOT_YET
 
 INFO, WARNING = "info", "warning"
 _NEWEST = 30

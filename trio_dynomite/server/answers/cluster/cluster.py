@@ -14,12 +14,12 @@ from typing import TYPE_CHECKING
 
 import xxhash
 
+from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.data.databases import key_of, name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Node
-from trio_dynomite.peers.peer import Peer
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer, mapping, verbatim
 from trio_dynomite.server.answers.answer import CLUSTER_DISABLED, Answer, help_answer, is_cluster
 from trio_dynomite.server.answers.cluster import members

@@ -10,8 +10,8 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.members import Members
     from trio_dynomite.membership.member import Member
-    from trio_dynomite.peers.members import Members
     from trio_dynomite.server.session import Session
 
 _FIXED = "ERR the members are fixed by the configuration; give it cluster.seeds to let them come and go"

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Repair
 from trio_dynomite.protocol.replies import bulk, integer, mapping
-from trio_dynomite.repair.anti_entropy import AntiEntropy
 from trio_dynomite.server.deferred import ask_everybody
 from trio_dynomite.topology.partitioner import SLOT_COUNT
 

@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.peers.peer import Liveness, Peer
 from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:

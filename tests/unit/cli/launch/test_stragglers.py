@@ -1,0 +1,50 @@
+"""The supervisor kills a node that does not stop, but not while it writes its snapshot."""
+
+import os
+from functools import partial
+from pathlib import Path
+
+import pytest
+import trio
+from trio.testing import MockClock
+
+from trio_dynomite.cli.launch.child import Child
+from trio_dynomite.cli.launch.supervisor import Supervisor
+from trio_dynomite.storage.files import WholeFile
+from trio_dynomite.storage.folder import SNAPSHOT, is_saving
+
+
+@pytest.mark.parametrize("end", ["finished", "stalled"])
+async def test_node_is_spared_while_its_snapshot_grows(
+    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, tmp_path: Path, end: str
+) -> None:
+    killed: list[str] = []
+
+    async def hang(child: Child) -> None:
+        while child.name not in killed:
+            await trio.sleep(1)
+
+    monkeypatch.setattr(Child, "keep_running", hang)
+    monkeypatch.setattr(Child, "kill", lambda child: killed.append(child.name))
+    (tmp_path / "saves").mkdir()
+    file = WholeFile(tmp_path / "saves" / SNAPSHOT)
+    file.write(b"the first slots")
+    supervisor = Supervisor(
+        commands={"saves": [], "hangs": []},
+        grace_s=3,
+        on_all_ready=print,
+        is_saving=partial(is_saving, str(tmp_path)),
+    )
+    supervisor.stop.set()
+
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(supervisor.run)
+        await trio.sleep(100)
+        assert killed == ["hangs"]
+        if end == "finished":
+            file.finish()
+        else:
+            os.utime(next((tmp_path / "saves").iterdir()), (0, 0))
+
+    file.abort()
+    assert killed == ["hangs", "saves"]

@@ -1,0 +1,198 @@
+"""Every key of a dynomite.yml or redis.conf has its counterpart or a reason, and the result is right."""
+
+from pathlib import Path
+
+import hiredis
+import pytest
+
+from tests.servers import KINDS, connected, shared
+from tests.unit.cli.migration.samples import RACK, REDIS, REDIS_TLS
+from trio_dynomite.cli import command
+from trio_dynomite.cli.launch import command_line
+from trio_dynomite.cli.migration.converting import converted
+from trio_dynomite.config import Settings, load
+from trio_dynomite.errors import MigrationError
+from trio_dynomite.model import Level
+
+
+def convert(tmp_path: Path, name: str, text: str) -> tuple[Settings, str]:
+    """The settings that `check` finds in the result, and its text."""
+    source, target = tmp_path / name, tmp_path / "cluster.toml"
+    source.write_text(text, encoding="utf-8")
+    draft = converted(source, "db1.example.com")
+    made = draft.text()
+    assert not draft.open
+    if "> cluster.secret" in made:
+        (tmp_path / "cluster.secret").write_text("s" * 32)
+    target.write_text(made, encoding="utf-8")
+    return load(target, {}), made
+
+
+def test_a_dynomite_yml_keeps_its_ring_its_levels_and_its_ports(tmp_path: Path) -> None:
+    settings, text = convert(tmp_path, "dynomite.yml", RACK)
+    assert (settings.cluster.partitioner, settings.cluster.hash_tag) == ("murmur", "{}")
+    assert (settings.consistency.read, settings.consistency.write) == (Level.DC_QUORUM, Level.DC_SAFE_QUORUM)
+    assert settings.timeouts.request == 1.5
+    assert [(node.host, node.rack, node.tokens, node.client_port) for node in settings.members] == [
+        ("127.0.0.1", "rack1", (1383429731,), 8102),
+        ("127.0.0.2", "rack2", (1383429731,), 8102),
+        ("127.0.0.3", "rack3", (1383429731,), 8102),
+    ]
+    assert "trio-dynomite import 127.0.0.2:22122" in text
+
+
+@pytest.mark.parametrize(
+    ("option", "scope"), [("none", "none"), ("rack", "racks"), ("datacenter", "datacenters"), ("all", "all")]
+)
+def test_encrypted_connections_of_dynomite_stay_encrypted(tmp_path: Path, option: str, scope: str) -> None:
+    settings, text = convert(tmp_path, "dynomite.yml", RACK.replace(": datacenter", f": {option}"))
+    assert settings.peers.tls == scope
+    assert (settings.peers.secret is not None) == ("certs node" in text) == (scope != "none")
+
+
+def test_what_a_dynomite_yml_leaves_out_is_as_in_dynomite(tmp_path: Path) -> None:
+    settings, _ = convert(tmp_path, "dynomite.yml", "dyn_o_mite:\n  listen: 0.0.0.0:8102\n  tokens: 5\n")
+    assert (settings.cluster.partitioner, settings.cluster.hash_tag) == ("murmur", "")
+    (node,) = settings.members
+    assert (node.datacenter, node.rack, node.tokens) == ("localdc", "localrack", (5,))
+    assert (node.host, node.client_port, node.peer_port) == ("db1.example.com", 8102, 8101)
+
+
+def test_a_seed_that_is_none_is_told(tmp_path: Path) -> None:
+    seeds = ["", "10.0.0.1:8101", "10.0.0.1:8101:rack1:dc:13$4", "10.0.0.1:x:rack1:dc:5"]
+    lines = ["dyn_o_mite:", "  servers:", "  -", "  dyn_seeds:", *[f"  - {seed}" for seed in seeds]]
+    settings, text = convert(tmp_path, "dynomite.yml", "\n".join(lines))
+    assert len(settings.members) == 1
+    assert [seed for seed in seeds if f"dyn_seeds: {seed}\n" not in text] == []
+
+
+def test_every_key_of_dynomite_is_known(tmp_path: Path) -> None:
+    keys = """
+        listen:127.0.0.1:1 hash:hsieh hash_tag:'{}' distribution:vnode timeout:5000 backlog:512
+        client_connections:9 preconnect:true auto_eject_hosts:true server_connections:1 dyn_port:1
+        data_store:0 server_retry_timeout:1
+        server_failure_limit:3 dyn_read_timeout:1 dyn_write_timeout:1 dyn_listen:127.0.0.1:2 dyn_connections:1
+        dyn_seed_provider:florida_provider rack:r datacenter:d tokens:'1,2' gos_interval:1 enable_gossip:true
+        secure_server_option:none pem_key_file:a recon_key_file:b recon_iv_file:c env:aws conn_msg_rate:5
+        read_consistency:DC_ONE write_consistency:DC_ONE stats_listen:127.0.0.1:3 stats_interval:5
+        mbuf_size:16384
+        max_msgs:200000 datastore_connections:1 local_peer_connections:1 remote_peer_connections:1
+        read_repairs_enabled:true redis_requirepass:sesame
+    """
+    lines = ["  " + word.replace(":", ": ", 1) for word in keys.split()]
+    settings, text = convert(tmp_path, "dynomite.yml", "\n".join(["dyn_o_mite:", *lines]))
+    assert settings.cluster.partitioner == "hsieh_unsigned"
+    assert settings.members[0].tokens == (1, 2)
+    assert "perhaps a typo" not in text
+    assert "sesame" not in text
+    assert [name for word in keys.split() if (name := word.partition(":")[0]) not in text] == []
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [
+        ("listen: 5", "not a dynomite.yml"),
+        ("dyn_o_mite: {", "line 1"),
+        ("dyn_o_mite:\n  read_consistency: TWO", "has a value that Dynomite refuses"),
+        ("dyn_o_mite:\n  secure_server_option: dc", "has a value that Dynomite refuses"),
+        ("dyn_o_mite:\n  tokens: 13$4", r"13\$4"),
+        ("dyn_o_mite:\n  listen: 0.0.0.0:" + "9" * 5000, "4300"),
+        ("dyn_o_mite: " + "[" * 500, "recursion"),
+    ],
+)
+def test_what_is_no_dynomite_yml_is_refused(tmp_path: Path, text: str, message: str) -> None:
+    with pytest.raises(MigrationError, match=message):
+        convert(tmp_path, "dynomite.yml", text)
+
+
+def test_a_redis_conf_keeps_what_has_a_meaning(tmp_path: Path) -> None:
+    settings, text = convert(tmp_path, "redis.conf", REDIS)
+    (node,) = settings.nodes
+    assert (node.host, node.announce_host, node.client_port) == ("0.0.0.0", "db1.example.com", 7000)
+    assert settings.access.requirepass is not None
+    assert [user.name for user in settings.access.users] == ["shop"]
+    assert (settings.timeouts.idle, settings.cluster.databases) == (30, 4)
+    assert (settings.limits.max_memory, settings.limits.max_memory_policy) == (2 << 30, "allkeys-lru")
+    assert settings.storage.snapshot_every == 900
+    assert "hidden" not in text
+    assert text.count("perhaps a typo") == 1
+
+
+def test_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
+    settings, _ = convert(tmp_path, "redis.conf", "appendonly yes\nappendfsync always\nmaxmemory 100mb")
+    assert (settings.storage.engine, settings.redis.append_only) == ("redis", "always")
+    assert (settings.redis.memory, settings.limits.max_memory) == (100 << 20, 0)
+
+
+@pytest.mark.parametrize(
+    ("conf", "host", "is_open"),
+    [
+        ("", "127.0.0.1", False),
+        ("bind 10.0.0.1", "127.0.0.1", False),
+        ("bind 10.0.0.1\nprotected-mode no", "0.0.0.0", True),
+        ("bind 127.0.0.1 -::1\nprotected-mode no", "127.0.0.1", False),
+        ("requirepass x", "0.0.0.0", False),
+    ],
+)
+def test_nobody_gets_in_who_did_not_before(tmp_path: Path, conf: str, host: str, is_open: bool) -> None:
+    settings, _ = convert(tmp_path, "redis.conf", conf)
+    assert (settings.nodes[0].host, settings.access.allow_unprotected) == (host, is_open)
+    assert (settings.peers.secret is None) == (host == "127.0.0.1")
+
+
+@pytest.mark.parametrize(
+    ("more", "ports", "certificates", "scope"),
+    [
+        ("", (6379, 6380), "required", "none"),
+        ("port 0\ntls-auth-clients no", (6380, 6380), "none", "none"),
+        ("tls-auth-clients Optional\ntls-cluster yes\ntls-replication no", (6379, 6380), "optional", "all"),
+        ("tls-port 0\ntls-replication yes", (6379, 0), "none", "all"),
+    ],
+)
+def test_tls_of_redis_is_kept(
+    tmp_path: Path, more: str, ports: tuple[int, int], certificates: str, scope: str
+) -> None:
+    settings, _ = convert(tmp_path, "redis.conf", REDIS_TLS + more)
+    (node,), tls = settings.members, settings.tls
+    assert (node.client_port, node.client_tls_port) == ports
+    assert (tls.client_certificates, settings.peers.tls) == (certificates, scope)
+    assert (tls.ca, tls.cert, tls.key) == (
+        "/etc/redis/ca.crt",
+        "/etc/redis/redis.crt",
+        "/etc/redis/redis.key",
+    )
+
+
+def test_remaining_steps_for_tls_are_listed(tmp_path: Path) -> None:
+    _, text = convert(tmp_path, "redis.conf", "tls-port 6380\ntls-cert-file a.crt\ntls-key-file-pass sesame")
+    assert all(step in text for step in ("Set tls.ca", "Check tls.cert", "key without a password"))
+    assert "sesame" not in text
+    assert not convert(tmp_path, "redis.conf", REDIS_TLS + "tls-port 0")[0].uses_tls("node1")
+    with pytest.raises(MigrationError, match="Redis refuses"):
+        convert(tmp_path, "redis.conf", REDIS_TLS + "tls-auth-clients maybe")
+
+
+def test_a_password_can_have_any_character(tmp_path: Path) -> None:
+    assert convert(tmp_path, "redis.conf", "requirepass \N{KEY}\x7f")[0].access.requirepass
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_every_setting_of_a_real_server_is_known(kind: str, tmp_path: Path) -> None:
+    with connected(shared(kind)) as wire:
+        wire.sendall(hiredis.pack_command(("CONFIG", "GET", "*")))  # type: ignore[arg-type]
+        reader = hiredis.Reader(encoding="utf-8")
+        while (reply := reader.gets()) is False:
+            reader.feed(wire.recv(1 << 16))
+    pairs = zip(reply[::2], reply[1::2], strict=True)
+    conf = "\n".join([f'{name} "{value}"' for name, value in pairs if name not in ("maxclients", "save")])
+    _, text = convert(tmp_path, "redis.conf", conf)
+    assert "perhaps a typo" not in text
+
+
+def test_the_command_prints_it(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "redis.conf").write_text("port 7001\n")
+    assert command("convert").SUMMARY
+    assert command_line.run(["convert", str(tmp_path / "redis.conf")]) == 0
+    assert "client_port = 7001" in capsys.readouterr().out
+    assert command_line.run(["convert", str(tmp_path / "missing.conf")]) == 2
+    assert "cannot be read" in capsys.readouterr().err

@@ -1,0 +1,52 @@
+"""Branches: the digests that replicas compare, worked out anew when something was written and not before."""
+
+import pytest
+
+from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, branch_digests
+from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.store import Store
+
+ALL = list(range(SLOTS))
+
+
+@pytest.fixture
+def store() -> MemoryStore:
+    store = MemoryStore(lambda key: 200)
+    store.put(200, b"k", 1 << NODE_BITS, b"v", 0)
+    return store
+
+
+def test_there_is_a_digest_for_each_branch_and_only_those_differ_that_have_something(
+    store: MemoryStore,
+) -> None:
+    digests = Branches(store).of(ALL)
+    assert len(digests) == SLOTS // SLOTS_A_BRANCH
+    assert [at for at, digest in enumerate(digests) if digest] == [200 // SLOTS_A_BRANCH]
+
+
+def test_what_was_worked_out_is_kept_while_nothing_changes(
+    store: MemoryStore, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    branches, some = Branches(store), ALL[:1000]
+    known = branches.of(ALL), branches.of(some)
+    monkeypatch.setattr(Store, "slot_digests", None)
+    assert (branches.of(ALL), branches.of(some)) == known
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda store: store.put(3, b"new", 2 << NODE_BITS, b"v", 0),
+        lambda store: store.put(200, b"k", 2 << NODE_BITS, None, 0),
+        lambda store: store.flush(7, 7, 3 << NODE_BITS),
+        lambda store: store.forget(200, b"k"),
+    ],
+    ids=["a new key", "a removed one", "a flush of nothing", "a forgotten one"],
+)
+def test_every_change_is_seen(store: MemoryStore, change: object) -> None:
+    branches = Branches(store)
+    before = branches.of(ALL)
+    change(store)  # type: ignore[operator]
+    assert branches.of(ALL) == branch_digests(store.slot_digests(ALL)) != before

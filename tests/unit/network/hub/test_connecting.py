@@ -1,0 +1,63 @@
+"""Host names: one that does not resolve yet is waited for; few failures mean that there is no such host."""
+
+import socket
+from typing import Any
+
+import pytest
+import trio
+import trio.testing
+
+from trio_dynomite.network.hub.connecting import is_unknown_host, until_resolved
+
+
+class Late(trio.abc.HostnameResolver):
+    """Knows a host after it was asked some times."""
+
+    def __init__(self, failures: int) -> None:
+        self.failures = failures
+
+    async def getaddrinfo(self, *question: Any) -> Any:
+        if self.failures:
+            self.failures -= 1
+            raise socket.gaierror(socket.EAI_AGAIN, "try again")
+        return [(socket.AF_INET, socket.SOCK_STREAM, 6, "", ("127.0.0.1", 0))]
+
+    async def getnameinfo(self, *question: Any) -> Any:
+        raise AssertionError("nobody asks for names")
+
+
+async def test_a_host_is_waited_for_and_that_is_said_once(autojump_clock: trio.testing.MockClock) -> None:
+    trio.socket.set_custom_hostname_resolver(Late(3))
+    said: list[str] = []
+    assert await until_resolved("db1.test", trio.Event(), lambda reason: said.append(reason))
+    assert said == ["try again"]
+    assert trio.current_time() == pytest.approx(3.0)
+
+
+async def test_whoever_is_to_stop_waits_no_longer(autojump_clock: trio.testing.MockClock) -> None:
+    trio.socket.set_custom_hostname_resolver(Late(1000))
+    stop = trio.Event()
+    async with trio.open_nursery() as nursery:
+
+        async def wait() -> None:
+            assert not await until_resolved("db1.test", stop, lambda reason: None)
+
+        nursery.start_soon(wait)
+        await trio.sleep(2.5)
+        stop.set()
+
+
+@pytest.mark.parametrize(
+    ("error", "is_unknown"),
+    [
+        (socket.gaierror(socket.EAI_NONAME, ""), True),
+        (socket.gaierror(socket.EAI_NODATA, ""), True),
+        (socket.gaierror(socket.EAI_AGAIN, ""), False),
+        (socket.gaierror(socket.EAI_FAIL, ""), False),
+        (ConnectionRefusedError(), False),
+        (TimeoutError(), False),
+    ],
+    ids=repr,
+)
+def test_only_an_answer_says_that_there_is_no_host(error: OSError, is_unknown: bool) -> None:
+    assert is_unknown_host(error) is is_unknown

@@ -1,0 +1,230 @@
+"""Start nodes, check the configuration, and restore backups. Imports are inside the functions, because
+they take most of the time of short commands.
+"""
+
+import argparse
+import os
+import shlex
+import shutil
+import sys
+from collections.abc import Callable, Mapping, Sequence
+from functools import cache, partial
+
+from trio_dynomite.cli.launch import exits
+from trio_dynomite.config import Settings, kinds, load
+from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.config.nodes import NodeSettings, listening_address
+from trio_dynomite.config.security import MAKE_SECRET
+from trio_dynomite.errors import ConfigError
+from trio_dynomite.storage.folder import is_saving
+
+_LOOK_AGAIN_S = 1.0
+_WHOLE_LOG, _PROBLEMS = "info", "warning"
+
+
+def run(options: argparse.Namespace) -> int:
+    """Run the parsed command line, and return the exit code."""
+    try:
+        remarks: list[str] = []
+        settings = load(options.file, os.environ, options.set, remarks.append, options.port)
+        if getattr(options, "parent_fd", None) is None:  # else the supervisor has printed them
+            print("".join([f"{options.file}: {remark}\n" for remark in remarks]), end="", file=sys.stderr)
+        if options.command == "check":
+            return check(settings)
+        if options.command == "restore":
+            return restore_one(settings, options)
+        if options.node is not None:
+            return run_one(settings, options)
+        return run_all(settings, options)
+    except ConfigError as error:
+        print(error, file=sys.stderr)
+        return exits.MISUSE
+    except BrokenPipeError:  # the reader of the pipe has stopped reading: `trio-dynomite check | head`
+        os.dup2(os.open(os.devnull, os.O_WRONLY), 1)
+        return exits.CLEAN
+
+
+def check(settings: Settings) -> int:
+    """Print the ring and the owners of its parts. The configuration is valid if this function is called."""
+    from trio_dynomite.topology import describe, partitioner, view
+
+    ring = partitioner.make(settings.cluster.partitioner, settings.cluster.hash_tag)
+    print(f"cluster {settings.cluster.name}: the configuration is right\n")
+    print(describe.describe(view.View.of(settings.members, ring, spread=settings.cluster.spreads)), end="")
+    sys.stdout.flush()
+    return exits.CLEAN
+
+
+def restore_one(settings: Settings, options: argparse.Namespace) -> int:
+    """Restore a node's data from a backup."""
+    if (problem := _unknown_node(settings, options)) is not None:
+        print(problem, file=sys.stderr)
+        return exits.MISUSE
+    from trio_dynomite.cli.launch.restore import restore
+
+    backup, target = restore(settings, options.node, options.source)
+    print(f"{target} is {backup} now; start {options.node}, and it learns from the others what came since")
+    return exits.CLEAN
+
+
+def _unknown_node(settings: Settings, options: argparse.Namespace) -> str | None:
+    names = [node.name for node in settings.nodes]
+    if options.node in names:
+        return None
+    hint = kinds.did_you_mean(options.node, names) or f"; the nodes are {', '.join(names)}"
+    return f"--node {options.node}: {options.file} has no such node{hint}"
+
+
+def run_one(settings: Settings, options: argparse.Namespace) -> int:
+    """Run one node in this process."""
+    if (problem := _unknown_node(settings, options)) is not None:
+        print(problem, file=sys.stderr)
+        return exits.MISUSE
+    import trio
+
+    from trio_dynomite import descriptors, logs, streams
+    from trio_dynomite.cli.launch import foreground
+    from trio_dynomite.config.file import ConfigFile
+    from trio_dynomite.node import lifecycle
+    from trio_dynomite.node.reload import Reload
+
+    streams.use_background()
+    logs.configure(options.node, options.log_level or _WHOLE_LOG)
+    if options.parent_fd is None:  # else the supervisor has logged it
+        warn_of_open_peer_ports(settings, [settings.node(options.node)])
+    own = descriptors.fitted(settings.of_node(options.node))
+    if (fits := own.limits.clients) < settings.limits.clients:
+        logs.get_logger().warning(
+            "open files allow fewer clients than limits.clients; raise ulimit -n", clients=fits
+        )
+    file = ConfigFile(options.file, os.environ, options.set, options.port)
+    reload = Reload(options.node, own, file.load, file)
+
+    async def serve() -> int:
+        return await foreground.run(
+            partial(lifecycle.run, reload=reload),
+            own,
+            options.node,
+            ready_fd=options.ready_fd,
+            parent_fd=options.parent_fd,
+            reload=reload.now,
+        )
+
+    return trio.run(serve)
+
+
+def run_all(settings: Settings, options: argparse.Namespace) -> int:
+    """Run and supervise all nodes of this machine."""
+    import trio
+
+    from trio_dynomite import logs, streams
+    from trio_dynomite.cli import _program as program
+    from trio_dynomite.cli.launch.supervisor import Supervisor
+    from trio_dynomite.cli.launch.welcome import welcome
+
+    for_people = sys.stderr.isatty() and options.log_level is None
+    options.log_level = options.log_level or (_PROBLEMS if for_people else _WHOLE_LOG)
+
+    def say(line: str) -> None:
+        if for_people:
+            print(line, flush=True)
+
+    @cache
+    def begin_log() -> None:
+        streams.use_background()
+        logs.configure("supervisor", options.log_level)
+
+    local = trio.run(_local_nodes, settings, begin_log)
+    if local is None:
+        return exits.CLEAN
+    if not local:
+        hosts = ", ".join(f"{node.name} ({node.host})" for node in settings.nodes)
+        print(
+            f"{options.file}: no node's host is an address of this machine: {hosts}; "
+            "correct the host, or start one anyway with --node NAME",
+            file=sys.stderr,
+        )
+        return exits.MISUSE
+    begin_log()
+    warn_of_open_peer_ports(settings, local)
+    say(f"Starting {', '.join([node.name for node in local])}. -v shows the log. Ctrl-C stops.")
+
+    def greet(pids: Mapping[str, int]) -> None:
+        has_redis_cli = shutil.which("redis-cli") is not None
+        words = {
+            "program": program.typed(),
+            "typed": options.typed,
+            "has_redis_cli": has_redis_cli,
+        }
+        print(welcome(settings, local, pids, **words), flush=True)
+
+    supervisor = Supervisor(
+        commands={node.name: child_command(options, node.name) for node in local},
+        grace_s=settings.timeouts.stop,
+        is_saving=partial(is_saving, settings.storage.path),
+        on_all_ready=greet,
+        on_ready_again=lambda name, pid: say(f"{name} serves again (process {pid})"),
+    )
+    code = trio.run(supervisor.run)
+    if code == exits.CLEAN:
+        say("Stopped.")
+    elif code == exits.MISUSE and options.port is None:
+        again = shlex.join([*options.typed, "--port", "7100"])
+        say(f"If another program has the ports, take others:  {program.typed()} {again}")
+    return code
+
+
+def warn_of_open_peer_ports(settings: Settings, nodes: Sequence[NodeSettings]) -> None:
+    """Log a warning if other machines can reach peer ports that do not demand the secret."""
+    from trio_dynomite.logs import get_logger
+
+    reachable = [node.name for node in nodes if not is_loopback(node.host)]
+    if settings.peers.secret is None:
+        todo = f"set peers.secret (docs/security.md); to make one: {MAKE_SECRET}"
+    elif not settings.peers.strict:
+        todo = "remove peers.strict = false when all nodes have the secret"
+    else:
+        return
+    if reachable:
+        get_logger().warning(
+            "every program that reaches a peer_port can join the cluster, and read and change all data",
+            nodes=reachable,
+            todo=todo,
+        )
+
+
+async def _local_nodes(settings: Settings, begin_log: Callable[[], None]) -> tuple[NodeSettings, ...] | None:
+    """Return the nodes of this machine, or None if a signal arrived first.
+
+    If there are none, but some hosts cannot be resolved yet, the function waits: one of them may be this
+    machine, and names are sometimes available late after booting."""
+    import trio
+
+    from trio_dynomite.cli.launch import machine
+    from trio_dynomite.cli.launch.foreground import SIGNALS
+    from trio_dynomite.logs import get_logger
+
+    is_logged = False
+    with trio.open_signal_receiver(*SIGNALS) as signals:
+        while True:
+            local = await trio.to_thread.run_sync(settings.local_nodes, machine.is_own_address)
+            hosts = [listening_address(node) for node in settings.nodes]
+            late = [] if local else [host for host in hosts if not machine.resolves(host)]
+            if not late:
+                return local
+            if not is_logged:
+                begin_log()
+                get_logger().warning("waiting for hosts to resolve: none is this machine yet", hosts=late)
+            is_logged = True
+            with trio.move_on_after(_LOOK_AGAIN_S):
+                async for _ in signals:
+                    return None
+
+
+def child_command(options: argparse.Namespace, name: str) -> list[str]:
+    """Return the command that runs node `name` with the same settings as this process."""
+    overrides = [part for override in options.set for part in ("--set", override)]
+    if options.port is not None:
+        overrides += ["--port", str(options.port)]
+    command = [sys.executable, "-m", "trio_dynomite", options.file, "--node", name]
+    return [*command, "--log-level", options.log_level, *overrides]

@@ -1,0 +1,141 @@
+"""Read an append-only file as keys with their values. No I/O.
+
+The file may start with a snapshot (an RDB file), or consist of several files of which the first is the
+snapshot. Keys that no command names are copied from the snapshot. For the others, the commands are executed
+in memory.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from mmap import mmap
+
+from attrs import define, field
+
+from trio_dynomite.cli.migration.entries import Entry, Item
+from trio_dynomite.cli.migration.rdb_file import RdbFile, is_rdb
+from trio_dynomite.cli.migration.replay import Replay
+from trio_dynomite.commands.table import find
+from trio_dynomite.errors import CommandError, DamagedFile
+from trio_dynomite.protocol.stored_requests import read_request
+
+_EVERYTHING = frozenset([b"FLUSHALL", b"FLUSHDB", b"SWAPDB", b"MOVE"])
+"""Commands that change keys without naming them, or keys in another database than the selected one."""
+Part = tuple[str, bytes | mmap]
+"""The name and the content of a file."""
+
+
+@define(eq=False)
+class AppendOnly:
+    """The files of an append-only log, in their order."""
+
+    parts: Sequence[Part] = field(repr=False)
+    now_ms: int
+    may_be_cut: bool = False
+    """Whether the last command may be incomplete, as after a crash. It is ignored then."""
+    _snapshots: dict[str, int] = field(factory=dict)
+    """The end of the snapshot in each file."""
+
+    def items(self) -> Iterator[Item]:
+        """All keys and libraries. The whole file is read before the first one is returned. Raises
+        DamagedFile."""
+        changed = self._changed()
+        replay = Replay(self.now_ms)
+        for name, data in self.parts:
+            for item in self._snapshot(name, data):
+                if isinstance(item, Entry) and _is_in(changed, item):
+                    replay.put(item)
+            for at, words in self._commands(name, data):
+                try:
+                    replay.run(words)
+                except CommandError as error:
+                    raise DamagedFile(f"{_shown(words)} fails: {error}", at, name) from None
+        for name, data in self.parts:
+            for item in self._snapshot(name, data):
+                if not isinstance(item, Entry) or not _is_in(changed, item):
+                    yield item
+        yield from replay.items()
+
+    def _changed(self) -> set[tuple[int, bytes]] | None:
+        """The keys that commands name, or None for all keys. This reads and checks every file."""
+        found: set[tuple[int, bytes]] = set()
+        is_all, database = False, 0
+        for name, data in self.parts:
+            for _ in self._snapshot(name, data):
+                pass
+            for at, words in self._commands(name, data):
+                word = words[0].upper()
+                is_all = is_all or word in _EVERYTHING or (word == b"COPY" and len(words) > 3)
+                if word == b"SELECT" and len(words) == 2 and words[1].isdigit():
+                    database = int(words[1])
+                    continue
+                row = find(words)
+                if row is None or not row.takes(len(words)):
+                    why = "is an unknown command: start a server with this file, and import from the server"
+                    raise DamagedFile(f"{_shown(words)} {why}", at, name)
+                found.update([(database, key) for key in row.keys(words)])
+        return None if is_all else found
+
+    def _snapshot(self, name: str, data: bytes | mmap) -> Iterator[Item]:
+        if not is_rdb(data):
+            return
+        file = RdbFile(data)
+        try:
+            yield from file
+        except DamagedFile as error:
+            raise DamagedFile(error.what, error.offset, name) from None
+        self._snapshots[name] = file.at
+
+    def _commands(self, name: str, data: bytes | mmap) -> Iterator[tuple[int, list[bytes]]]:
+        """The position and the words of each command. Commands of a transaction follow once it is
+        complete."""
+        at, transaction = self._snapshots.get(name, 0), list[tuple[int, list[bytes]]]()
+        begin, is_open = at, False
+        while at < len(data):
+            if data[at : at + 1] == b"#":  # a comment with the time of the next commands
+                at = data.find(b"\n", at) + 1 or len(data)
+                continue
+            try:
+                request = read_request(data, at)
+            except DamagedFile as error:
+                raise DamagedFile(error.what, error.offset, name) from None
+            if request is None:
+                break
+            words, end = request
+            word = words[0].upper()
+            if word == b"MULTI":
+                is_open, begin, transaction = True, at, []
+            elif word == b"EXEC":
+                is_open = False
+                yield from transaction
+            elif is_open:
+                transaction.append((at, words))
+            else:
+                yield at, words
+            at = end
+        if (at < len(data) or is_open) and not (self.may_be_cut and name == self.parts[-1][0]):
+            what = "a transaction is not complete" if is_open else "a command is not complete"
+            raise DamagedFile(
+                f"{what}, as after a crash: use --cut to copy everything before it",
+                begin if is_open else at,
+                name,
+            )
+
+
+def _is_in(changed: set[tuple[int, bytes]] | None, entry: Entry) -> bool:
+    return changed is None or (entry.database, entry.key) in changed
+
+
+def _shown(words: list[bytes]) -> str:
+    return b" ".join(words[:2])[:100].decode(errors="backslashreplace")
+
+
+def parts_of(manifest: str) -> list[str]:
+    """The files listed in a manifest, the snapshot first. Obsolete files are left out."""
+    found = []
+    for line in manifest.splitlines():
+        words = line.split()
+        facts = dict(zip(words[::2], words[1::2], strict=False))
+        if facts.get("type") in ("b", "i") and "file" in facts:
+            found.append((facts["type"] != "b", int(facts.get("seq", 0)), facts["file"]))
+    return [file for *_, file in sorted(found)]

@@ -1,0 +1,136 @@
+"""Check a copy: count the keys, and compare the values of a random sample."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Awaitable, Callable, Sequence
+from random import Random
+from typing import Any, TypeAlias
+
+import trio
+from attrs import define, field
+
+from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.target import Target
+from trio_dynomite.client.errors import ClientError
+from trio_dynomite.commands.dump.dump import decode, unsealed
+from trio_dynomite.commands.dump.values import Loaded
+
+Digest: TypeAlias = tuple[bytes, int]
+"""A hash of a key's value, independent of its encoding, and its expiry time."""
+Read: TypeAlias = Callable[[int, Sequence[bytes]], Awaitable[list[Entry]]]
+"""Reads keys of a database from the source again."""
+_DEADLINES_MS = 1000
+"""The tolerance for expiry times: servers before Redis 7 only return the time to live."""
+_LARGEST = 1 << 18
+_ATTEMPTS = 5
+_AGAIN_S = 0.5
+_AT_ONCE = 50
+
+
+def digest(entry: Entry) -> Digest:
+    """The digest of an entry: equal values have equal digests."""
+    plain = repr(_in_order(decode(entry.payload))).encode()
+    return hashlib.blake2b(plain, digest_size=16).digest(), entry.expires_ms
+
+
+def _in_order(loaded: Loaded) -> object:
+    """A value without the details of its encoding. Expiring fields are left out, since they may have
+    expired."""
+    kind, value = loaded
+    match kind:
+        case "string" | "list":
+            return loaded
+        case "set" | "zset":
+            return kind, sorted(value)
+        case "hash":
+            return kind, sorted([(field, text) for field, text, expires_ms in value if not expires_ms])
+        case "stream":
+            groups = sorted([(name, group.last_id, *group.pending) for name, group in value.groups.items()])
+            return kind, list(value.entries.items()), value.last_id, groups
+    return kind, unsealed(value)[0]
+
+
+def is_same(one: Digest, other: Digest) -> bool:
+    """Whether two digests are equal, with some tolerance for the expiry time."""
+    return one[0] == other[0] and abs(one[1] - other[1]) <= _DEADLINES_MS
+
+
+@define(eq=False)
+class Sample:
+    """A random sample of the copied keys. All keys have the same chance."""
+
+    size: int
+    rng: Random = field(factory=Random)
+    seen: int = 0
+    chosen: list[tuple[int, bytes, Digest]] = field(factory=list)
+
+    def note(self, entries: Sequence[Entry]) -> None:
+        """Offer copied keys to the sample."""
+        for entry in entries:
+            if len(entry.payload) > _LARGEST:
+                continue  # its DUMP would block a node; its elements are counted when it is written
+            self.seen += 1
+            if len(self.chosen) < self.size:
+                self.chosen.append((entry.database, entry.key, digest(entry)))
+            elif (place := self.rng.randrange(self.seen)) < self.size:
+                self.chosen[place] = entry.database, entry.key, digest(entry)
+
+    async def compare(self, target: Target, now_ms: Callable[[], int], read: Read | None) -> list[Any]:
+        """The keys that differ, as (database, key). Expired keys are left out.
+
+        Different keys are compared again, since replication is asynchronous and a running source changes.
+        """
+        left = self.chosen
+        for attempt in range(_ATTEMPTS):
+            if attempt:
+                await trio.sleep(_AGAIN_S)
+                if read is not None:
+                    left = await _again(left, read)
+            left = [
+                one
+                for at in range(0, len(left), _AT_ONCE)
+                for one in await _different(target, left[at : at + _AT_ONCE], now_ms)
+            ]
+            if not left:
+                break
+        return [(database, key) for database, key, _ in left]
+
+
+async def _different(
+    target: Target, some: list[tuple[int, bytes, Digest]], now_ms: Callable[[], int]
+) -> list[tuple[int, bytes, Digest]]:
+    found = []
+    for database in sorted({database for database, _, _ in some}):
+        client = await target.client(database)
+        here = [one for one in some if one[0] == database]
+        queue = client.pipeline()
+        for _, key, _ in here:
+            queue.execute_command("DUMP", key)
+            queue.execute_command("PEXPIRETIME", key)
+        try:
+            replies = await queue.execute(raise_on_error=False)
+        except ClientError:
+            return some
+        for one, payload, expires_ms in zip(here, replies[::2], replies[1::2], strict=True):
+            _, key, expected = one
+            has_expired = 0 < expected[1] <= now_ms()
+            if not has_expired and not _holds(key, payload, expires_ms, expected):
+                found.append(one)
+    return found
+
+
+def _holds(key: bytes, payload: Any, expires_ms: Any, expected: Digest) -> bool:
+    """Whether the replies to DUMP and PEXPIRETIME match a digest. An absent key has no payload."""
+    if not isinstance(payload, bytes) or not isinstance(expires_ms, int):
+        return False
+    return is_same(digest(Entry(0, key, payload, max(expires_ms, 0))), expected)
+
+
+async def _again(some: list[tuple[int, bytes, Digest]], read: Read) -> list[tuple[int, bytes, Digest]]:
+    """The same keys with their present values at the source, without deleted ones."""
+    found = []
+    for database in sorted({database for database, _, _ in some}):
+        entries = await read(database, [key for at, key, _ in some if at == database])
+        found += [(database, entry.key, digest(entry)) for entry in entries]
+    return found

@@ -1,0 +1,252 @@
+"""Convert a `dynomite.yml` to a `cluster.toml` with the same ring, hashes, levels and ports. No I/O.
+
+Dynomite has one file for each node, which lists the others as seeds. A `cluster.toml` lists all nodes, so the
+seeds become nodes. Settings that the file does not contain for them are taken from its own node.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from attrs import define
+
+from trio_dynomite.cli.migration.draft import Draft, Setting
+from trio_dynomite.config.addresses import is_loopback, is_wildcard
+from trio_dynomite.config.security import ALL, DATACENTERS, NONE, RACKS
+from trio_dynomite.config.units import written_ms
+from trio_dynomite.errors import MigrationError
+
+_UNUSED = "Dynomite reads it but does not use it"
+_REASONS: Mapping[str, str] = {
+    "distribution": "the ring always uses tokens, as in Dynomite",
+    "backlog": "the system's limit applies",
+    "client_connections": f"{_UNUSED}; here limits.clients is a real limit",
+    "preconnect": "a node always connects to its server before it serves",
+    "auto_eject_hosts": f"{_UNUSED}; a node that is down is always skipped",
+    "server_connections": _UNUSED,
+    "server_retry_timeout": "a node reconnects to its server within seconds",
+    "server_failure_limit": _UNUSED,
+    "dyn_read_timeout": _UNUSED,
+    "dyn_write_timeout": _UNUSED,
+    "dyn_port": f"{_UNUSED}; dyn_listen contains the port",
+    "dyn_connections": _UNUSED,
+    "gos_interval": "gossip finds a dead node within seconds; see [gossip]",
+    "enable_gossip": "gossip is always on",
+    "pem_key_file": "each node has its own certificate and key; see [tls]",
+    "recon_key_file": _UNUSED,
+    "recon_iv_file": _UNUSED,
+    "env": "announce_host of each node is the address for the others",
+    "conn_msg_rate": "writes are sent to other datacenters without a limit",
+    "stats_interval": "statistics are always current",
+    "mbuf_size": "buffers grow as needed; limits.bulk is the longest value",
+    "datastore_connections": "a node has one connection to its server, with many requests in flight",
+    "local_peer_connections": "a node has one connection to each other node",
+    "remote_peer_connections": "a node has one connection to each other node",
+    "read_repairs_enabled": "replicas are always repaired",
+}
+_SCOPES = {"none": NONE, "datacenter": DATACENTERS, "rack": RACKS, "all": ALL}
+_LEVELS = ("DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM")
+_CLIENT, _PEER, _ADMIN = ("0.0.0.0", 8102), ("0.0.0.0", 8101), ("0.0.0.0", 22222)
+
+
+@define
+class _Other:
+    """A node from the seeds."""
+
+    host: str
+    port: int
+    rack: str
+    datacenter: str
+    tokens: list[int]
+
+
+def convert(tree: Any, source: str, host: str) -> Draft:
+    """Convert the parsed YAML in `tree`; `host` is the address of the node that the file belongs to.
+
+    Raises MigrationError."""
+    if not isinstance(tree, dict) or len(tree) != 1 or not isinstance(next(iter(tree.values())), dict):
+        raise MigrationError(f"{source}: not a dynomite.yml: expected one name with settings below it")
+    ((name, pool),) = tree.items()
+    return _Conversion(Draft(source), dict(pool), host).run(str(name))
+
+
+@define
+class _Conversion:
+    draft: Draft
+    pool: dict[str, Any]
+    own_host: str
+
+    def run(self, name: str) -> Draft:
+        """Convert all settings, in the order in which they are best read."""
+        draft, pool = self.draft, self.pool
+        draft.put("cluster.name", name, "the name above all settings")
+        self._ring()
+        self._each("read_consistency", lambda value, line: self._level("read", value, line))
+        self._each("write_consistency", lambda value, line: self._level("write", value, line))
+        self._each("timeout", lambda value, line: draft.put("timeouts.request", written_ms(value), line))
+        self._each("max_msgs", lambda value, line: draft.put("limits.requests_in_flight", int(value), line))
+        is_memcached = str(pool.get("data_store", 0)) == "1"
+        engine = "memcached" if is_memcached else "redis"
+        draft.put("storage.engine", engine, self._line("data_store") or "data_store: 0, Dynomite's default")
+        pool.pop("data_store", None)
+        self._server(engine)
+        self._nodes()
+        self._each("secure_server_option", self._security)
+        for key, value in pool.items():
+            reason = _REASONS.get(key, "unknown to Dynomite, perhaps a typo")
+            draft.drop(f"{key}: {value}", reason)
+        return draft
+
+    def _line(self, key: str) -> str:
+        return f"{key}: {self.pool[key]}" if key in self.pool else ""
+
+    def _each(self, key: str, put: Callable[[Any, str], None]) -> None:
+        """Call `put` with the value of a setting and its line, if the file contains it."""
+        if key in self.pool:
+            line = self._line(key)
+            value = self.pool.pop(key)
+            try:
+                put(value, line)
+            except (TypeError, ValueError):
+                raise MigrationError(
+                    f"{self.draft.source}: {line} has a value that Dynomite refuses"
+                ) from None
+
+    def _ring(self) -> None:
+        draft = self.draft
+        line, given = self._line("hash"), str(self.pool.pop("hash", "murmur")).lower()
+        if given == "murmur3":
+            draft.drop(line, "Dynomite does not implement it, so copy the data again")
+            line, given = "in place of murmur3", "murmur"
+        if given == "hsieh":
+            given, line = "hsieh_unsigned", f'{line}, as since Dynomite 0.6.1; before that "hsieh"'
+        draft.put("cluster.partitioner", given, line or "hash: murmur, Dynomite's default")
+        line, tag = self._line("hash_tag"), str(self.pool.pop("hash_tag", ""))
+        draft.put("cluster.hash_tag", tag, line or "no hash_tag: whole keys are hashed")
+
+    def _level(self, to: str, value: Any, line: str) -> None:
+        level = str(value).upper()
+        if level not in _LEVELS:
+            raise ValueError
+        self.draft.put(f"consistency.{to}", level, line)
+
+    def _server(self, engine: str) -> None:
+        """Note that each node starts its own server. Dynomite's may be too old, and is needed until the copy
+        is done."""
+        for server in self.pool.pop("servers", None) or []:
+            address = str(server).partition(" ")[0].rpartition(":")[0]
+            copy = f"`trio-dynomite import {address}` copies the data of the old one"
+            why = "memcached" if engine == "memcached" else "Redis or Valkey"
+            more = "" if engine == "memcached" else f"; {copy}, or have it adopted (docs/from-dynomite.md)"
+            self.draft.drop(f"servers: {server}", f"the node starts its own {why}{more}")
+        if self.pool.pop("redis_requirepass", None) is not None:
+            self.draft.drop(
+                "redis_requirepass", "the password of the old server; clients use access.requirepass"
+            )
+
+    def _nodes(self) -> None:
+        """Add this node and its seeds, in the same order for the files of all nodes."""
+        client, peer = self._address("listen", _CLIENT), self._address("dyn_listen", _PEER)
+        admin = self._address("stats_listen", _ADMIN)
+        if admin[0]:
+            self.draft.put("admin.host", admin[0], "the host in stats_listen")
+        is_open = is_wildcard(peer[0]) or is_wildcard(client[0])
+        own = _Other(
+            self.own_host if is_open else peer[0],
+            peer[1],
+            str(self.pool.pop("rack", "localrack")),
+            str(self.pool.pop("datacenter", "localdc")),
+            _tokens(self.pool.pop("tokens", "")),
+        )
+        self._provider()
+        nodes = [own, *self._seeds()]
+        for number, node in enumerate(sorted(nodes, key=_place), 1):
+            # Nodes on the same machine need different ports, with the same distance as between their peer
+            # ports.
+            above = node.port - own.port if node.host == own.host else 0
+            settings = [
+                Setting("name", f"node{number}", "the converted file belongs to this node" * (node is own)),
+                Setting("datacenter", node.datacenter, ""),
+                Setting("rack", node.rack, ""),
+            ]
+            if node.tokens:
+                settings.append(Setting("tokens", node.tokens, ""))
+            if is_open:
+                settings.append(Setting("host", "0.0.0.0", ""))
+                settings.append(Setting("announce_host", node.host, "the address for other nodes"))
+            else:
+                settings.append(Setting("host", node.host, ""))
+            settings.append(
+                Setting(
+                    "client_port", client[1] + above, "listen" if node is own else "as on the converted node"
+                )
+            )
+            settings.append(Setting("peer_port", node.port, ""))
+            settings.append(Setting("admin_port", admin[1] + above, ""))
+            self.draft.nodes.append(settings)
+        if not all(is_loopback(node.host) for node in nodes) or is_open:
+            self.draft.put(
+                "access.allow_unprotected", True, "as in Dynomite; setting a password (requirepass) is safer"
+            )
+
+    def _address(self, key: str, default: tuple[str, int]) -> tuple[str, int]:
+        text = str(self.pool.pop(key, f"{default[0]}:{default[1]}"))
+        host, _, port = text.rpartition(":")
+        if text.startswith("/") or not port.isdecimal():
+            self.draft.drop(f"{key}: {text}", f"nodes listen on TCP ports: {default[1]} is used instead")
+            return default
+        return host, int(port)
+
+    def _provider(self) -> None:
+        line, provider = self._line("dyn_seed_provider"), str(self.pool.pop("dyn_seed_provider", ""))
+        instead = {
+            "florida_provider": '{ http = "http://127.0.0.1:8080/REST/v1/admin/get_seeds" }',
+            "dns_provider": '{ dns = "_dynomite.ec2-internal", type = "TXT" }',
+        }
+        if provider in instead:
+            self.draft.drop(
+                line,
+                f"this file lists the nodes; or set cluster.seeds = {instead[provider]} to look them up",
+            )
+        elif line:
+            self.draft.drop(line, "this file lists the nodes")
+
+    def _seeds(self) -> list[_Other]:
+        found = []
+        for seed in self.pool.pop("dyn_seeds", None) or []:
+            try:
+                host, port, rack, datacenter, tokens = str(seed).partition(" ")[0].rsplit(":", 4)
+                found.append(_Other(host, int(port), rack, datacenter, _tokens(tokens)))
+            except ValueError:
+                self.draft.drop(
+                    f"dyn_seeds: {seed}",
+                    "not in the format host:port:rack:datacenter:token; add this node by hand",
+                )
+        return found
+
+    def _security(self, value: Any, line: str) -> None:
+        draft, scope = self.draft, _SCOPES.get(str(value).lower())
+        if scope is None:
+            raise ValueError
+        if scope == NONE:
+            draft.drop(
+                line, "plain text is the default; on an untrusted network, set peers.secret and peers.tls"
+            )
+            return
+        draft.put("peers.tls", scope, line)
+        draft.require_secret("peers.tls needs it")
+        draft.put("admin.open_reads", True, "as in Dynomite; admin.token instead of this line is safer")
+        draft.todo.append(
+            "Create certificates, and copy certs/ca.pem and each node's two files to its machine:\n"
+            "    trio-dynomite certs init && trio-dynomite certs node"
+        )
+
+
+def _place(node: _Other) -> tuple[str, str, list[int], str, int]:
+    return node.datacenter, node.rack, node.tokens, node.host, node.port
+
+
+def _tokens(value: Any) -> list[int]:
+    words = value if isinstance(value, list) else str(value).replace("|", ",").split(",")
+    return [int(str(word).strip()) for word in words if str(word).strip()]

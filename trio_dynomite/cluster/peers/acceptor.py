@@ -1,0 +1,346 @@
+"""The answering end of a peer's connection: merges its effects, serves its requests, sends records."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+from msgspec.structs import asdict
+
+from trio_dynomite.cluster.peers.frame_queue import FrameQueue, frame_queue_of
+from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
+from trio_dynomite.data.effect import FIELDS, RECORD
+from trio_dynomite.data.stamp import NODE_BITS, pack
+from trio_dynomite.errors import ProtocolError
+from trio_dynomite.membership.member import decode_member
+from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, FrameReader, Kind
+from trio_dynomite.protocol.messages import (
+    Ack,
+    AnswerEntry,
+    Answers,
+    AskMembers,
+    Claim,
+    Digest,
+    Digests,
+    Effects,
+    Fetch,
+    Fields,
+    Gap,
+    Goodbye,
+    Groups,
+    Hello,
+    MemberList,
+    Ping,
+    Pong,
+    Records,
+    Refuse,
+    Result,
+    Results,
+    Run,
+    SyncSlots,
+    Welcome,
+    read_request,
+    report_in,
+)
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.protocol.pipe import Pipe
+
+
+@define(eq=False)
+class Answer:
+    """The answer to a peer's request."""
+
+    acceptor: Acceptor
+    number: int
+    clock: int = 0
+    """The clock of the newest effect of the request; 0 if it has none."""
+
+    def made(self, before: int) -> None:
+        """Note the request's last effect; `before` is the newest timestamp before it ran."""
+        last = self.acceptor.roster.keyspace.clock.last
+        if last != before:
+            self.clock = last >> NODE_BITS
+
+    def done(self, reply: Any) -> None:
+        """Send the reply; None means that the request was not executed here."""
+        self.acceptor.result(self.number, reply, self.clock)
+
+
+@define(eq=False)
+class Acceptor:
+    """One peer's connection to this node."""
+
+    roster: Roster
+    pipe: Pipe
+    caller: str = ""
+    """The address from which it was opened."""
+    peer: Peer | None = None
+    """The peer, after its HELLO."""
+    run: int = 0
+    """The peer's run id (`identity.py`)."""
+    why_not: Callable[[str, str, tuple[str, str]], str | None] = lambda name, host, place: None
+    """Checks a caller's name, host, and (datacenter, rack) against its certificate. Returns what is wrong."""
+    is_closed: bool = False
+    pinged_s: float = 0.0
+    """Monotonic time of its last ping."""
+    _reader: FrameReader = field(init=False)
+    _frames: int = 0
+    """Number of received EFFECTS and RELAY frames."""
+    _acked: int = 0
+    _gaps: set[bytes] = field(factory=set)
+    """Keys whose records this node has requested. Nothing is acknowledged before they arrive."""
+    _rejected: list[int] = field(factory=list)
+    """Frames to reject in the next acknowledgement: their sender is not primary in this node's view."""
+    refused: dict[int, int] = field(factory=dict)
+    """Lane → its number of retries when a request of it was last refused here."""
+    passed_on: dict[int, Any] = field(factory=dict)
+    """Lane → what of it this node holds, or passes on (`coordinator.requests.lanes.Lanes`)."""
+    _results: list[Result] = field(factory=list)
+    _answers: list[AnswerEntry] = field(factory=list)
+    _line: FrameQueue | None = field(init=False)
+    """Waiting frames, if storage is on a server."""
+    _result_bytes: int = 0
+    """Bytes of both, plus the output that was unsent when the last requests arrived."""
+
+    def __attrs_post_init__(self) -> None:
+        self._line = frame_queue_of(self.roster.store, self.pipe, self._handle_late)
+        self._reader = FrameReader(HELLO_MAX, self.roster.store.read_effects, entries_reader())
+
+    def received(self, data: bytes) -> None:
+        """Process bytes from the peer."""
+        if self.roster.store.is_behind and not self.roster.coordinator.takes(len(data)):
+            self._end(Goodbye("my disk is full, and I hold all that I may until there is room"))
+            return
+        try:
+            for kind, fields in self._reader.feed(data):
+                if self.peer is None and kind not in (Kind.HELLO, Kind.MEMBERS):
+                    raise ProtocolError("the first frame must be HELLO")
+                if self.is_closed:
+                    return
+                message = read_request(kind, fields)
+                if message is None:
+                    continue
+                if self._line is None:
+                    _HANDLERS[type(message)](self, message)
+                else:
+                    self._line.take(message)
+        except MISTAKES as mistake:
+            self._broke(mistake)
+
+    def _handle_late(self, message: Fields) -> None:
+        """Process a frame that had to wait."""
+        try:
+            if not self.is_closed:
+                _HANDLERS[type(message)](self, message)
+        except MISTAKES as mistake:
+            self._broke(mistake)
+
+    def _broke(self, mistake: Exception) -> None:
+        refusals = self.roster.strangers.refusals
+        refusals.log("peer.protocol_error", peer=self.name, address=self.caller, error=repr(mistake))
+        self._end(Goodbye(f"you broke the peer protocol: {mistake!r}"))
+
+    @property
+    def name(self) -> str:
+        """The peer's name, or a question mark before its HELLO."""
+        return self.peer.name if self.peer else "?"
+
+    def _on_groups(self, groups: Groups) -> None:
+        self._result_bytes += self.pipe.unsent
+        self.roster.coordinator.serve_groups(self, groups.entries)
+
+    def _on_run(self, run: Run) -> None:
+        self._result_bytes += self.pipe.unsent
+        self.roster.coordinator.serve(self, run.entries)
+
+    def _on_digest(self, asked: Digest) -> None:
+        self.pipe.write(Digests(list(map(self.roster.replica.digest_of, asked.keys))).encoded())
+
+    def _on_fetch(self, fetch: Fetch) -> None:
+        self.pipe.write(Records(fetch.number, self.roster.replica.records_of(fetch.keys)).encoded())
+
+    def _on_goodbye(self, goodbye: Goodbye) -> None:
+        self.pipe.close(f"{self.name} said: {goodbye.reason}")
+
+    def _on_sync(self, asked: SyncSlots) -> None:
+        differ = self.roster.replica.first_that_differ(asked.slots, asked.digests)
+        if self.roster.store.when_open(differ, lambda: self._send_slots(asked)):
+            self._send_slots(asked)
+
+    def _send_slots(self, asked: SyncSlots) -> None:
+        page = self.roster.replica.slots_that_differ(asked)
+        if self.is_closed:
+            return
+        if asked.slots and not page.compared:  # other slots differ by now
+            self._on_sync(asked)
+        else:
+            if self.peer is not None and self.peer.unknown_until:
+                page.unknown_until = pack(self.peer.unknown_until)
+            self.pipe.write(page.encoded())
+            if self.peer is not None:
+                self.peer.synced_view = self.roster.own.view_number
+
+    def _on_effects(self, sent: Effects) -> None:
+        self._frames += 1
+        roster, origin, effects, token = self.roster, sent.origin, sent.effects, sent.token
+        if token and token != roster.own.view_number and not roster.coordinator.counts(token, effects):
+            self._rejected.append(self._frames)
+        gaps = roster.replica.merge_effects(origin, effects)
+        roster.coordinator.merged(origin, effects, token, relay=sent.relay)
+        if self._gaps:
+            self._gaps.difference_update(_keys_of_records(effects))
+        if gaps:
+            missing = list(dict.fromkeys(gaps))
+            self._gaps.update(missing)
+            self.pipe.write(Gap(missing).encoded())
+        self.roster.unflushed_acceptors.append(self)
+
+    def _on_ping(self, ping: Ping) -> None:
+        assert self.peer is not None
+        self.pinged_s = self.roster.turn.mono_s
+        self.roster.peer_reported(self.peer, ping)
+        if ping.identity is not None:
+            self.roster.identity.hear(self, Claim.read(ping.identity))
+        self.pipe.write(Pong.of(self.roster.report()).encoded())
+
+    def _on_hello(self, hello: Hello) -> None:
+        roster, name, datacenter, rack = self.roster, hello.name, hello.datacenter, hello.rack
+        members, claim = [] if hello.member is None else [hello.member], Claim.read(hello.identity)
+        refusal = self._why_stranger(hello, members, claim)
+        if refusal is None and (lie := self._why_not_it(name, (datacenter, rack), members)) is not None:
+            refusal = Refuse(lie)
+        if refusal is None:
+            reason = roster.members.introduce(members) or roster.members.why_refuse(name, datacenter, rack)
+            refusal = Refuse(reason) if reason else None
+        if refusal is not None:
+            self._refuse(name, refusal)
+            return
+        self.peer, self.run = roster.peers[name], claim.run
+        self.peer.called_from = self.caller
+        roster.introduced(self)
+        roster.identity.join(claim.founders)
+        self._reader.frame_max = FRAME_MAX
+        identity = roster.identity.claim(saw_other_data=self.peer.first_data not in (0, claim.data))
+        welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report()))
+        self.pipe.write(welcome.encoded())
+        roster.peer_reported(self.peer, report_in(hello))
+        roster.peer_called(self.peer)
+
+    def _on_members(self, asked: AskMembers) -> None:
+        """Answer a node that asks for the members."""
+        roster, members = self.roster, asked.members
+        refusal = self._why_stranger(asked, members, Claim.read(asked.identity))
+        if refusal is None and (lie := self._why_not_it(None, ("", ""), members)) is not None:
+            refusal = Refuse(lie)
+        if refusal is None and (reason := roster.members.introduce(members, asks=True)) is not None:
+            refusal = Refuse(reason)
+        if refusal is not None:
+            self._refuse("?", refusal)
+            return
+        packed, identity = roster.members.packed(), roster.identity.claim()
+        self.pipe.write(MemberList(roster.node.name, packed, identity).encoded())
+        self.pipe.close_when_sent()
+
+    def _why_stranger(self, caller: Hello | AskMembers, members: list[bytes], claim: Claim) -> Refuse | None:
+        """Why a caller belongs to another cluster, or is not the node of that name; None if it is fine."""
+        roster = self.roster
+        reason = roster.members.why_foreign(caller.protocol, caller.cluster, caller.fingerprint)
+        return Refuse(reason) if reason else roster.identity.why_refuse(members, claim)
+
+    def _why_not_it(self, name: str | None, place: tuple[str, str], members: list[bytes]) -> str | None:
+        """Why the caller's data does not match its certificate; None if it does."""
+        claimed = [decode_member(packed) for packed in members]
+        if not claimed:
+            peer = self.roster.peers.get(name or "")
+            return self.why_not(name or "?", "" if peer is None else peer.node.host, place)
+        if name not in (None, claimed[0].name):
+            return f"you say that you are {name}, and that you are {claimed[0].name}"
+        known = self.roster.members.known
+        # The known host counts, because a caller can claim to have moved to any address.
+        reasons = (
+            self.why_not(one.name, known.get(one.name, one).host, (one.datacenter, one.rack))
+            for one in claimed
+        )
+        return next((reason for reason in reasons if reason is not None), None)
+
+    def _refuse(self, name: str, refusal: Refuse) -> None:
+        refusals = self.roster.strangers.refusals
+        refusals.log("peer.refused", peer=name, address=self.caller, reason=refusal.reason)
+        self._end(refusal)
+
+    def send_report(self) -> None:
+        """Report the new ring; later answers are based on it."""
+        if self.peer is not None and not self.is_closed:
+            self.pipe.write(self.roster.report().encoded())
+
+    @property
+    def is_full(self) -> bool:
+        """Whether too many replies are unsent to serve more requests."""
+        return self._result_bytes > self.roster.settings.peer_output_max
+
+    def result(self, number: int, reply: Any, clock: int) -> None:
+        """Queue the reply to a command."""
+        if not self.is_closed:
+            self._results.append(Result(number, reply, clock))
+            self._result_bytes += len(reply) if reply.__class__ is bytes else 0
+            self.roster.unflushed_acceptors.append(self)
+
+    def answer(self, number: int, replies: Sequence[bytes] | None, clock: int) -> None:
+        """Queue the replies to a group of requests; None: they were not executed here."""
+        if not self.is_closed:
+            self._answers.append(AnswerEntry(number, clock, None if replies is None else raw(replies)))
+            self._result_bytes += 0 if replies is None else size_of(replies)
+            self.roster.unflushed_acceptors.append(self)
+
+    def flush(self) -> None:
+        """Send what the turn collected."""
+        if self.is_closed:
+            return
+        if self._answers:
+            self.pipe.write(Answers(self._answers).encoded())
+            self._answers = []
+            self._result_bytes = 0
+        if not self._gaps and self._acked < self._frames and not self.roster.store.is_behind:
+            self._acked = self._frames
+            self.pipe.write(Ack(self._acked, self._rejected).encoded())
+            self._rejected = []
+        if self._results:
+            self.pipe.write(Results(self._results).encoded())
+            self._results = []
+            self._result_bytes = 0
+
+    def _end(self, last: Refuse | Goodbye) -> None:
+        self.pipe.write(last.encoded())
+        self.pipe.close_when_sent()
+
+    def drained(self) -> None:
+        """Do nothing: output is not limited here."""
+
+    def closed(self, reason: str) -> None:
+        """Forget the connection."""
+        self.is_closed = True
+        self.roster.acceptor_closed(self)
+        self.roster.coordinator.caller_gone(self)
+
+
+_HANDLERS: dict[type[Fields], Callable[[Acceptor, Any], None]] = {
+    Effects: Acceptor._on_effects,
+    Groups: Acceptor._on_groups,
+    Run: Acceptor._on_run,
+    Digest: Acceptor._on_digest,
+    Fetch: Acceptor._on_fetch,
+    SyncSlots: Acceptor._on_sync,
+    Ping: Acceptor._on_ping,
+    Hello: Acceptor._on_hello,
+    AskMembers: Acceptor._on_members,
+    Goodbye: Acceptor._on_goodbye,
+}
+
+
+def _keys_of_records(effects: list[Any]) -> set[bytes]:
+    """The keys whose whole records are among the effects."""
+    return {effects[at + 2] for at in range(0, len(effects), FIELDS) if effects[at] == RECORD}

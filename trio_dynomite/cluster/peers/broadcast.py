@@ -1,0 +1,130 @@
+"""Calls between nodes that are not about one key (`protocol/calls.py`), and the data that all nodes share.
+
+The listener of a call returns the answer; a late listener gets an `answer` function and calls it later. Calls
+travel in RUN frames, so they keep their order with each other. If the connection ends, the answer is LOST.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define, field, frozen
+
+from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.data.stamp import HybridClock
+from trio_dynomite.protocol.calls import AllShared, NodeCall, Share
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.peer import Peer
+
+
+Reply = Callable[[Any], None]
+C = TypeVar("C", bound=NodeCall)
+
+
+def _ignore(answer: Any) -> None:
+    """Ignore the answer."""
+
+
+@define(eq=False)
+class Broadcasts:
+    """Sends and receives the calls of one node."""
+
+    peers: Mapping[str, Peer]
+    """The roster's."""
+    _listeners: dict[type[NodeCall], Callable[[Acceptor, Any, Reply], None]] = field(factory=dict)
+
+    def listen(self, form: type[C], listener: Callable[[C], Any]) -> None:
+        """Answer the calls of this class with what `listener` returns."""
+        self._listeners[form] = lambda acceptor, call, answer: answer(listener(call))
+
+    def listen_late(self, form: type[C], listener: Callable[[Acceptor, C, Reply], None]) -> None:
+        """Pass the calls of this class to `listener`, with their connection and the function that answers."""
+        self._listeners[form] = listener
+
+    def send(self, peer: Peer, call: NodeCall, answer: Reply = _ignore) -> None:
+        """Send a call to a connected peer. `answer` is called with its answer, or with LOST."""
+        assert peer.link is not None
+        peer.link.ask(call, lambda value, clock=0: answer(value))
+
+    def send_all(self, call: NodeCall, answer: Callable[[list[Any]], None] = _ignore) -> None:
+        """Send a call to all connected peers. `answer` is called with the list of their answers."""
+        peers = [peer for peer in self.peers.values() if peer.is_open]
+        answers: list[Any] = []
+        waiting = len(peers)
+
+        def answered(value: Any) -> None:
+            nonlocal waiting
+            waiting -= 1
+            if value is not LOST and value is not None:
+                answers.append(value)
+            if not waiting:
+                answer(answers)
+
+        for peer in peers:
+            self.send(peer, call, answered)
+        if not peers:
+            answer(answers)
+
+    def hear(self, acceptor: Acceptor, call: NodeCall, answer: Reply) -> None:
+        """Pass a peer's call to its listener. Without one, the answer is None."""
+        listener = self._listeners.get(type(call))
+        if listener is None:
+            answer(None)
+        else:
+            listener(acceptor, call, lambda value: answer(call.write_answer(value)))
+
+
+Entries = list[Any]
+"""Entries of a topic, as they are packed in a frame."""
+
+
+@frozen
+class Topic:
+    """One map that all nodes share."""
+
+    everything: Callable[[], Entries]
+    """Packs the whole map."""
+    merge: Callable[[Entries], int]
+    """Merges another node's map, or a part of it. Returns the newest timestamp in it."""
+
+
+@define(eq=False)
+class Common:
+    """Data that all nodes share: scripts, libraries and users.
+
+    Each topic is a small map from a name to a timestamp and a value, None if it was deleted. The newer
+    timestamp wins. A change is sent to every connected peer, and two nodes that connect exchange their maps.
+    So all nodes converge, and a starting node has everything before it serves."""
+
+    broadcasts: Broadcasts
+    clock: HybridClock
+    topics: dict[bytes, Topic] = field(factory=dict)
+
+    def __attrs_post_init__(self) -> None:
+        self.broadcasts.listen(Share, self._heard)
+        self.broadcasts.listen_late(AllShared, self._heard_all)
+
+    def send(self, topic: bytes, message: Entries, then: Callable[[], None] = lambda: None) -> None:
+        """Send a change to all connected peers. `then` is called when all of them have it."""
+        self.broadcasts.send_all(Share(topic, message), lambda answers: then())
+
+    def peer_opened(self, peer: Peer) -> None:
+        """Send everything to a peer that has connected."""
+        send = self.broadcasts.send
+        for name, topic in self.topics.items():
+            send(peer, Share(name, topic.everything()))
+        send(peer, AllShared())
+
+    def _heard(self, shared: Share) -> int:
+        topic = self.topics.get(shared.topic)
+        if topic is not None:
+            self.clock.hear(topic.merge(shared.entries))
+        return 1
+
+    def _heard_all(self, acceptor: Acceptor, call: AllShared, answer: Reply) -> None:
+        assert acceptor.peer is not None
+        acceptor.peer.has_sent_common = True
+        answer(1)

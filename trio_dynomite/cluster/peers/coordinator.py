@@ -1,0 +1,67 @@
+"""What the connections to other nodes need from the coordinator above them."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING, Protocol
+
+if TYPE_CHECKING:
+    from collections.abc import Iterable
+
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.data.effect import Flat
+    from trio_dynomite.model import NodeState
+    from trio_dynomite.protocol.messages import GroupEntry, RunEntry
+
+
+class Coordinator(Protocol):
+    """Decides where requests run, and hears what happens to peers."""
+
+    # The ring
+
+    @property
+    def is_changing(self) -> bool:
+        """Whether any part of the ring is still changing."""
+
+    def holders(self, slot: int) -> Iterable[Peer]:
+        """Return the other replicas of a whole slot, those of this datacenter first."""
+
+    def routes_changed(self) -> None:
+        """Update all routes after a peer connected, disconnected or changed its state."""
+
+    def synced(self) -> None:
+        """Check which routes are ready, after this node has learned all that a peer knows."""
+
+    def set_state(self, state: NodeState) -> None:
+        """Change this node's state."""
+
+    # Connections
+
+    def peer_back(self, peer: Peer) -> None:
+        """A link has opened."""
+
+    def peer_gone(self, peer: Peer) -> None:
+        """A link has ended."""
+
+    def caller_gone(self, acceptor: Acceptor) -> None:
+        """A peer's connection to this node has ended."""
+
+    # Frames
+
+    def send_batches(self) -> None:
+        """Send all effects now, including those that are held back."""
+
+    def takes(self, size: int) -> bool:
+        """Whether to accept this many more bytes although storage cannot write them."""
+
+    def counts(self, token: int, effects: Flat) -> bool:
+        """Whether the acknowledgement of a frame counts: its sender was a valid primary."""
+
+    def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
+        """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
+
+    def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
+        """Serve the requests of a peer."""
+
+    def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
+        """Serve groups of requests that a peer forwards for its clients."""

@@ -1,0 +1,268 @@
+"""Identity: ids that distinguish nodes, data and clusters with equal names.
+
+All ids are random 64-bit numbers. Each start of a node gets one, its **run**. A node's data has one, stored
+with it: the run that first wrote there. A cluster has the data ids of its **founders** and is known by the
+lowest. Nodes become founders when a majority of the cluster is connected for the first time. Two majorities
+overlap, so nodes that do this at the same time in different groups recognise each other, and all adopt the
+same founders.
+
+* A node without founders joins any cluster and merges its data. So do older versions, which send no identity.
+* Clusters without a common founder refuse each other. If no node's data outlives it, every restart forgets
+  the founders. Then two nodes belong together if each has the other in its configuration, at that address.
+* If two processes use one name, the connected one stays, provided that it answers a ping sent after the other
+  has connected. The other one ends with an error.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Sequence
+from typing import TYPE_CHECKING, Any
+
+import msgspec
+from attrs import define
+
+from trio_dynomite.cluster.peers.members import unknown_peer
+from trio_dynomite.membership.member import decode_member
+from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.messages import Claim, Refuse
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+
+TAKEN = 1
+"""Code of a REFUSE frame: another node with your name is running, so stop."""
+UNPROVEN = 2
+"""Code of a REFUSE frame: you must prove the secret, or use TLS."""
+LATER_S = 1.0
+"""How long other nodes wait for the one with the lowest id to found the cluster."""
+_encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
+Founders = frozenset[int]
+
+
+@define(eq=False)
+class Identity:
+    """One node's identity, and its checks of others."""
+
+    roster: Roster
+    run: int = 0
+    """0: this node sends no identity."""
+    data: int = 0
+    founders: Founders = frozenset()
+    durable_nodes: Collection[str] = ()
+    """Names of nodes whose data outlives them. If there are any, a majority of these founds the cluster."""
+    on_taken: Callable[[str], None] = lambda reason: None
+    """Called when another node with this name is running."""
+    is_taken: bool = False
+    """`on_taken` was called."""
+    _met_s: float | None = None
+    """Since when a majority without founders is connected."""
+    _has_begun: bool = False
+
+    def begin(self) -> None:
+        """Read from the open store whose data it has, the members of its cluster, and its holdings."""
+        if self._has_begun:
+            return
+        self._has_begun = bool(self.run)
+        roster, store = self.roster, self.roster.store
+        kept = _decode(store.identity) if store.identity else {}
+        is_copy = kept.get("cluster") != self._cluster_name  # to begin another cluster
+        if self.run:
+            self.founders = frozenset(() if is_copy else kept["founders"])
+            self.data = kept["data"] if kept.get("node") == roster.node.name else self.run
+        roster.members.begin()
+        for name, data in ({} if is_copy else kept.get("peers", {})).items():
+            if name in roster.peers:
+                roster.peers[name].first_data = data
+        roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.own.view)
+        self.keep()
+
+    def keep(self) -> None:
+        """Store the identity, with the holdings, which describe the same data, and the peers' data ids."""
+        store = self.roster.store
+        stored: dict[str, Any] = {
+            "cluster": self._cluster_name,
+            "node": self.roster.node.name,
+            "data": self.data,
+            "founders": sorted(self.founders),
+        }
+        if store.capabilities.can_list:
+            stored["holdings"] = self.roster.holdings.stored()
+            peers = self.roster.peers.values()
+            stored["peers"] = {peer.name: peer.first_data for peer in peers if peer.first_data}
+        if self.run and (identity := _encode(stored)) != store.identity:
+            store.keep_identity(identity)
+
+    @property
+    def _cluster_name(self) -> str:
+        return self.roster.settings.cluster
+
+    @property
+    def cluster(self) -> int:
+        """The id of this node's cluster; 0 before it has founders."""
+        return min(self.founders, default=0)
+
+    def keeps_data(self, peer: Peer) -> bool:
+        """Whether a peer's data outlives it. Nodes that the configuration does not list are like this one."""
+        is_like_us = self.roster.members.is_open and self.roster.node.name in self.durable_nodes
+        return peer.name in self.durable_nodes or is_like_us
+
+    def claim(self, *, saw_other_data: bool = False) -> list[Any] | None:
+        """The identity as the last field of a message; None if none is sent."""
+        is_sent = self.run and self.roster.own.abilities
+        return Claim(self.run, self.data, self.founders, saw_other_data).packed() if is_sent else None
+
+    # Incoming connections
+
+    def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
+        """Why the caller cannot be the first of `members`; None if it can."""
+        if not members:
+            return None
+        member = decode_member(members[0])
+        name, address = member.name, (member.host, member.peer_port)
+        peer = self.roster.peers.get(name)
+        is_expected = peer is not None and (peer.node.host, peer.node.peer_port) == address
+        foreign = self.why_foreign(claim, is_expected=is_expected)
+        if foreign is not None:
+            return Refuse(foreign)
+        if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
+            return Refuse(
+                f"this node has yet to meet its own cluster, in which {name!r} is at another address"
+            )
+        return self._why_second(name, peer, claim.run)
+
+    def why_foreign(self, claim: Claim, *, is_expected: bool) -> str | None:
+        """Why a node belongs to another cluster of the same name; None if it does not.
+
+        `is_expected`: it has the address from this node's configuration."""
+        if not claim.founders or not self.founders or claim.founders & self.founders:
+            return None
+        if is_expected and not self.durable_nodes:
+            return None
+        name, theirs = self._cluster_name, min(claim.founders)
+        return f"your cluster {name!r} is {theirs:016x}, this node's is {self.cluster:016x}: they are two"
+
+    def _takes_anybody(self, peer: Peer | None) -> bool:
+        """Whether this node has no other way to find its cluster."""
+        members = self.roster.members
+        return (peer is not None and peer.is_open) or (members.is_open and members.has_nobody)
+
+    def _why_second(self, name: str, peer: Peer | None, run: int) -> Refuse | None:
+        """Why another process is the node `name`; None if this one can be."""
+        if not run or not self.run:
+            return None
+        if name == self.roster.node.name and run != self.run:
+            node = self.roster.node
+            return _taken(
+                name, node.host, node.peer_port, is_sure=self.roster.own.state is not NodeState.STANDBY
+            )
+        if peer is None or peer.link is None or not peer.is_open or peer.run in (0, run):
+            return None
+        if peer.rival != run:
+            peer.rival, peer.rival_s = run, self.roster.turn.mono_s
+            peer.link.ping()
+        is_alive = peer.leased_s >= peer.rival_s and peer.state is not NodeState.STANDBY
+        return _taken(name, peer.node.host, peer.node.peer_port, is_sure=is_alive)
+
+    # Outgoing connections
+
+    def met(self, peer: Peer, claim: Claim) -> None:
+        """Note the identity of a peer that accepted this node; drop connections of other processes with its
+        name."""
+        peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
+        if claim.data and not peer.first_data:
+            peer.first_data = claim.data
+            if self._has_begun:  # or the stored identity would be overwritten before it is read
+                self.keep()
+        self.roster.holdings.was_lost |= claim.saw_other_data and self.roster.holdings.ring is None
+        for acceptor in list(self.roster.acceptors):
+            if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
+                acceptor.pipe.close(f"another run of {peer.name} answers at its address")
+        self.join(claim.founders)
+
+    def refused(self, peer: Peer | None, refusal: Refuse) -> None:
+        """Handle a refusal by a peer or a seed."""
+        reason = refusal.reason
+        if peer is not None:
+            peer.was_refused = False  # something listens there
+            peer.ran_without_us |= reason.startswith(unknown_peer(self.roster.node.name))
+            if peer.refusal != reason:
+                self.roster.log("peer.refuses", peer=peer.name, reason=reason)
+            peer.refusal = reason
+        is_welcome = any(other.is_open for other in self.roster.peers.values())
+        if refusal.code == TAKEN and not is_welcome and not self.is_taken:
+            self.is_taken = True
+            self.on_taken(reason)
+
+    def unproven(self, peer: Peer, reason: str) -> None:
+        """Handle a peer with another secret or authority. That counts as a refusal, whichever is wrong."""
+        if peer.refusal != reason:
+            self.roster.log("peer.unproven", peer=peer.name, reason=reason)
+        peer.refusal = reason
+
+    @property
+    def is_refused(self) -> bool:
+        """Whether peers refuse this node and none accepts it."""
+        peers = self.roster.peers.values()
+        return any(peer.refusal for peer in peers) and not any(peer.is_open for peer in peers)
+
+    # The founders
+
+    def join(self, founders: Founders) -> None:
+        """Adopt the founders of another node of the cluster, if they are the ones that all nodes adopt."""
+        if self.run and founders and (not self.founders or sorted(founders) < sorted(self.founders)):
+            self.founders = founders
+            self.keep()
+            self.roster.log("cluster.identified", cluster=f"{self.cluster:016x}")
+
+    def news(self, link: Link) -> list[Any] | None:
+        """The identity for the next ping, if the founders have changed since the last one."""
+        if link.founders == self.founders:
+            return None
+        link.founders = self.founders
+        return self.claim()
+
+    def hear(self, acceptor: Acceptor, claim: Claim) -> None:
+        """Process a peer's new founders."""
+        foreign = self.why_foreign(claim, is_expected=True)
+        if foreign is None:
+            self.join(claim.founders)
+        else:
+            acceptor.pipe.close(foreign)
+
+    def tick(self) -> None:
+        """Found the cluster when a majority of its nodes is connected."""
+        voices = self._voices() if self.run and not self.founders else None
+        if not voices:
+            self._met_s = None
+            return
+        now, roster = self.roster.turn.mono_s, self.roster
+        self._met_s = now if self._met_s is None else self._met_s
+        wait_s = 0.0 if self.data == min(voices) else LATER_S
+        if roster.members.is_open:  # nodes that are still unknown here may be connecting
+            wait_s = roster.settings.warm_up_s
+        if now - self._met_s >= wait_s:
+            self.join(frozenset(voices))
+
+    def _voices(self) -> list[int]:
+        """The data ids of the nodes that can found the cluster now; empty without a majority."""
+        roster = self.roster
+        members = roster.members
+        here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_open and peer.data}
+        if not here or any(peer.refusal for peer in roster.peers.values()):
+            return []
+        here[self.roster.node.name] = self.data
+        if members.is_open:  # there is no list of all nodes: all known ones must be connected
+            return list(here.values()) if members.has_nobody else []
+        electors = set(self.durable_nodes or members.known)
+        voices = [data for name, data in here.items() if name in electors]
+        return voices if 2 * len(voices) > len(electors) else []
+
+
+def _taken(name: str, host: str, port: int, *, is_sure: bool) -> Refuse:
+    where = f"another node {name!r} is connected, from {host} port {port}"
+    if not is_sure:
+        return Refuse(f"{where}; call again when it has ended")
+    return Refuse(f"{where}, and runs: stop it first, or give this one a name of its own", TAKEN)

@@ -1,0 +1,184 @@
+"""Initial sync: a node that starts, or whose part of the ring has grown, copies data before serving it."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.model import NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.holdings import Missing
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+
+_LOG_S = 2.0
+"""Between two log lines about progress."""
+
+
+def warm_up(roster: Roster, waited_s: float) -> None:
+    """Start serving once all data is here, or no peer has any.
+
+    A node that already serves does the same for the slots that it got when the ring changed."""
+    _log_progress(roster)
+    unheard = [peer for peer in roster.peers.values() if _may_know(roster, peer)]
+    is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
+    if (unheard and not is_time) or roster.syncs.to_copy():
+        return
+    reason = _why_wait(roster)
+    if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
+        if reason:
+            roster.log("data.given_up", reason=reason)
+        _finish(roster)
+    elif not reason and (not unheard or _may_begin(roster, unheard)):
+        _finish(roster)
+    elif is_time and reason != roster.holdings.waits_for:
+        roster.holdings.waits_for = reason
+        if reason:
+            roster.log("data.missing", reason=reason)
+
+
+def _finish(roster: Roster) -> None:
+    roster.own.has_all_data = True
+    roster.replica.regained.clear()
+    roster.holdings.waits_for = ""
+    roster.holdings.complete(roster.own.view)
+    check_quorums(roster)
+    roster.identity.keep()
+    if roster.own.state is not NodeState.NORMAL:
+        roster.coordinator.set_state(NodeState.NORMAL)
+    else:
+        roster.coordinator.routes_changed()
+        roster.report_state()
+
+
+def check_quorums(roster: Roster) -> None:
+    """Decide whether this node counts for quorums, and report a change to its peers."""
+    holdings, reason = roster.holdings, roster.members.no_quorum
+    if holdings.was_lost and holdings.ring is not None:
+        if awaited := _may_have_lost_writes(roster):
+            reason = f"needs {awaited}: {roster.node.name} has lost its data, and has not copied from there"
+        else:
+            holdings.was_lost = False
+            roster.identity.keep()
+    if reason != roster.own.no_quorum:
+        roster.own.no_quorum = reason
+        if reason:
+            roster.log("quorum.refused", reason=f"a quorum {reason}")
+        roster.coordinator.routes_changed()
+        roster.report_state()
+
+
+def _may_have_lost_writes(roster: Roster) -> str:
+    """The replicas that may have the only copy of a write that this node acknowledged in an earlier run.
+
+    They do if, together with this node, the replicas that were not read are a majority."""
+    if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
+        return ""
+    awaited: set[str] = set()
+    for part in roster.own.view.ranges:
+        names = part.placement.in_datacenter(roster.node.datacenter)
+        others = [roster.peers[name] for name in names if name != roster.node.name]
+        unread = [peer for peer in others if not peer.was_learned and peer.name not in roster.holdings.read]
+        if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
+            awaited.update([peer.name for peer in unread if _may_have_data(roster, peer)])
+    return ", ".join(sorted(awaited))
+
+
+def _may_have_data(roster: Roster, peer: Peer) -> bool:
+    return _is_silent(roster, peer) or roster.identity.keeps_data(peer)
+
+
+def _why_wait(roster: Roster) -> str:
+    """Why this node must not serve a range that its data lacks; "" if it has read enough nodes for all."""
+    missing = roster.holdings.missing(roster.own.view) if roster.store.capabilities.can_list else []
+    for part in missing:
+        if reason := _why_missing(roster, part):
+            return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}"
+    return ""
+
+
+def _why_missing(roster: Roster, part: Missing) -> str:
+    read, replicas = roster.holdings.read, [roster.peers[name] for name in sorted(part.replicas)]
+    if any(peer.name in read and peer.is_serving and peer.has_all_data for peer in replicas):
+        return ""
+    if part.formers is not None:
+        formers = part.formers
+        if part.guessed in read and not _was_swapped(roster):
+            formers -= {part.guessed}
+        if not formers:
+            return f"this node has the data of {part.guessed}, which has no records of them"
+        return "" if formers & read else _why_moved(roster, sorted(formers))
+    if roster.store.other_data:
+        return f"{roster.store.other_data}, and no replica serves them"
+    earlier = [peer for peer in roster.peers.values() if peer.ran_without_us and peer.name not in read]
+    awaited = [peer.name for peer in earlier if _may_have_data(roster, peer)]
+    if awaited and not roster.members.is_open:
+        return f"nodes that may have them must restart with this node in [[nodes]] ({', '.join(awaited)})"
+    silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
+    return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
+
+
+def _was_swapped(roster: Roster) -> bool:
+    """Whether records of this node's former ranges have arrived. One is enough: a range can be empty."""
+    parts = [part for part in roster.holdings.missing(roster.own.view) if part.guessed]
+    return any(len(roster.store.records[slot]) for part in parts for slot in part.slots)
+
+
+def _why_moved(roster: Roster, formers: list[str]) -> str:
+    """Why a range cannot be served without one of the nodes that had it. CLUSTER FORGET accepts its loss."""
+    peers = [roster.peers[name] for name in formers if name in roster.peers]
+    if not peers and not roster.members.is_open:
+        return f"the nodes that had them are not in [[nodes]] ({', '.join(formers)})"
+    awaited = [peer.name for peer in peers if _may_have_data(roster, peer)]
+    return f"the nodes that have them do not answer ({', '.join(awaited)})" if awaited else ""
+
+
+def _log_progress(roster: Roster) -> None:
+    now_s, syncs = roster.turn.mono_s, roster.syncs
+    if syncs and now_s >= roster.sync_logged_s + _LOG_S:
+        roster.sync_logged_s = now_s
+        left, records = (sum(each) for each in zip(*[(s.slots_left, s.records) for s in syncs], strict=True))
+        roster.log("warm_up", slots_left=left, records=records, peers=len(syncs))
+
+
+def _may_know(roster: Roster, peer: Peer) -> bool:
+    """Whether this peer may have data that this node lacks.
+
+    If its connection is refused, its data in memory is lost, but not its data on disk."""
+    if peer.is_open:
+        return peer.state is NodeState.NORMAL and not (
+            peer.synced and peer.has_sent_common and peer.has_same_ring
+        )
+    is_gone = peer.liveness is Liveness.DOWN and peer.was_refused
+    return not is_gone or (peer.name in roster.identity.durable_nodes and roster.holdings.ring is None)
+
+
+def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
+    """Whether this node can serve although `unheard` have not answered in `timeouts.warm_up`.
+
+    They may still have data. So a node that started empty needs answers from serving peers that together
+    cover all its slots, or from a majority that is empty as well. A refused connection or an unknown host
+    counts as an answer."""
+    if roster.identity.is_refused:
+        return False
+    store = roster.store
+    is_growing = roster.own.state is NodeState.NORMAL  # it lacks only the slots that it has just got
+    if (store.is_restored and not is_growing) or not store.capabilities.can_list:
+        return True
+    silent = [peer for peer in unheard if _is_silent(roster, peer)]
+    if 2 * len(silent) < len(roster.peers) + 1:
+        return True
+    learned = [peer for peer in roster.peers.values() if peer.is_serving and peer.synced]
+    known = {slot for peer in learned for slot in roster.replica.slots_shared_with(peer)}
+    return roster.replica.own_slots() <= known
+
+
+def _is_silent(roster: Roster, peer: Peer) -> bool:
+    """Whether a peer that was not read may be running."""
+    return peer.is_open or not (peer.was_refused or _is_unmade(roster, peer))
+
+
+def _is_unmade(roster: Roster, peer: Peer) -> bool:
+    """Whether its host does not exist yet. If it is connected to this node, only the name is unknown."""
+    return peer.is_unnamed and not any(acceptor.peer is peer for acceptor in roster.acceptors)

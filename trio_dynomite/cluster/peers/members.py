@@ -1,0 +1,393 @@
+"""Membership of the cluster, as this node knows it.
+
+A node with seeds starts with the members from its configuration and those that it has stored with its data.
+It asks its seeds, which answer with the members that they know. Later, nodes exchange their members whenever
+they connect and every few seconds with a random peer; changes are sent to all peers immediately. Of two
+versions of a member, the one with the higher precedence wins (`membership/member.py`), so all nodes converge.
+If a change affects the ring, the ring is rebuilt (`Engine.adopt`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from typing import TYPE_CHECKING, Any
+
+import xxhash
+from attrs import define, evolve, field
+
+from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
+from trio_dynomite.membership.ring import is_on_ring, nodes_of, why_not_beside
+from trio_dynomite.membership.stored import decode_members, encode_members
+from trio_dynomite.model import Node, NodeState
+from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged
+from trio_dynomite.protocol.frames import PROTOCOL
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+
+EXCHANGE_S = 2.0
+"""Between two exchanges with a random peer."""
+FIRST_S = 2.5
+"""How long a node without other seeds waits for connections from nodes that know it."""
+UNKNOWN_CLUSTER = (
+    "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
+    " start this node once without cluster.seeds if there are none"
+)
+Address = tuple[str, int]
+"""Host and peer port."""
+
+
+def unknown_peer(name: str) -> str:
+    """How the refusal of a node that is no member begins. Older versions use the same words."""
+    return f"no peer {name!r} is known here"
+
+
+@define(eq=False)
+class Members:
+    """All members that one node knows, including itself."""
+
+    roster: Roster
+    known: dict[str, Member]
+    adopt: Callable[[list[Node]], None]
+    """Called with the new nodes when the ring must be rebuilt."""
+    is_open: bool = False
+    """Nodes can join. Otherwise, the configuration lists all members."""
+    is_introduced: bool = True
+    """The members are known, or there is no other node, so this node can begin to serve."""
+    wait_s: float = 0.0
+    """How long to wait for silent seeds."""
+    met: dict[Address, None] = field(factory=dict)
+    """Seeds from CLUSTER MEET."""
+    on_met: Callable[[], None] = lambda: None
+    """Called when there is a new seed."""
+    on_joined: Callable[[Peer], None] = lambda peer: None
+    """Called with a new peer, to connect to it."""
+    on_left: Callable[[Peer], None] = lambda peer: None
+    """Called with a peer that has left the cluster."""
+    has_nobody: bool = False
+    """All known addresses were connected at the last check."""
+    silent: Collection[Address | str] = ()
+    """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
+    _has_begun: bool = False
+    _lacks_members: bool = False
+    """The data is of an older version, which did not store the members."""
+    _is_refused: bool = False
+    """A seed refused this node's last question."""
+    _ourselves: set[Address] = field(factory=set)
+    """Seed addresses that turned out to be this node's."""
+    _since_s: float | None = None
+    _exchanged_s: float = 0.0
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
+        self.roster.broadcasts.listen(MembersChanged, self._on_news)
+
+    def open(self, wait_s: float) -> None:
+        """Allow nodes to join. This node asks its seeds first, and waits up to `wait_s` for an answer."""
+        self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
+
+    @property
+    def own(self) -> Member:
+        """This node's own entry."""
+        return self.known[self.roster.node.name]
+
+    # Across restarts
+
+    def begin(self) -> None:
+        """Read the members from the open store. Without seeds, the configuration replaces them."""
+        self._has_begun = True
+        store = self.roster.store
+        has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
+        self._lacks_members = self.is_open and has_run and not store.members
+        if self.is_open and store.members:
+            self._recall(*decode_members(store.members, self.roster.settings.cluster))
+        self._keep()
+
+    def _recall(self, owner: str, stored: list[Member]) -> None:
+        for member in stored:
+            is_renamed = member.name == owner and why_not_beside(member, [self.own], self._ring_size)
+            if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
+                self.known[member.name] = member
+        self._update_ring()
+
+    def _keep(self) -> None:
+        """Store the members. A cache stores none: it has nothing to lose by starting alone."""
+        roster = self.roster
+        if self._lacks_members and len(self.known) == 1:
+            return  # or the next start would be sure that there are no others
+        if self._has_begun and roster.store.capabilities.can_list:
+            members = encode_members(roster.settings.cluster, self.own.name, self.known.values())
+            roster.store.keep_members(members)
+
+    @property
+    def may_lack_others(self) -> bool:
+        """Whether this node knows only itself, although its seeds or its data suggest other nodes."""
+        if not self.is_open or len(self.known) > 1:
+            return False
+        return not self.has_nobody or (self._lacks_members and bool(self.roster.identity.founders))
+
+    @property
+    def no_quorum(self) -> str | None:
+        """Why there is no quorum while this node has a cluster's data, and cannot count its replicas."""
+        return UNKNOWN_CLUSTER if self._lacks_members and self.may_lack_others else None
+
+    def is_displaced(self, peer: Peer) -> bool:
+        """Whether another node has the peer's last known address now."""
+        present = [self.roster.node, *[other.node for other in self.roster.peers.values() if other.is_open]]
+        address = peer.node.host, peer.node.peer_port
+        return self.is_open and address in [(node.host, node.peer_port) for node in present]
+
+    # Sending
+
+    def packed(self) -> list[bytes]:
+        """All members, encoded for a frame."""
+        return [encode_member(self._now(member)) for member in self.known.values()]
+
+    def _now(self, member: Member) -> Member:
+        """A member with its latest known state."""
+        if member.name == self.own.name:
+            return evolve(member, state=self.roster.own.state)
+        return evolve(member, state=self.state_of(member))
+
+    def state_of(self, member: Member) -> NodeState:
+        """A member's state: as it reported to this node, or as others say."""
+        peer = self.roster.peers.get(member.name)
+        return member.state if peer is None or not peer.is_open else peer.state
+
+    @property
+    def digest(self) -> int:
+        """A hash that is equal on nodes that know the same members."""
+        members = sorted([(member.name, *member.precedence) for member in self.known.values()])
+        return int(xxhash.xxh3_64_intdigest(repr(members).encode()))
+
+    def exchange(self, peer: Peer) -> None:
+        """Compare members with a peer, and exchange them if they differ."""
+        if self.is_open and peer.is_open:
+            self._send(peer, [])
+
+    def _send(self, peer: Peer, members: list[bytes]) -> None:
+        def answered(answer: Any) -> None:
+            if not isinstance(answer, KnownMembers):
+                return  # the link has ended
+            self.hear(map(decode_member, answer.members))
+            if not members and answer.digest != self.digest and peer.is_open:
+                self._send(peer, self.packed())
+
+        self.roster.broadcasts.send(peer, ExchangeMembers(self.digest, members), answered)
+
+    def _on_all(self, theirs: ExchangeMembers) -> KnownMembers:
+        self.hear(map(decode_member, theirs.members))
+        return KnownMembers(self.digest, [] if theirs.digest == self.digest else self.packed())
+
+    def _on_news(self, news: MembersChanged) -> int:
+        self.hear(map(decode_member, news.members))
+        return 1
+
+    def _spread(self, news: Iterable[Member]) -> None:
+        members = [encode_member(self._now(member)) for member in news]
+        for peer in list(self.roster.peers.values()):
+            if peer.is_open:
+                self.roster.broadcasts.send(peer, MembersChanged(members))
+
+    def ring_differs(self, peer: Peer) -> None:
+        """Exchange members with a peer whose ring has changed and differs from this node's."""
+        if not peer.has_same_ring:
+            self.exchange(peer)
+
+    # Receiving
+
+    def hear(self, members: Iterable[Member]) -> None:
+        """Merge members that another node has sent."""
+        if not self.is_open:
+            return
+        news = [member for member in members if self._is_news(member)]
+        if news:
+            newcomers = [member.name for member in news if member.name not in self.known]
+            self.known.update({member.name: member for member in news})
+            self._keep()
+            self._update_ring()
+            self._note_newcomers(newcomers)
+            self._spread(news)
+
+    def _note_newcomers(self, names: list[str]) -> None:
+        """Note that the tombstones so far were collected without these nodes, which may bring data."""
+        roster = self.roster
+        for name in names:
+            if roster.has_served and name in roster.peers:
+                roster.peers[name].unknown_until = cutoff_at(roster.turn.now_ms)
+
+    def _is_news(self, member: Member) -> bool:
+        if member.name == self.own.name:
+            self._hear_of_us(member)
+            return False
+        known = self.known.get(member.name)
+        if known is not None and member.precedence <= known.precedence:
+            return False
+        if member.status is Status.FORGOTTEN and self._will_refute(member):
+            return False
+        return is_on_ring(member, self._ring_size)
+
+    @property
+    def _ring_size(self) -> int:
+        return self.roster.own.view.partitioner.ring_size
+
+    def _will_refute(self, member: Member) -> bool:
+        """Whether a member that should be forgotten is connected; it is informed, and refutes that."""
+        peer = self.roster.peers.get(member.name)
+        if peer is None or not peer.is_open:
+            return False
+        self.roster.broadcasts.send(peer, MembersChanged([encode_member(member)]))
+        return True
+
+    def _hear_of_us(self, member: Member) -> None:
+        """Refute a wrong entry about this node with a higher incarnation."""
+        is_worse = member.incarnation == self.own.incarnation and member.status is not self.own.status
+        if member.incarnation > self.own.incarnation or is_worse:
+            self.roster.log("member.contradicted", told=member.status.name)
+            self.known[self.own.name] = evolve(self.own, incarnation=after(member.incarnation))
+            self._spread([self.own])
+
+    def _update_ring(self) -> None:
+        """Rebuild the ring if its nodes have changed."""
+        nodes = nodes_of(self.known.values())
+        if {node.name: node for node in nodes} != dict(self.roster.own.view.nodes):
+            self.adopt(nodes)
+
+    # Admission
+
+    def why_foreign(self, protocol: int, cluster: str, fingerprint: str) -> str | None:
+        """Why a caller belongs to another cluster; None if it does not."""
+        settings = self.roster.settings
+        if protocol != PROTOCOL:
+            return f"you speak peer protocol {protocol}, this node {PROTOCOL}"
+        if cluster != settings.cluster:
+            return f"you are of cluster {cluster!r}, this node of {settings.cluster!r}"
+        if fingerprint != settings.fingerprint:
+            return f"your partitioner is {fingerprint}, this node's {settings.fingerprint}"
+        return None
+
+    def why_refuse(self, name: str, datacenter: str, rack: str) -> str | None:
+        """Why a HELLO does not match a known peer; None if it does."""
+        peer = self.roster.peers.get(name)
+        if peer is None:
+            return unknown_peer(name)
+        node = peer.node
+        if (node.datacenter, node.rack) != (datacenter, rack):
+            return f"{name!r} is in {node.datacenter}/{node.rack} here, you say {datacenter}/{rack}"
+        return None
+
+    def introduce(self, members: Iterable[bytes], *, asks: bool = False) -> str | None:
+        """Add the members that a caller sends about itself. Returns why one cannot be a member, or None.
+
+        With `asks`, a forgotten member is accepted: the answer informs it, so that it can refute that."""
+        for packed in members:
+            member = decode_member(packed)
+            reason = self._why_not(member) or (None if asks else self._why_gone(member))
+            if reason is not None:
+                return reason
+            if self.is_open and member.name != self.own.name:
+                self.hear([member])
+        return None
+
+    def _why_not(self, member: Member) -> str | None:
+        if member.name == self.own.name:
+            is_us = member.incarnation == self.own.incarnation
+            return None if is_us else f"{member.name!r} is the name of this node"
+        known = self.known.get(member.name)
+        if known is None:
+            if not self.is_open:
+                return f"{unknown_peer(member.name)}, and cluster.seeds is not given"
+            return why_not_beside(member, self.known.values(), self._ring_size)
+        peer = self.roster.peers.get(member.name)
+        is_there = (known.host, known.peer_port) == (member.host, member.peer_port)
+        if self.is_open and peer is not None and peer.is_open and not is_there:
+            return f"there is a {member.name!r} already, at {known.host} port {known.peer_port}"
+        return None
+
+    def _why_gone(self, member: Member) -> str | None:
+        known = self.known.get(member.name)
+        if known is None or known.status is not Status.FORGOTTEN or member.incarnation > known.incarnation:
+            return None
+        return f"{member.name!r} was forgotten"
+
+    def why_keep(self, name: str) -> str | None:
+        """Why a member cannot be forgotten now; None if it can."""
+        peer = self.roster.peers.get(name)
+        is_down = peer is None or peer.liveness is Liveness.DOWN
+        return None if is_down else f"{name} is not known to be down: stop it first"
+
+    def forget(self, name: str) -> None:
+        """Remove a member that is down from the ring for good."""
+        if self.why_keep(name) is None:
+            self.hear([evolve(self.known[name], status=Status.FORGOTTEN)])
+
+    # Seeds
+
+    def meet(self, address: Address) -> None:
+        """Add a seed."""
+        self.met[address] = None
+        self.on_met()
+
+    def to_ask(self, seeds: Iterable[Address]) -> list[Address]:
+        """The seeds and members without a connection, which should be asked for their members.
+
+        If there are none, this node is the first of its cluster."""
+        peers = list(self.roster.peers.values())
+        known = {(peer.node.host, peer.node.peer_port) for peer in peers if peer.is_open}
+        known.update(self._ourselves, [(self.own.host, self.own.peer_port)])
+        away = [(peer.node.host, peer.node.peer_port) for peer in peers]
+        found = [address for address in dict.fromkeys([*seeds, *self.met, *away]) if address not in known]
+        self.has_nobody = not found
+        return found
+
+    def answered(self, address: Address, name: str, members: Iterable[bytes]) -> None:
+        """Merge the answer of the seed `name`."""
+        if name == self.own.name:
+            self._ourselves.add(address)
+        else:
+            self._is_refused = False
+            self.hear(map(decode_member, members))
+            self._introduced("a seed sent the members")
+
+    def _wait_for_seeds(self, waited_s: float) -> None:
+        if any(peer.is_serving for peer in self.roster.peers.values()):
+            self._introduced("a serving node sent the members")
+        elif self.has_nobody and waited_s > FIRST_S:
+            self._introduced("there is no other node to ask")
+        elif waited_s > self.wait_s and not self._is_refused and not self._may_be_missing_others:
+            self._introduced("no seed answered in time")
+
+    @property
+    def _may_be_missing_others(self) -> bool:
+        """Whether a silent seed may belong to a running cluster while this node has no data.
+
+        A refused connection and a missing list count as answers."""
+        return bool(self.silent) and not self.roster.store.is_restored
+
+    def _introduced(self, how: str) -> None:
+        if not self.is_introduced:
+            self.is_introduced = True
+            self.roster.log("members.introduced", how=how, members=len(self.known))
+            if self.may_lack_others:
+                self.roster.log("members.alone")
+
+    def refused(self) -> None:
+        """Note a refusal: this node must not start a second cluster beside the seed's."""
+        self._is_refused = True
+
+    def tick(self) -> None:
+        """Wait for seeds, and exchange members with a random peer when due."""
+        now = self.roster.turn.mono_s
+        if not self.is_open:
+            return
+        self._since_s = now if self._since_s is None else self._since_s
+        if not self.is_introduced:
+            self._wait_for_seeds(now - self._since_s)
+        if now - self._exchanged_s >= EXCHANGE_S:
+            self._exchanged_s = now
+            peers = [peer for peer in self.roster.peers.values() if peer.is_open]
+            if peers:
+                self.exchange(peers[int(self.roster.keyspace.rng.random() * len(peers))])

@@ -1,0 +1,156 @@
+"""A peer: what this node knows about another node, and the hints that it keeps for it."""
+
+import enum
+
+from attrs import define, field
+
+from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
+from trio_dynomite.cluster.peers.clocks import Offset
+from trio_dynomite.cluster.peers.link import LOST, Asked, Link
+from trio_dynomite.cluster.peers.settings import RosterSettings
+from trio_dynomite.model import Node, NodeState
+from trio_dynomite.protocol.frames import Ability
+
+NOT_YET = "not connected yet"
+"""The reason for a missing link right after the start."""
+
+
+class Liveness(enum.Enum):
+    """Whether a peer is up."""
+
+    UP = "up"
+    """Its link is open."""
+    LIMBO = "limbo"
+    """The link broke or was never opened; no node has taken over yet."""
+    DOWN = "down"
+    """Other replicas are primary for its keys until it comes back."""
+
+
+@define(eq=False)
+class Peer:
+    """Another member of the cluster."""
+
+    node: Node
+    hints: HintQueue
+    liveness: Liveness = Liveness.LIMBO
+    since_s: float = 0.0
+    """Monotonic time at which `liveness` last changed."""
+    state: NodeState = NodeState.UNKNOWN
+    """Its last reported state."""
+    changed_ms: int = 0
+    """Wall-clock time at which its liveness or state last changed; 0: never."""
+    link: Link | None = None
+    was_refused: bool = False
+    """The last attempt to connect was refused, so data that it kept in memory is lost."""
+    is_unnamed: bool = False
+    """Its host name did not exist at the last attempt to connect."""
+    synced: bool = False
+    """This node has all of its data, and neither its state nor the primaries have changed since."""
+    was_learned: bool = False
+    """This node has completed a sync with it since the start."""
+    unknown_until: int = 0
+    """The timestamp until which this node served without knowing it, so that it had no part in cutoffs."""
+    has_sent_common: bool = False
+    """This node has received the cluster-wide data (users, scripts) from it."""
+    token: int = 0
+    """Its view number at the last sync. It accepts this node's writes as primary while the number stays."""
+    synced_view: int = 0
+    """This node's view number when the peer last synced with it."""
+    leased_s: float = 0.0
+    """When the last ping (or HELLO) that it answered was sent; the lease starts then."""
+    grants_lease: bool = False
+    """The lease is valid: it cannot have declared this node down and accepted another primary."""
+    agreed: frozenset[int] = frozenset()
+    """The numbers of the routes for which it also takes this node for the primary."""
+    is_delivering: bool = False
+    """Hints are being delivered to it."""
+    hints_sent_bytes: int = 0
+    """Size of all hints that were sent to it."""
+    drift_ms: int = 0
+    """How far its wall clock is ahead of this node's, by its last report."""
+    ring: int = 0
+    """The digest of its ring."""
+    has_same_ring: bool = True
+    """It has the same ring as this node, so route and view numbers mean the same to both."""
+    has_all_data: bool = True
+    """It has all data of its part of the ring."""
+    abilities: int = 0
+    """Protocol features that it supports (`frames.Ability`)."""
+    clock: Offset = field(factory=Offset)
+    """Its monotonic clock, in which deadlines for its requests are given."""
+    unanswered: list[Asked] = field(factory=list)
+    """Requests that it may still execute although their link has ended."""
+    reason: str = NOT_YET
+    """Why its link ended last."""
+    run: int = 0
+    """The id of its process run (`identity.py`); 0: an older version has none."""
+    data: int = 0
+    """The id of its data."""
+    first_data: int = 0
+    """The first data id that this node has seen of it, also in earlier runs."""
+    rival: int = 0
+    """The run id of another process that has connected under the same name."""
+    rival_s: float = 0.0
+    """When that process first connected."""
+    refusal: str = ""
+    """Its reason for refusing this node's last connection."""
+    ran_without_us: bool = False
+    """It has refused this node as unknown, so it may have data of this node's ranges."""
+    called_from: str = ""
+    """The address from which it last connected."""
+
+    @property
+    def name(self) -> str:
+        """The node's name."""
+        return self.node.name
+
+    def fail_unanswered(self, now_s: float, *, is_gone: bool = False) -> None:
+        """Answer LOST to requests that can no longer be executed.
+
+        `is_gone`: its process has ended. Requests that it may have forwarded can still be executed."""
+        if self.unanswered:
+            asked, self.unanswered = self.unanswered, []
+            for one in asked:
+                if one.until_s <= now_s or (is_gone and not one.may_be_passed_on):
+                    one.answer(LOST)
+                else:
+                    self.unanswered.append(one)
+
+    @property
+    def takes_groups(self) -> bool:
+        """Whether it understands GROUPS frames."""
+        return bool(self.abilities & Ability.GROUPS)
+
+    @property
+    def counts_for_quorums(self) -> bool:
+        """Whether it is connected, and does not report that it may lack acknowledged writes."""
+        return self.is_open and not self.abilities & Ability.NO_QUORUM
+
+    @property
+    def is_outdated(self) -> bool:
+        """Whether it has reported, and supports only database 0. A peer that is down may return upgraded."""
+        return self.ring != 0 and not self.abilities & Ability.DATABASES
+
+    @property
+    def is_open(self) -> bool:
+        """Whether frames can be sent to it now."""
+        return self.link is not None and self.link.is_open
+
+    @property
+    def is_serving(self) -> bool:
+        """Whether it can serve reads now."""
+        return self.is_open and self.state == NodeState.NORMAL
+
+    def agrees(self, number: int) -> bool:
+        """Whether it accepts this node as primary of route `number`, and this node has all of its data."""
+        return self.synced and self.grants_lease and number in self.agreed
+
+    @property
+    def may_be_primary(self) -> bool:
+        """Whether it can be primary. In limbo it still is: no node has taken over yet."""
+        return self.liveness != Liveness.DOWN and self.state == NodeState.NORMAL
+
+
+def make_peer(node: Node, settings: RosterSettings, hints: HintBudget) -> Peer:
+    """Make the `Peer` for a node; all hint queues share one budget."""
+    return Peer(node, HintQueue(hints, settings.hints_per_peer_max))

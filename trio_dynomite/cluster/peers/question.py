@@ -1,0 +1,88 @@
+"""Ask a seed for the members: one connection, one frame each way. No sockets, no clock."""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.security import why_not
+from trio_dynomite.errors import ProtocolError
+from trio_dynomite.membership.member import encode_member
+from trio_dynomite.protocol.frames import PROTOCOL, FrameReader
+from trio_dynomite.protocol.messages import (
+    AskMembers,
+    Claim,
+    Fields,
+    Goodbye,
+    MemberList,
+    Refuse,
+    read_answer,
+)
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from trio_dynomite.cluster.peers.members import Address
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.protocol.pipe import Pipe
+
+ANSWER_MAX = 64 << 20
+"""Longest accepted answer: about ten thousand members with many tokens."""
+
+
+@define(eq=False)
+class Question:
+    """The asking end of the connection."""
+
+    roster: Roster
+    address: Address
+    pipe: Pipe
+    failure: str | None = "it did not answer"
+    """Why there is no answer; None after a good one."""
+    is_answered: bool = False
+    """The seed has answered, even if it refused."""
+    on_closed: Callable[[], None] = lambda: None
+    certificate: bytes | None = None
+    """The seed's certificate, if TLS is used."""
+    _reader: FrameReader = field(factory=lambda: FrameReader(ANSWER_MAX))
+
+    def start(self) -> None:
+        """Send the question, with this node's own data."""
+        roster = self.roster
+        cluster = roster.settings.cluster, roster.settings.fingerprint
+        who = [encode_member(roster.members.own)]
+        self.pipe.write(AskMembers(PROTOCOL, *cluster, who, roster.identity.claim()).encoded())
+
+    def received(self, data: bytes) -> None:
+        """Bytes from the seed."""
+        try:
+            for kind, fields in self._reader.feed(data):
+                self._handle(read_answer(kind, fields))
+        except (ProtocolError, LookupError, TypeError, ValueError) as mistake:
+            self.failure = f"it does not speak the peer protocol: {mistake!r}"
+            self.pipe.close(self.failure)
+
+    def _handle(self, answer: Fields | None) -> None:
+        roster, self.is_answered = self.roster, True
+        if isinstance(answer, MemberList):
+            claim = Claim.read(answer.identity)
+            self.failure = roster.identity.why_foreign(claim, is_expected=True)
+            if self.failure is None and self.certificate is not None:
+                others = roster.members.known.keys() - {answer.name}
+                self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
+            if self.failure is None:
+                roster.identity.join(claim.founders)
+                roster.members.answered(self.address, answer.name, answer.members)
+        elif isinstance(answer, Refuse | Goodbye):
+            self.failure = f"it refused: {answer.reason}"
+            roster.members.refused()
+            if isinstance(answer, Refuse):
+                roster.identity.refused(None, answer)
+
+    def drained(self) -> None:
+        """Nothing waits for room here."""
+
+    def closed(self, reason: str) -> None:
+        """The connection has ended."""
+        self.on_closed()

@@ -1,0 +1,83 @@
+"""When the roster sends heartbeats and when it needs to run at all.
+
+Each node pings all peers once per heartbeat interval, and an idle node does little else. To wake up less
+often, nodes synchronise: a node that is pinged after half of its own interval pings immediately. So all nodes
+ping and answer at the same time, and each wakes up once per interval instead of several times per peer.
+"""
+
+from __future__ import annotations
+
+from math import inf
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.model import NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.roster import Roster
+
+LEASE_SHARE = 0.6
+"""The length of a primary's lease as a part of `down_after_s`."""
+MERGED_A_SECOND = 16 << 20
+"""The bytes that a node merges in a second, even if its machine is busy."""
+_LEAD = 0.95
+"""A node that pings on its own schedule uses this part of the interval, so it stays ahead of the others."""
+
+
+@define(eq=False)
+class Rhythm:
+    """The schedule of one node."""
+
+    roster: Roster
+    _ticked_s: float = 0.0
+    _asked_s: float = 0.0
+    _ask_s: float = 0.0
+    """When the next heartbeat is due."""
+
+    @property
+    def lease_s(self) -> float:
+        """How long a replica's answer allows a primary to act."""
+        return LEASE_SHARE * self.roster.settings.down_after_s
+
+    def silence_s(self, link: Link) -> float:
+        """How long a peer may be silent: it does nothing else while it merges a long frame."""
+        return self.roster.settings.down_after_s + link.oldest_bytes / MERGED_A_SECOND
+
+    def ticked(self, now_s: float) -> None:
+        """Note the time of a tick."""
+        self._ticked_s = now_s
+
+    def is_time(self, now_s: float) -> bool:
+        """Whether heartbeats are due now; if so, schedule the next ones."""
+        if now_s < self._next_s(now_s):
+            return False
+        keeps_step = now_s < self._ask_s
+        self._asked_s = now_s
+        self._ask_s = now_s + self.roster.settings.heartbeat_s * (1 if keeps_step else _LEAD)
+        return True
+
+    def _next_s(self, now_s: float) -> float:
+        """The next heartbeat: now, if half of the interval is over and a peer pinged in this turn."""
+        if now_s < (self._asked_s + self._ask_s) / 2:
+            return self._ask_s
+        is_asked = any([acceptor.pinged_s == now_s for acceptor in self.roster.acceptors])
+        return now_s if is_asked else self._ask_s
+
+    @property
+    def due_s(self) -> float:
+        """When the roster has work again; a past time means as soon as possible."""
+        roster = self.roster
+        peers = roster.peers.values()
+        if roster.own.state is not NodeState.NORMAL or not roster.own.has_all_data:
+            return 0.0
+        if roster.delivery.is_on and any([p.is_open and p.hints for p in peers]):
+            return 0.0
+        if any([p.is_open and p.is_serving and p.has_same_ring and not p.synced for p in peers]):
+            return 0.0
+        if not peers and not roster.strangers:
+            return inf
+        # Frequent ticks show whether this node itself was paused, before it declares peers down.
+        dates = [self._ticked_s + roster.settings.down_after_s / 4, self._next_s(roster.turn.mono_s)]
+        return min(dates + [peer.leased_s + self.lease_s for peer in peers if peer.grants_lease])

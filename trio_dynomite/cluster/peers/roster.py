@@ -1,0 +1,395 @@
+"""The roster: all peers, the failure detector, and what follows when a peer goes down or comes back.
+
+A peer is UP while its link is open. When the link breaks, the peer is in LIMBO: its requests in flight have
+failed and its missed writes become hints, but no other node takes over. It is DOWN as soon as its address
+refuses a connection, or after `down_after_s` without a connection or a heartbeat. Then other replicas become
+primary for its keys. Gossip can extend LIMBO (`gossip_view.py`). When the link opens again, hints are
+delivered and both nodes sync. The task that connects to the peer (`network/supervisor.py`) reports
+connections and is cancelled by `on_down`. All decisions are made here, from calls and the time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import inf
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
+from trio_dynomite.cluster.peers import initial_sync
+from trio_dynomite.cluster.peers.acceptor import Acceptor
+from trio_dynomite.cluster.peers.clocks import PROMPT_S, Clocks
+from trio_dynomite.cluster.peers.delivery import Delivery
+from trio_dynomite.cluster.peers.gossip_view import NoGossip
+from trio_dynomite.cluster.peers.holdings import Holdings
+from trio_dynomite.cluster.peers.identity import Identity
+from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.peers.members import Members
+from trio_dynomite.cluster.peers.peer import Liveness, Peer, make_peer
+from trio_dynomite.cluster.peers.refusals import Refusals
+from trio_dynomite.cluster.peers.rhythm import Rhythm
+from trio_dynomite.cluster.peers.settings import RosterSettings
+from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX, Strangers
+from trio_dynomite.cluster.peers.sync import Syncs
+from trio_dynomite.model import Node, NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.broadcast import Broadcasts
+    from trio_dynomite.cluster.peers.coordinator import Coordinator
+    from trio_dynomite.cluster.peers.own_state import OwnState
+    from trio_dynomite.cluster.peers.replica import Replica
+    from trio_dynomite.protocol.messages import Report
+    from trio_dynomite.protocol.pipe import LinkPipe, Pipe
+    from trio_dynomite.storage.keyspace import StoreKeyspace
+    from trio_dynomite.storage.store import Store
+    from trio_dynomite.turn import Turn
+
+
+@define(eq=False)
+class Roster:
+    """The peers of one node."""
+
+    node: Node
+    """This node."""
+    own: OwnState
+    turn: Turn
+    keyspace: StoreKeyspace
+    replica: Replica
+    settings: RosterSettings
+    peers: dict[str, Peer]
+    hints: HintBudget
+    """The memory that all hint queues share."""
+    broadcasts: Broadcasts
+    log: Callable[..., None]
+    coordinator: Coordinator = field(init=False)
+    compare: Callable[[Peer], None] = lambda peer: None
+    """Called with a peer that has missed more than its hints cover."""
+    raise_cutoff: Callable[[int, int], None] = lambda slot, cutoff: None
+    """Called with a slot and the time up to which a peer has collected its tombstones."""
+    on_down: Callable[[Peer], None] = lambda peer: None
+    """Called when a peer is declared down, to cancel its scope."""
+    on_called: Callable[[Peer], None] = lambda peer: None
+    """Called when a peer has connected to this node, which should now connect to it."""
+    gossip_view: NoGossip = field(factory=NoGossip)
+    """What gossip knows about peers."""
+    members: Members = field(init=False)
+    identity: Identity = field(init=False)
+    holdings: Holdings = field(init=False)
+    has_served: bool = False
+    """This node has been NORMAL since its start."""
+    acceptors: dict[Acceptor, None] = field(factory=dict)
+    """Connections that peers opened to this node."""
+    strangers: Strangers = field(init=False)
+    _started_s: float | None = None
+    _warming_s: float = 0.0
+    """When the ring last changed."""
+    sync_logged_s: float = 0.0
+    """When the progress of an initial sync was last logged."""
+    _leapt_s: float = 0.0
+    """When this node's wall clock last jumped."""
+    unflushed_links: list[Link] = field(factory=list)
+    """Links that have collected frames in this turn."""
+    unflushed_acceptors: list[Acceptor] = field(factory=list)
+    syncs: Syncs = field(init=False)
+    delivery: Delivery = field(init=False)
+    clocks: Clocks = field(init=False)
+    rhythm: Rhythm = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.identity = Identity(self)
+        self.holdings = Holdings(self.node.name)
+        self.delivery = Delivery(self)
+        self.clocks = Clocks(self.settings.clock_drift_max_ms)
+        self.rhythm = Rhythm(self)
+        self.syncs = Syncs(self)
+        self.strangers = Strangers(
+            Refusals(self.turn, self.log), self.settings.down_after_s, STRANGERS_MAX + len(self.peers)
+        )
+
+    @property
+    def store(self) -> Store:
+        """The node's store."""
+        return self.keyspace.store
+
+    def report(self) -> Report:
+        """Return this node's report to its peers."""
+        return self.own.report(self.turn)
+
+    def flush(self) -> None:
+        """Send what the connections have collected in this turn."""
+        links, self.unflushed_links = self.unflushed_links, []
+        for link in links:
+            link.flush()
+        acceptors, self.unflushed_acceptors = self.unflushed_acceptors, []
+        for acceptor in acceptors:
+            acceptor.flush()
+
+    def make_peer(self, node: Node) -> Peer:
+        """Make the `Peer` for a node."""
+        return make_peer(node, self.settings, self.hints)
+
+    # Connections
+
+    def open_link(self, peer: Peer, pipe: LinkPipe) -> Link:
+        """Start the handshake on a new connection to `peer`."""
+        if peer.link is not None:
+            peer.link.close("replaced by a newer connection")
+        peer.link = Link(self, peer, pipe)
+        peer.link.start()
+        return peer.link
+
+    def accept(self, pipe: Pipe, caller: str = "") -> Acceptor:
+        """Serve a new connection to the peer port, opened from the address `caller`."""
+        acceptor = Acceptor(self, pipe, caller)
+        self.strangers.came(acceptor, self.turn.mono_s)
+        return acceptor
+
+    def introduced(self, acceptor: Acceptor) -> None:
+        """Register a connection whose HELLO was accepted. It replaces an older one of the same peer."""
+        self.strangers.left(acceptor)
+        for older in [other for other in self.acceptors if other.peer is acceptor.peer]:
+            older.pipe.close("replaced by a newer connection")
+        self.acceptors[acceptor] = None
+
+    def acceptor_closed(self, acceptor: Acceptor) -> None:
+        """Forget a connection to the peer port that has ended."""
+        self.strangers.left(acceptor)
+        self.acceptors.pop(acceptor, None)
+
+    def link_opened(self, peer: Peer) -> None:
+        """Mark the peer as up, and exchange what both have missed."""
+        self._become(peer, Liveness.UP, "connected")
+        peer.synced, peer.agreed = False, frozenset()
+        self.coordinator.peer_back(peer)
+        self.members.exchange(peer)
+        self.delivery.peer_back(peer)
+
+    def link_lost(self, peer: Peer, link: Link, reason: str) -> None:
+        """Put the peer in limbo when its current link has ended."""
+        if peer.link is not link:
+            return
+        peer.link, peer.synced = None, False
+        peer.hints.left()
+        self.coordinator.peer_gone(peer)
+        if peer.liveness is Liveness.UP:
+            self._become(peer, Liveness.LIMBO, reason)
+            self.coordinator.routes_changed()
+
+    def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:
+        """Note a failed attempt to connect. `refused`: nothing listens there. `unnamed`: the host does not
+        exist."""
+        peer.reason, peer.was_refused, peer.is_unnamed = reason, refused, unnamed
+        peer.refusal = "" if refused or unnamed else peer.refusal
+        if refused:
+            peer.fail_unanswered(self.turn.mono_s, is_gone=True)
+        if refused and peer.liveness is Liveness.LIMBO:
+            self._declare_down(peer, reason)
+
+    def peer_reported(self, peer: Peer, report: Report, *, asked_s: float = -inf) -> None:
+        """Process a peer's report: its state, clock, view number, ring, and whether it is synced.
+
+        `asked_s` is when this node asked for the report, if it did."""
+        state, now_ms, ring, has_all_data = report.state, report.now_ms, report.ring, report.has_all_data
+        is_prompt = self.turn.mono_s - asked_s <= PROMPT_S
+        self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
+        peer.drift_ms = now_ms - self.turn.now_ms
+        counted = peer.counts_for_quorums
+        peer.abilities = report.abilities
+        if counted is not peer.counts_for_quorums:
+            peer.synced = False  # it has learned writes that this node may lack, too
+            self.coordinator.routes_changed()
+        if report.steady_ms is not None:
+            self.clocks.add_reading(peer.clock, report.steady_ms, self.turn.mono_s, is_prompt=is_prompt)
+        if peer.synced and peer.token != report.view_number:
+            self.disagree(peer)
+        has_moved = peer.ring != ring
+        if has_moved:
+            peer.ring = ring
+            self._compare_rings(peer)
+            self.members.ring_differs(peer)
+        if peer.state != state or peer.has_all_data is not has_all_data:
+            if peer.state != state:
+                peer.changed_ms = self.turn.now_ms
+                self.log("peer.state", peer=peer.name, state=state.name)
+            peer.state, peer.has_all_data = state, has_all_data
+            has_moved = True
+        if has_moved:
+            self.coordinator.routes_changed()
+
+    def ring_changed(self) -> None:
+        """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""
+        self._warming_s = self.turn.mono_s
+        self.holdings.read.clear()
+        for peer in self.peers.values():
+            self._compare_rings(peer)
+        for acceptor in self.acceptors:
+            acceptor.send_report()
+
+    def _compare_rings(self, peer: Peer) -> None:
+        """Note whether the peer has the same ring, and drop answers that depend on the old one."""
+        peer.has_same_ring = peer.ring == self.own.view.ring
+        peer.synced, peer.agreed = False, frozenset()
+        if peer.link is not None:
+            peer.link.forget_digests()
+
+    def peer_called(self, peer: Peer) -> None:
+        """Have this node connect to a peer that has just connected to it."""
+        self.on_called(peer)
+
+    # Time
+
+    def tick(self) -> None:
+        """Do what is due: heartbeats, failure detection, syncs, hints. Called a few times a second."""
+        now = self.turn.mono_s
+        if self._started_s is None:
+            self._started_s = now
+        self.rhythm.ticked(now)
+        for peer in self.peers.values():
+            if peer.link is not None:
+                peer.link.look_at_digests()
+        self.strangers.tick(now)
+        self.check_leases()
+        self.look_at_clocks()
+        if self.rhythm.is_time(now):
+            self.gossip_view.keep_step()
+            self.identity.tick()
+            for peer in self.peers.values():
+                peer.fail_unanswered(now)
+                self.gossip_view.look(peer)
+                self._check(peer, now)
+        self.syncs.tick()
+        self.delivery.tick(self.peers.values())
+        self.members.tick()
+        initial_sync.check_quorums(self)
+        state = self.own.state
+        has_all = state is NodeState.STANDBY or (state is NodeState.NORMAL and self.own.has_all_data)
+        if not has_all and self.members.is_introduced and not self.clocks.is_off:
+            initial_sync.warm_up(self, now - max(self._started_s, self._warming_s))
+
+    def extend_deadlines(self, late_s: float) -> None:
+        """Extend all peers' time limits after this node itself was paused for `late_s`."""
+        now = self.turn.mono_s
+        self.strangers.extend_deadlines(late_s)
+        for peer in self.peers.values():
+            peer.since_s = min(now, peer.since_s + late_s)
+            if peer.link is not None:
+                peer.link.heard_s = min(now, peer.link.heard_s + late_s)
+
+    def _check(self, peer: Peer, now: float) -> None:
+        link = peer.link
+        if link is not None:
+            link.look_at_pipe()
+        if link is not None and now - link.heard_s > self.rhythm.silence_s(link):
+            link.close(f"silent for {now - link.heard_s:.1f} s")
+            if not self.gossip_view.is_alive(peer):
+                self._declare_down(peer, "silent")
+        elif link is not None and link.unacked_bytes - link.oldest_bytes > self.settings.peer_output_max:
+            link.close(f"{link.unacked_bytes} bytes are not acknowledged, over limits.peer_output")
+        elif link is not None and link.is_open:
+            link.ping()
+        elif peer.liveness is Liveness.LIMBO and (
+            now - peer.since_s > self.gossip_view.patience(peer) * self.settings.down_after_s
+        ):
+            self._declare_down(peer, peer.reason)
+
+    def _declare_down(self, peer: Peer, reason: str) -> None:
+        self._become(peer, Liveness.DOWN, reason)
+        self.coordinator.routes_changed()
+        self.on_down(peer)
+
+    def _become(self, peer: Peer, liveness: Liveness, reason: str) -> None:
+        peer.reason = reason
+        peer.since_s = self.turn.mono_s
+        if peer.liveness is not liveness:
+            peer.liveness, peer.changed_ms = liveness, self.turn.now_ms
+            self.log(f"peer.{liveness.value}", peer=peer.name, reason=reason, hints=len(peer.hints))
+
+    # Catching up
+
+    def hint_queues(self) -> dict[str, HintQueue]:
+        """The queue of hints of each peer."""
+        return {name: peer.hints for name, peer in self.peers.items()}
+
+    def renew_lease(self, peer: Peer, asked_s: float) -> None:
+        """Renew this node's lease with a peer that answered a request sent at `asked_s`."""
+        peer.leased_s = asked_s
+        if not peer.grants_lease:
+            self.check_leases()
+
+    def check_leases(self) -> None:
+        """Stop being primary for peers whose lease has expired, before they can choose another one."""
+        oldest = max(self._leapt_s, self.turn.mono_s - self.rhythm.lease_s)
+        changed = False
+        for peer in self.peers.values():
+            grants_lease = peer.is_open and peer.leased_s >= oldest
+            changed |= grants_lease is not peer.grants_lease
+            peer.grants_lease = grants_lease
+        if changed:
+            self.coordinator.synced()
+
+    def clock_leapt(self) -> None:
+        """Expire all leases after this node's wall clock has jumped ahead.
+
+        A node that takes over must use later timestamps than this one, so it has to learn the new time first.
+        """
+        self._leapt_s = self.turn.mono_s
+        self.look_at_clocks()
+        self.check_leases()
+        self.report_state()
+
+    def look_at_clocks(self) -> None:
+        """Stop being primary and serving reads while this node's clock is wrong."""
+        clocks = self.clocks
+        if clocks.look(self.turn.now_ms, self.turn.mono_s):
+            what = "clock.off" if clocks.is_off else "clock.right_again"
+            self.log(what, ahead_ms=clocks.beyond_ms, limit="timeouts.max_clock_drift")
+            if clocks.is_off and self.own.state is NodeState.NORMAL:
+                self.coordinator.set_state(NodeState.WRITES_ONLY)
+
+    def advance_clock(self) -> None:
+        """Advance the clock that timestamps come from; by the other nodes' time while this node's is wrong.
+
+        Before a node has served, it cannot know whether its clock is right, and makes no timestamps."""
+        clocks = self.clocks
+        clocks.hear(self.turn.mono_s)
+        stamp_ms = clocks.stamp_ms(self.turn.now_ms, self.turn.mono_s)
+        now_ms = stamp_ms if clocks.is_off else self.turn.now_ms
+        if self.has_served:
+            self.keyspace.clock.advance(now_ms, stamp_ms, int(self.turn.mono_s * 1000))
+        else:
+            self.keyspace.clock.now_ms = now_ms
+
+    def state_changed(self) -> None:
+        """Report this node's new state to all peers."""
+        self.identity.begin()
+        if self.own.state is NodeState.NORMAL:
+            self.has_served = True
+            self.advance_clock()
+        self.report_state()
+
+    def report_state(self) -> None:
+        """Report this node's state and view to all peers.
+
+        Pending effects are sent first: replicas reject them once they know that this node is not primary."""
+        self.coordinator.send_batches()
+        for peer in self.peers.values():
+            if peer.link is not None and peer.is_open:
+                peer.link.ping()
+
+    def have_heard_since(self, start_s: float) -> bool:
+        """Whether every reachable peer has processed this node's report of `start_s`, and vice versa.
+
+        Each has answered a ping since then, and after that has pinged on the connection for its requests."""
+        pinged_s = {acceptor.peer: acceptor.pinged_s for acceptor in self.acceptors}
+        links = [peer.link for peer in self.peers.values() if peer.is_open]
+        return all(
+            link.ponged_s >= start_s and pinged_s.get(link.peer, link.ponged_s) >= link.ponged_s
+            for link in links
+            if link is not None
+        )
+
+    def disagree(self, peer: Peer) -> None:
+        """Sync again with a peer whose view of the primaries has changed."""
+        peer.synced = False
+        self.coordinator.synced()

@@ -1,0 +1,218 @@
+"""Sync: read everything that one peer knows of the slots that both nodes have.
+
+This node sends digests of slots. The records of slots that differ come back, page by page, and are merged. It
+is used for the initial sync of a node, by a new primary, and between two nodes that were disconnected. It can
+be repeated at any time.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.link import LOST, Link
+from trio_dynomite.data.effect import FIELDS, Flat
+from trio_dynomite.data.stamp import unpack
+from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.messages import Slots
+from trio_dynomite.storage.tombstones import drop_until
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+
+SLOTS_A_PAGE = 2048
+
+
+@define(eq=False)
+class Sync:
+    """One sync under way."""
+
+    roster: Roster
+    peer: Peer
+    link: Link
+    slots: list[int]
+    """The slots that both nodes have."""
+    on_done: Callable[[bool], None]
+    """Called once. True if everything was read and neither node's view of the primaries changed meanwhile."""
+    records: int = 0
+    """Number of records that were new here."""
+    dropped: int = 0
+    """Records of this node that were older than a collection of tombstones, and were removed."""
+    token: int | None = None
+    """The number of the peer's view."""
+    primaries: list[str] = field(factory=list)
+    """The primary of each route in the peer's view."""
+    ring: int = 0
+    """The ring that those routes belong to."""
+    _unknown_until: int = 0
+    """The timestamp until which the peer served without knowing this node."""
+    _at: int = 0
+    _own_view: int = 0
+
+    @property
+    def slots_left(self) -> int:
+        """Number of slots still to be compared."""
+        return max(0, len(self.slots) - self._at)
+
+    def start(self) -> None:
+        """Ask for the first page."""
+        self._own_view = self.roster.own.view_number
+        self._next()
+
+    def _next(self) -> None:
+        page = self.slots[self._at : self._at + SLOTS_A_PAGE]
+        if not page and self._at:
+            self.on_done(self.roster.own.view_number == self._own_view)
+            return
+        self.link.sync(page, self.roster.store.slot_digests(page), self._answered)
+
+    def _answered(self, answer: Any) -> None:
+        if answer is LOST:
+            self.on_done(False)
+            return
+        page: Slots = answer
+        if self.token not in (None, page.view_number):
+            self.on_done(False)
+            return
+        self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
+        self._unknown_until = unpack(page.unknown_until)
+        store = self.roster.store
+        higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
+        if store.when_open(higher, lambda: self._learn_limits(page)):
+            self._learn_limits(page)
+
+    def _learn_limits(self, page: Slots) -> None:
+        cutoffs: dict[int, int] = {}
+        for one in page.limits:
+            self.roster.replica.merge_floor(one.slot, unpack(one.floor))
+            cutoffs[one.slot] = unpack(one.cutoff)
+            self._raise_cutoff(one.slot, cutoffs[one.slot])
+        self._learn(page.compared, page.effects, cutoffs)
+
+    def _learn(self, covered: int, effects: Flat, cutoffs: dict[int, int]) -> None:
+        keys = effects[2::FIELDS]
+        if not self.roster.store.when_here(keys, lambda: self._learn(covered, effects, cutoffs)):
+            return
+        self.records += self.roster.replica.merge_records(effects, cutoffs)
+        self._at += max(covered, 1)
+        self.roster.turn.soon(self._next)
+
+    def _raise_cutoff(self, slot: int, cutoff: int) -> None:
+        """Apply the peer's cutoff: it has collected the tombstones of this slot up to that time.
+
+        If this store was restored, or the slot belonged to other nodes meanwhile, records that are as old may
+        be of deleted keys, so they are removed. A cutoff from before the peer knew this node proves nothing:
+        the peer may never have had these records."""
+        store = self.roster.store
+        is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
+        if is_old and cutoff > max(store.cutoffs[slot], self._unknown_until):
+            self.dropped += drop_until(store, slot, cutoff)
+        self.roster.raise_cutoff(slot, cutoff)
+
+
+@define(eq=False)
+class Syncs:
+    """The syncs of one node."""
+
+    roster: Roster
+    under_way: dict[str, Sync] = field(factory=dict)
+    """By the name of the peer."""
+
+    def __iter__(self) -> Iterator[Sync]:
+        return iter(self.under_way.values())
+
+    def __len__(self) -> int:
+        return len(self.under_way)
+
+    def tick(self) -> None:
+        """Start a sync with every serving peer that this node is not in sync with."""
+        roster = self.roster
+        wanted = [p for p in roster.peers.values() if p.is_serving and p.has_same_ring and not p.synced]
+        if roster.own.state.is_warming:
+            # Copy from the local datacenter first; little is left to fetch from others then.
+            here = roster.node.datacenter
+            wanted = [peer for peer in wanted if peer.node.datacenter == here] or wanted
+        for peer in wanted:
+            if peer.name not in self.under_way:
+                self._start(peer)
+        if not wanted:
+            for peer in self.to_copy():
+                if peer.name not in self.under_way:
+                    self._copy(peer)
+
+    def to_copy(self) -> list[Peer]:
+        """Return the connected peers that may have missing data, and that no usual sync reads.
+
+        They do not serve, as after a stop of all nodes, or their `[[nodes]]` have not been edited yet."""
+        roster = self.roster
+        if roster.own.has_all_data or not roster.store.capabilities.can_list:
+            return []
+        is_final = not roster.members.is_open  # with seeds, rings soon become the same
+        return [
+            peer
+            for peer in roster.peers.values()
+            if peer.is_open
+            and (not peer.is_serving or (is_final and not peer.has_same_ring))
+            and roster.holdings.may_get_from(peer.name, roster.own.view)
+        ]
+
+    def _copy(self, peer: Peer) -> None:
+        """Read the missing slots from a peer, whichever primaries it accepts."""
+        assert peer.link is not None
+        roster, ring = self.roster, self.roster.own.view.ring
+        slots = {slot for part in roster.holdings.missing(roster.own.view) for slot in part.slots}
+        roster.replica.regained |= slots  # it may have keys that were deleted while it was down
+
+        def done(complete: bool) -> None:
+            ended = self.under_way.pop(peer.name)
+            if not ended.slots_left and roster.own.view.ring == ring:
+                roster.holdings.read.add(peer.name)
+            if ended.records:
+                roster.log("sync.done", peer=peer.name, records=ended.records)
+
+        sync = self.under_way[peer.name] = Sync(roster, peer, peer.link, sorted(slots), done)
+        sync.start()
+
+    def _start(self, peer: Peer) -> None:
+        assert peer.link is not None
+        roster, link = self.roster, peer.link
+
+        def done(complete: bool) -> None:
+            ended = self.under_way.pop(peer.name)
+            if complete and peer.link is link:
+                self._learned(peer, ended)
+
+        sync = self.under_way[peer.name] = Sync(roster, peer, link, self._slots_of(peer), done)
+        if roster.own.state is NodeState.JOINING:
+            is_restored = roster.store.is_restored
+            roster.coordinator.set_state(NodeState.RESUMING if is_restored else NodeState.WRITES_ONLY)
+        sync.start()
+
+    def _slots_of(self, peer: Peer) -> list[int]:
+        """Return the slots to copy from `peer`: all of ours, after the ring has changed.
+
+        They start at a different one for each peer. So each sends a part, and the rest is already there when
+        it is compared."""
+        roster = self.roster
+        is_moving = not roster.own.has_all_data or roster.coordinator.is_changing
+        slots = sorted(roster.replica.own_slots()) if is_moving else roster.replica.slots_shared_with(peer)
+        near = [name for name, other in roster.peers.items() if other.node.datacenter == peer.node.datacenter]
+        first = len(slots) * near.index(peer.name) // len(near)
+        return slots[first:] + slots[:first]
+
+    def _learned(self, peer: Peer, ended: Sync) -> None:
+        """Note that this node has all data of a peer, and which primaries that accepts."""
+        roster = self.roster
+        peer.synced, peer.token = True, ended.token or 0
+        peer.was_learned = True
+        roster.holdings.read.add(peer.name)
+        if ended.dropped:
+            roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
+        agreed = enumerate(ended.primaries) if ended.ring == roster.own.view.ring else ()
+        peer.agreed = frozenset(number for number, primary in agreed if primary == roster.node.name)
+        if ended.records:
+            roster.log("sync.done", peer=peer.name, records=ended.records)
+        roster.coordinator.synced()

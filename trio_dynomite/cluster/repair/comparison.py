@@ -1,0 +1,242 @@
+"""Compare two replicas: groups of slots, slots, keys, records.
+
+A slot that differs is compared again a second later, because a write that is under way makes replicas differ
+for a moment. Steps are paced, so that repair takes only its share of the network. A comparison ends with its
+connection.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.data.effect import FIELDS
+from trio_dynomite.data.record import DIGEST_MASK
+from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.protocol.calls import (
+    AskSlotDigests,
+    Branch,
+    CompareBranches,
+    CompareKeys,
+    NodeCall,
+    SlotDifference,
+    SlotKeys,
+)
+from trio_dynomite.storage.contract import hash_of
+from trio_dynomite.storage.sizes import weight_of_any
+from trio_dynomite.storage.store import Store
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+    from trio_dynomite.cluster.repair.handoff import Handoff
+
+
+SLOTS_A_BRANCH = 128
+
+
+def branch_digests(slot_digests: Sequence[int]) -> list[int]:
+    """Return one digest for each group of slots, in which each slot is weighted by its place."""
+    branches = [slot_digests[at : at + SLOTS_A_BRANCH] for at in range(0, len(slot_digests), SLOTS_A_BRANCH)]
+    return [sum([at * one for at, one in enumerate(branch, 1)]) & DIGEST_MASK for branch in branches]
+
+
+@define(eq=False)
+class Branches:
+    """The digests of groups of slots, recomputed only after a write.
+
+    Replicas compare them every few seconds, and usually nothing has changed. Finding that out takes a
+    hundredth of the work."""
+
+    store: Store
+    _mark: object = None
+    """The store's mark when they were computed."""
+    _known: list[tuple[list[int], list[int]]] = field(factory=list)
+    """Lists of slots, with the digests of their groups."""
+
+    def of(self, slots: list[int]) -> list[int]:
+        """Return the digests of the groups in this list of slots. The list must not change afterwards."""
+        mark = self.store.mark()
+        if mark != self._mark:
+            self._mark = mark
+            self._known.clear()
+        for known, digests in self._known:
+            if known is slots:
+                return digests
+        digests = branch_digests(self.store.slot_digests(slots))
+        self._known.append((slots, digests))
+        return digests
+
+
+RECHECK_S = 1.0
+"""A slot that still differs after this time differs for another reason than a write under way."""
+_SLOTS_A_PAGE, _KEYS_A_PAGE = 512, 2000
+"""The most slots, and about the most keys, in one message."""
+_KEY_BYTES = 18
+"""Bytes of a key's hash and digest in a frame."""
+
+
+@define(eq=False)
+class Comparison:
+    """A comparison with one peer."""
+
+    whole: AntiEntropy | Handoff
+    peer: Peer
+    link: Link
+    slots: list[int]
+    """The slots to compare."""
+    began_s: float
+    is_whole: bool = True
+    """Whether these are all slots that both nodes have."""
+    differing: int = 0
+    """Slots that differed for longer than a moment."""
+    records: int = 0
+    """Records that were exchanged."""
+    is_over: bool = False
+    is_complete: bool = False
+    """Whether it was completed: all differences were merged."""
+    left: list[int] = field(factory=list)
+    """Slots whose keys are still to be compared."""
+    _suspects: list[int] = field(factory=list)
+    """Slots that differed at first, until they are compared again."""
+    _next_s: float = 0.0
+    """When the next step may be taken."""
+    _is_waiting: bool = False
+    """Whether an answer is awaited."""
+
+    def start(self, branches: Sequence[int] = ()) -> None:
+        """Compare the digests of all groups, or those of some slots directly."""
+        if not self.is_whole:
+            self._suspects = self.slots
+            self.go_on()
+            return
+        self._ask(CompareBranches(list(branches)), self._branches)
+
+    @property
+    def slots_left(self) -> int:
+        """Number of slots still to be compared, as far as is known."""
+        return len(self._suspects) + len(self.left)
+
+    def go_on(self) -> None:
+        """Take the next step if it is due."""
+        if self._is_waiting or self.is_over or self.whole.roster.turn.mono_s < self._next_s:
+            return
+        if self.whole.tombstones.is_busy:
+            self._end()  # what the peer may have forgotten, and we have not yet, is no difference
+            return
+        if self._suspects:
+            suspects, self._suspects = self._suspects, []
+            self._ask(AskSlotDigests(suspects), lambda answer: self._slots(suspects, answer))
+        elif self.left:
+            self._compare_keys()
+        else:
+            self.is_complete = True
+            self._end()
+
+    def _end(self) -> None:
+        self.is_over = True
+        self.whole.ended(self)
+
+    def _digests(self, slots: list[int]) -> list[int]:
+        return self.whole.roster.store.slot_digests(slots)
+
+    def _ask(self, call: NodeCall, then: Callable[[Any], None]) -> None:
+        self._is_waiting = True
+
+        def answered(answer: Any) -> None:
+            self._is_waiting = False
+            if answer is LOST or answer is None or not self.peer.is_open:
+                self._end()
+            else:
+                then(answer)
+                self.whole.roster.turn.soon(self.go_on)
+
+        if self.peer.link is self.link and self.peer.is_open:
+            self.whole.roster.broadcasts.send(self.peer, call, answered)
+        else:
+            self._end()
+
+    def _branches(self, answer: list[Branch]) -> None:
+        for branch in answer:
+            slots = self.slots[branch.number * SLOTS_A_BRANCH : (branch.number + 1) * SLOTS_A_BRANCH]
+            self._suspects += _unequal(slots, self._digests(slots), branch.digests)
+        if self._suspects:
+            self._next_s = self.whole.roster.turn.mono_s + RECHECK_S
+
+    def _slots(self, slots: list[int], theirs: list[int]) -> None:
+        self.left = _unequal(slots, self._digests(slots), theirs)
+        self.differing = len(self.left)
+
+    def _compare_keys(self) -> None:
+        """Send the digests of the keys in some slots, one page."""
+        roster = self.whole.roster
+        slots = self.left[-roster.store.slots_at_once(_SLOTS_A_PAGE) :]
+        self._is_waiting = True
+        if roster.store.when_open(slots, lambda: self._send_keys(slots), is_full=False):
+            self._send_keys(slots)
+
+    def _send_keys(self, slots: list[int]) -> None:
+        if self.is_over:
+            return
+        store, page, size = self.whole.roster.store, [], 0
+        for slot in reversed(slots):
+            known = self.whole.known(slot)
+            page.append(SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known))
+            size += len(known) // 2
+            if size > _KEYS_A_PAGE:
+                break
+        self._pace(size * _KEY_BYTES)
+        self._ask(CompareKeys(page), self._keys)
+
+    def _keys(self, answer: list[SlotDifference]) -> None:
+        roster = self.whole.roster
+        keys = [key for part in answer for key in part.effects[2::FIELDS]]
+        self._is_waiting = True
+        if not roster.store.when_here(keys, lambda: self._keys(answer)):
+            return
+        roster.store.pin(keys)
+        if roster.store.when_open([part.slot for part in answer], lambda: self._learn(answer, keys)):
+            self._learn(answer, keys)
+
+    def _learn(self, answer: list[SlotDifference], keys: list[bytes]) -> None:
+        """Merge the answer: all records that it is about are in memory."""
+        if not self.is_over:
+            self._merge(answer)
+        self.whole.roster.store.unpin(keys)
+        self._is_waiting = False
+        self.whole.roster.turn.soon(self.go_on)
+
+    def _merge(self, answer: list[SlotDifference]) -> None:
+        replica = self.whole.roster.replica
+        for part in answer:
+            slot, cutoff = part.slot, unpack(part.cutoff)
+            replica.merge_floor(slot, unpack(part.floor))
+            self.whole.tombstones.adopt(slot, cutoff)
+            self.records += replica.merge_records(part.effects, {slot: cutoff})
+            self._pace(part.weight)
+            if part.wanted:
+                self._send_records(slot, set(part.wanted))
+            if part.is_complete:
+                self.left.remove(slot)
+
+    def _send_records(self, slot: int, wanted: set[int]) -> None:
+        """Send the peer the records that it lacks, as hints."""
+        roster = self.whole.roster
+        for key, record in roster.store.scan(slot):
+            if hash_of(key) in wanted:
+                self.peer.hints.add(key)
+                self.records += 1
+                self._pace(weight_of_any(key, record))
+        roster.delivery.deliver(self.peer)
+
+    def _pace(self, size: int) -> None:
+        """Wait until this many bytes are repair's share of the network."""
+        self._next_s = max(self._next_s, self.whole.roster.turn.mono_s) + size / self.whole.rate
+
+
+def _unequal(slots: list[int], ours: list[int], theirs: list[int]) -> list[int]:
+    return [slot for slot, mine, other in zip(slots, ours, theirs, strict=True) if mine != other]

@@ -1,0 +1,247 @@
+"""Decide when tombstones can be collected: when every replica has them.
+
+A node works in **rounds** of two phases. In the first, it compares itself with every replica of its slots,
+and so gets everything that they had when the phase began. In the second, it does that again, and they get
+everything that it had. A write that was then older than `grace_s` is now on all replicas, and no clock gives
+such old timestamps any more. That time is the **cutoff** of the slots (`storage/tombstones.py`). It is sent
+to all replicas, and each removes its tombstones up to it.
+
+If a replica is down, has lost its connection, or has missed more than its hints contain, its slots leave the
+round. So no tombstone is collected while a replica could still bring back the deleted value. The round ends
+after the remaining hints were delivered. A node that may not know its replicas yet begins no round.
+
+Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.data.stamp import cutoff_at, pack, unpack
+from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.calls import RaiseCutoff
+from trio_dynomite.storage.tombstones import Page, has_garbage, purge, raise_cutoff, slots_with_garbage
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.repair.comparison import Comparison
+
+_RECORDS_A_TICK, _CELLS_A_TICK = 20_000, 10_000
+"""The most records and elements that are checked in one turn."""
+_SPACING, _PAUSE = 0.5, 0.25
+"""Parts of `grace_s`: how much a slot's cutoff rises at least, and the time between two rounds."""
+
+
+@define(eq=False)
+class Participant:
+    """A replica in a round."""
+
+    peer: Peer
+    link: Link
+    slots: set[int]
+    lost: tuple[int, int]
+    """The number of its dropped and expired hints when the round began."""
+    is_done: bool = False
+    """Whether it was compared in this phase."""
+
+    @property
+    def is_whole(self) -> bool:
+        """Whether it has everything that was sent since the round began, or will get it."""
+        hints = self.peer.hints
+        is_same = self.peer.link is self.link and self.peer.is_serving and self.peer.has_same_ring
+        return is_same and (hints.refused, hints.expired) == self.lost
+
+    @property
+    def is_flushed(self) -> bool:
+        """Whether all hints for this replica were delivered."""
+        return not self.peer.hints and not self.peer.is_delivering
+
+
+@define(eq=False)
+class Round:
+    """A round under way."""
+
+    cutoff: int
+    slots: set[int]
+    participants: dict[str, Participant]
+    began_s: float
+    """When the phase began."""
+    phase: int = 1
+
+    def drop_broken(self) -> None:
+        """Remove replicas that may have missed writes, with their slots."""
+        for name, participant in list(self.participants.items()):
+            if not participant.is_whole:
+                del self.participants[name]
+                self.slots -= participant.slots
+
+    def compared(self, comparison: Comparison) -> None:
+        """Note a completed comparison."""
+        participant = self.participants.get(comparison.peer.name)
+        if (
+            participant is not None
+            and comparison.link is participant.link
+            and comparison.began_s >= self.began_s
+        ):
+            participant.is_done = True
+
+    def go_on(self, now_s: float, least_s: float) -> bool:
+        """Begin the next phase if this one is complete. Return whether the round is over."""
+        participants = self.participants.values()
+        if self.phase < 3:
+            if all(participant.is_done for participant in participants):
+                self.phase, self.began_s = self.phase + 1, now_s
+                for participant in participants:
+                    participant.is_done = False
+            return False
+        return now_s - self.began_s >= least_s and all(participant.is_flushed for participant in participants)
+
+
+@define(eq=False)
+class TombstoneCollection:
+    """The rounds of one node, and the tombstones that it removes."""
+
+    roster: Roster
+    grace_s: float = 0.0
+    """How long tombstones are kept at least; 0: forever."""
+    round: Round | None = None
+    rounds: int = 0
+    """Number of completed rounds."""
+    collected: int = 0
+    """Number of records and elements that were removed."""
+    held_by: list[str] = field(factory=list)
+    """Replicas that are down, and therefore prevent a collection."""
+    _next_s: float = 0.0
+    _slots: deque[tuple[int, int]] = field(factory=deque)
+    """Slots whose cutoffs will be raised, and the new cutoffs."""
+    _opening: list[tuple[int, int]] = field(factory=list)
+    """Those of them that are being processed."""
+    _pages: deque[Page] = field(factory=deque)
+    """Large collections that are processed step by step."""
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.broadcasts.listen(RaiseCutoff, self._on_cutoff)
+
+    @property
+    def pause_s(self) -> float:
+        """Time between two rounds; 0: there are none."""
+        return self.grace_s * _PAUSE
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether tombstones are being removed, so that this node differs from replicas that have
+        finished."""
+        return bool(self._slots or self._opening or self._pages)
+
+    def tick(self) -> None:
+        """Do the next step."""
+        self._work()
+        now_s = self.roster.turn.mono_s
+        if self.round is None:
+            is_calm = self.roster.own.state is NodeState.NORMAL and not self.roster.coordinator.is_changing
+            if self.grace_s and now_s >= self._next_s and is_calm and not self.roster.members.may_lack_others:
+                self._next_s = now_s + self.pause_s
+                self.round = self._begin()
+            return
+        self.round.drop_broken()
+        if not self.round.slots:
+            self.round = None
+        elif self.round.go_on(now_s, self.roster.settings.down_after_s):
+            self._end(self.round)
+
+    def compared(self, comparison: Comparison) -> None:
+        """Note a comparison that was completed, with all differences exchanged."""
+        if self.round is not None:
+            self.round.compared(comparison)
+
+    def _begin(self) -> Round | None:
+        roster, store = self.roster, self.roster.store
+        shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
+        others = [peer.name for peer, slots in shared.items() if slots]
+        slowest_ms = roster.clocks.slowest_ms(others, roster.turn.now_ms, roster.turn.mono_s)
+        cutoff = cutoff_at(slowest_ms - int(self.grace_s * 1000))
+        worth = cutoff - cutoff_at(int(self.grace_s * _SPACING * 1000))
+        garbage = {slot for slot in slots_with_garbage(store) if store.cutoffs[slot] < worth}
+        participants: dict[str, Participant] = {}
+        absent: list[str] = []
+        for peer, slots in shared.items():
+            common = garbage.intersection(slots)
+            if common and peer.is_serving and peer.has_same_ring and peer.link is not None:
+                lost = (peer.hints.refused, peer.hints.expired)
+                participants[peer.name] = Participant(peer, peer.link, common, lost)
+            elif common:
+                absent.append(peer.name)
+                garbage -= common
+        self._log_held(absent)
+        return Round(cutoff, garbage, participants, roster.turn.mono_s) if garbage else None
+
+    def _log_held(self, absent: list[str]) -> None:
+        """Log which replicas prevent a collection, since it may last forever."""
+        if absent != self.held_by:
+            self.held_by = absent
+            if absent:
+                self.roster.log(
+                    "collection.held", by=",".join(absent), why="they are down, and may have missed deletions"
+                )
+
+    def _end(self, ended: Round) -> None:
+        """Send the cutoff to the replicas, and apply it here."""
+        self.round = None
+        self.rounds += 1
+        for participant in ended.participants.values():
+            call = RaiseCutoff(pack(ended.cutoff), sorted(ended.slots & participant.slots))
+            self.roster.broadcasts.send(participant.peer, call)
+        self._slots.extend([(slot, ended.cutoff) for slot in sorted(ended.slots)])
+
+    def _on_cutoff(self, call: RaiseCutoff) -> bool:
+        """Apply the cutoff that a peer has found for some slots.
+
+        It comes on the connection on which the peer compared itself with this run of the node, so it is valid
+        for it."""
+        cutoff = unpack(call.cutoff)
+        self.roster.keyspace.clock.hear(cutoff)
+        self._slots.extend([(slot, cutoff) for slot in call.slots])
+        return True
+
+    def adopt(self, slot: int, cutoff: int) -> None:
+        """Apply the cutoff of a replica whose records of the slot were all read."""
+        store = self.roster.store
+        if cutoff > store.cutoffs[slot]:
+            self.roster.keyspace.clock.hear(cutoff)
+            gone, pages = raise_cutoff(store, slot, cutoff)
+            self.collected += gone
+            self._pages.extend(pages)
+
+    def _work(self) -> None:
+        if not self._opening and self._slots:
+            self._opening = self._next_slots()
+            slots = [slot for slot, _ in self._opening if has_garbage(self.roster.store, slot)]
+            if self.roster.store.when_open(slots, self._adopt_all):
+                self._adopt_all()
+        if self._pages and self.roster.store.when_here([self._pages[0].key], lambda: None):
+            page = self._pages.popleft()
+            gone, rest = purge(self.roster.store, page, _CELLS_A_TICK)
+            self.collected += gone
+            if rest is not None:
+                self._pages.appendleft(rest)
+
+    def _next_slots(self) -> list[tuple[int, int]]:
+        """Return the slots for one turn."""
+        found: list[tuple[int, int]] = []
+        looked, records = 0, self.roster.store.records
+        most = self.roster.store.slots_at_once(len(self._slots))
+        while self._slots and looked < _RECORDS_A_TICK and len(found) < most:
+            slot, cutoff = self._slots.popleft()
+            looked += len(records[slot]) + 1
+            found.append((slot, cutoff))
+        return found
+
+    def _adopt_all(self) -> None:
+        opened, self._opening = self._opening, []
+        for slot, cutoff in opened:
+            self.adopt(slot, cutoff)

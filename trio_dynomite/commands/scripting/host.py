@@ -1,0 +1,260 @@
+"""Run scripts and functions: EVAL, EVALSHA and FCALL, each as one atomic step.
+
+The handlers of these commands call the host through the keyspace (`ks.scripts`). A script runs other
+commands' handlers on the same keyspace, so its writes get timestamps and are replicated like a client's.
+"""
+
+from collections.abc import Callable, Collection, Iterable, Mapping
+from typing import Protocol
+
+from attrs import define, field
+
+from trio_dynomite.commands.keyspace import Keyspace
+from trio_dynomite.commands.numeric import integer_argument, parse_int64
+from trio_dynomite.commands.scripting.calls import Calls
+from trio_dynomite.commands.scripting.libraries import Libraries
+from trio_dynomite.commands.scripting.machine import Machine
+from trio_dynomite.commands.scripting.scripts import NO_SCRIPT, Scripts
+from trio_dynomite.commands.scripting.shared import FLUSH, LIBRARY, RECENT, SCRIPT, Change, Shared
+from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import error
+
+VERSIONS: Mapping[str, str | int] = {
+    "REDIS_VERSION": "7.2.4",
+    "REDIS_VERSION_NUM": 0x070204,
+    "VALKEY_VERSION": "9.1.0",
+    "VALKEY_VERSION_NUM": 0x090100,
+    "SERVER_NAME": "trio-dynomite",
+}
+"""The server versions that scripts see, according to the supported commands."""
+
+_TOO_MANY_KEYS = "ERR Number of keys can't be greater than number of args"
+_NEGATIVE_KEYS = "ERR Number of keys can't be negative"
+_NO_CLUSTER = "ERR Can not run script on cluster, 'no-cluster' flag is set."
+_WRITING_SCRIPT = "ERR Can not execute a script with write flag using *_ro command."
+_NO_FUNCTION = "ERR Function not found"
+_BAD_KEY_COUNT = "ERR Bad number of keys provided"
+_NO_ROOM = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
+_SHA_SIZE = 40
+
+
+_SOURCE_BYTES = 1000
+"""The approximate memory of a script or library besides its source."""
+
+
+_STOPPED = b"-ERR Script ran for too long"
+_EXTRA_FACTOR = 10
+"""A script whose writes cannot be undone may run this many times longer."""
+
+
+def _nothing(*_: object) -> None:
+    """Ignore the arguments."""
+
+
+class Undo(Protocol):
+    """Undoes the writes of a script (`storage/undo.py`)."""
+
+    is_possible: bool
+
+    def keep(self, keys: Iterable[bytes]) -> None:
+        """Save the records of these keys, which will be written next."""
+
+    def roll_back(self) -> None:
+        """Undo all writes."""
+
+
+class NoUndo:
+    """Keeps the writes of a stopped script."""
+
+    is_possible = True
+
+    def keep(self, keys: Iterable[bytes]) -> None:
+        """Do nothing."""
+
+    def roll_back(self) -> None:
+        """Do nothing."""
+
+
+@define(kw_only=True)
+class ScriptHost:
+    """Runs the scripts and functions of one node."""
+
+    calls: Calls
+    clock: Callable[[], float]
+    """Returns seconds since any moment, to measure how long scripts run."""
+    memory_max: int = 256 << 20
+    """The maximum memory of all scripts, and of all functions, in bytes."""
+    sources_max: int = 64 << 20
+    """The maximum size of all sources that stay until a flush. Beyond it, loading fails."""
+    time_max_s: float = 5.0
+    """A script is stopped after this many seconds."""
+    seed: int = 0
+    """The seed of math.random."""
+    in_cluster: bool = True
+    """Whether scripts with the flag no-cluster are refused."""
+    log: Callable[[int, bytes], None] = _nothing
+    """Receives the messages of redis.log: the level, 0 (debug) to 3 (warning), and the text."""
+    is_full: Callable[[], bool] = lambda: False
+    """Whether this node exceeds `maxmemory` and cannot evict anything."""
+    allows_oom: bool = False
+    """Whether the running script may still use more memory."""
+    on_new_script: Callable[[Change], None] = _nothing
+    """Called with scripts that EVAL added."""
+    begin_undo: Callable[[], Undo] = NoUndo
+    """Called before a script runs; returns what can undo its writes."""
+    shared: Shared = field(init=False, factory=Shared)
+    scripts: Scripts = field(init=False)
+    libraries: Libraries = field(init=False)
+    _undo: Undo = field(init=False, factory=NoUndo)
+    _extra_s: float = field(init=False, default=0.0)
+    """Time that does not count for the running script."""
+
+    def __attrs_post_init__(self) -> None:
+        self.scripts = Scripts(lambda: self._machine(is_eval=True))
+        self.libraries = Libraries(lambda: self._machine(is_eval=False))
+
+    def eval(self, ks: Keyspace, args: list[bytes], *, readonly: bool = False) -> bytes:
+        """Run EVAL script numkeys [key ...] [arg ...]."""
+        count = _key_count(args)
+        script, is_new = self.scripts.of_source(args[1])
+        if is_new:
+            self.on_new_script([(RECENT + script.sha, script.source)])
+        return self._run(self.scripts.machine, script.sha, script.flags, ks, args, count, readonly)
+
+    def evalsha(self, ks: Keyspace, args: list[bytes], *, readonly: bool = False) -> bytes:
+        """Run EVALSHA sha1 numkeys [key ...] [arg ...]."""
+        if len(args[1]) != _SHA_SIZE:
+            raise CommandError(NO_SCRIPT)
+        count = _key_count(args)
+        script = self.scripts.of_sha(args[1])
+        return self._run(self.scripts.machine, script.sha, script.flags, ks, args, count, readonly)
+
+    def fcall(self, ks: Keyspace, args: list[bytes], *, readonly: bool = False) -> bytes:
+        """Run FCALL function numkeys [key ...] [arg ...]."""
+        function = self.libraries.function(args[1])
+        if function is None:
+            raise CommandError(_NO_FUNCTION)
+        if parse_int64(args[2]) is None:
+            raise CommandError(_BAD_KEY_COUNT)
+        count = _key_count(args)
+        return self._run(self.libraries.machine, function.key, function.flags, ks, args, count, readonly)
+
+    def refuse_too_many(self, new: Iterable[bytes], *, without: Collection[bytes] = ()) -> None:
+        """Raise CommandError if new sources would exceed the maximum size, `without` some libraries."""
+        libraries = self.libraries.by_name
+        kept = [library.code for name, library in libraries.items() if name not in without]
+        sources = [*self.scripts.loaded(), *kept, *new]
+        if sum(map(len, sources)) + _SOURCE_BYTES * len(sources) > self.sources_max:
+            raise CommandError("ERR too many scripts and functions are kept: limits.scripts")
+
+    def learn(self, changes: Change, stamp: int) -> None:
+        """Apply a change made at `stamp`, here or on another node. Repeating it, or applying it late, has no
+        effect."""
+        self._apply(self.shared.learn(changes, stamp))
+        for name, value in changes:
+            self._recall(name, stamp, value)
+
+    def merge(self, entries: Mapping[bytes, tuple[int, bytes | None]]) -> None:
+        """Merge the entries of another node (its `shared.entries`)."""
+        self._apply(self.shared.merge(entries))
+        for name, (stamp, value) in entries.items():
+            self._recall(name, stamp, value)
+
+    def _recall(self, name: bytes, stamp: int, value: bytes | None) -> None:
+        """Add a script that another node ran, if `name` is one's."""
+        if name.startswith(RECENT) and value is not None and not self.shared.is_flushed(SCRIPT, stamp):
+            self.scripts.recall(name.removeprefix(RECENT), value)
+
+    def _apply(self, changed: Iterable[bytes]) -> None:
+        for name in changed:
+            stamp, value = self.shared.entries.get(name, (0, None))
+            if name.startswith(SCRIPT):
+                self.scripts.learn(name.removeprefix(SCRIPT), value)
+            elif name.startswith(LIBRARY):
+                self.libraries.learn(name.removeprefix(LIBRARY), value, stamp)
+            elif name == FLUSH + SCRIPT:
+                self._flush_scripts()
+            elif name == FLUSH + LIBRARY:
+                self._flush_libraries()
+
+    def _flush_scripts(self) -> None:
+        self.scripts.flush()
+        self._apply([name for name in self.shared.entries if name.startswith(SCRIPT)])
+
+    def _flush_libraries(self) -> None:
+        self.libraries.flush()
+        self._apply([name for name in self.shared.entries if name.startswith(LIBRARY)])
+
+    def _machine(self, *, is_eval: bool) -> Machine:
+        return Machine(
+            is_eval=is_eval,
+            memory_max=self.memory_max,
+            clock=lambda: self.clock() - self._extra_s,
+            log=self.log,
+            versions=dict(VERSIONS),
+            seed=self.seed,
+            may_run=self._may_run,
+        )
+
+    def _may_run(self, args: list[bytes]) -> bool | None:
+        """Return the result of redis.acl_check_cmd; None for an unknown command."""
+        try:
+            self.calls.lookup(args)
+        except CommandError:
+            return None
+        return self.calls.may_run(args) is None
+
+    def _run(
+        self,
+        machine: Machine,
+        name: bytes,
+        flags: frozenset[str] | None,
+        ks: Keyspace,
+        args: list[bytes],
+        count: int,
+        readonly: bool,
+    ) -> bytes:
+        if flags is not None:
+            self._check_flags(flags, readonly)
+            readonly = readonly or "no-writes" in flags
+        run = self.calls.run
+
+        def call(command: list[bytes], resp: int) -> bytes:
+            return run(ks, command, resp, readonly=readonly)
+
+        self.allows_oom = flags is not None
+        self._undo = undo = self.begin_undo()
+        try:
+            with self.calls.within(self.calls.database):
+                reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
+        finally:
+            self._extra_s = 0.0
+        if not (reply.startswith(_STOPPED) and machine.was_stopped):
+            return reply
+        if undo.is_possible:
+            undo.roll_back()
+            return reply
+        return error(f"{reply[1:-2].decode('utf-8', 'replace')} What it had written before that stays.")
+
+    def will_write(self, keys: Iterable[bytes]) -> None:
+        """Called before the running script writes these keys."""
+        self._undo.keep(keys)
+        if not self._undo.is_possible:
+            self._extra_s = (_EXTRA_FACTOR - 1) * self.time_max_s
+
+    def _check_flags(self, flags: frozenset[str], readonly: bool) -> None:
+        if self.in_cluster and "no-cluster" in flags:
+            raise CommandError(_NO_CLUSTER)
+        if readonly and "no-writes" not in flags:
+            raise CommandError(_WRITING_SCRIPT)
+        if self.is_full() and not flags & {"allow-oom", "no-writes"}:
+            raise CommandError(_NO_ROOM)
+
+
+def _key_count(args: list[bytes]) -> int:
+    count = integer_argument(args[2])
+    if count > len(args) - 3:
+        raise CommandError(_TOO_MANY_KEYS)
+    if count < 0:
+        raise CommandError(_NEGATIVE_KEYS)
+    return count

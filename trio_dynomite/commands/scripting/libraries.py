@@ -1,0 +1,167 @@
+"""The libraries of functions on a node (https://valkey.io/topics/functions-intro/).
+
+The node that loads a library checks it. Then every node receives it and runs its code once. If two nodes
+concurrently load libraries that share a function name, the function of the later library is used.
+"""
+
+from collections.abc import Callable
+
+from attrs import define, evolve, field, frozen
+
+from trio_dynomite.commands.scripting.machine import Machine, ScriptError
+from trio_dynomite.commands.scripting.shebang import FLAGS, is_name, library_name
+from trio_dynomite.errors import CommandError
+
+LOAD_S = 0.5
+"""The time that the code of a library has to register its functions."""
+_PLACE = b"@user_function"
+
+
+@frozen
+class Function:
+    """A function of a library."""
+
+    name: bytes
+    library: bytes
+    flags: frozenset[str]
+    description: bytes | None
+    number: int
+    """The index among the functions of the library."""
+
+    @property
+    def key(self) -> bytes:
+        """The name of the function in the machine."""
+        return self.library + b"/" + self.name
+
+
+@frozen
+class Library:
+    """A library with its functions, in the order of registration."""
+
+    name: bytes
+    code: bytes
+    functions: tuple[Function, ...]
+    stamp: int = 0
+    """When it was loaded. If two libraries share a function name, the newer one provides it."""
+
+
+@define
+class Libraries:
+    """The libraries of one node."""
+
+    make_machine: Callable[[], Machine]
+    by_name: dict[bytes, Library] = field(factory=dict)
+    """In the order in which they were added."""
+    _functions: dict[bytes, Function] = field(init=False, factory=dict)
+    """By name in lower case."""
+    _machine: Machine | None = field(init=False, default=None)
+
+    @property
+    def machine(self) -> Machine:
+        """Return the machine that runs the functions."""
+        if self._machine is None:
+            self._machine = self.make_machine()
+        return self._machine
+
+    @property
+    def memory_used(self) -> int:
+        """Return the memory of its Lua state; 0 without one."""
+        return 0 if self._machine is None else self._machine.memory_used
+
+    @property
+    def function_count(self) -> int:
+        """Return the number of functions in all libraries."""
+        return len(self._functions)
+
+    def function(self, name: bytes) -> Function | None:
+        """Return the function with this name, in any case, or None."""
+        return self._functions.get(name) or self._functions.get(name.lower())
+
+    def check(self, code: bytes, *, replace: bool, among: dict[bytes, Library] | None = None) -> Library:
+        """Return the library with this `code`, if it may be loaded beside those `among` (by default, all).
+
+        Raises:
+            CommandError: it may not be loaded.
+        """
+        name, lua = library_name(code)
+        others = dict(self.by_name if among is None else among)
+        if name in others and not replace:
+            raise CommandError(f"ERR Library '{name.decode()}' already exists")
+        others.pop(name, None)
+        library = self._load(name, code, lua)
+        refuse_same_functions([library], others)
+        return library
+
+    def learn(self, name: bytes, code: bytes | None, stamp: int) -> None:
+        """Add a library, or remove it (None). A library that fails to load here has no functions."""
+        if name in self.by_name:
+            self._drop(self.by_name.pop(name))
+        if code is None:
+            return
+        try:
+            library = evolve(self._load(name, code, library_name(code)[1]), stamp=stamp)
+        except CommandError:
+            library = Library(name, code, (), stamp)
+        self.by_name[name] = library
+        for function in library.functions:
+            self.machine.keep_function(function.number, function.key)
+        self._index()
+
+    def flush(self) -> None:
+        """Remove all libraries, and start with a new machine."""
+        self.by_name.clear()
+        self._functions.clear()
+        if self._machine is not None:
+            self._machine.close()
+            self._machine = None
+
+    def _load(self, name: bytes, code: bytes, lua: bytes) -> Library:
+        try:
+            entries = self.machine.load(lua, _PLACE, LOAD_S)
+        except ScriptError as error:
+            raise CommandError(f"ERR {error}") from None
+        functions: dict[bytes, Function] = {}
+        for number, (function_name, flags, description) in enumerate(entries):
+            _check_function(function_name, functions)
+            functions[function_name] = Function(
+                function_name, name, frozenset(flags.decode().split()), description, number
+            )
+        if not functions:
+            raise CommandError("ERR No functions registered")
+        return Library(name, code, tuple(functions.values()))
+
+    def _drop(self, library: Library) -> None:
+        for function in library.functions:
+            self.machine.forget(function.key)
+        self._index()
+
+    def _index(self) -> None:
+        self._functions = {}
+        for library in sorted(self.by_name.values(), key=lambda library: (library.stamp, library.name)):
+            # If functions of one library differ only in case, the first is called, as in Valkey.
+            for function in reversed(library.functions):
+                self._functions[function.name.lower()] = function
+
+
+def refuse_same_functions(libraries: list[Library], others: dict[bytes, Library]) -> None:
+    """Raise CommandError if `libraries` and `others` share a function name."""
+    taken = {function.name.lower() for library in others.values() for function in library.functions}
+    for library in libraries:
+        for function in library.functions:
+            if function.name.lower() in taken:
+                raise CommandError(f"ERR Function {function.name.decode()} already exists")
+
+
+def flags_in_order(function: Function) -> list[str]:
+    """Return the flags of a function in the order of FUNCTION LIST."""
+    return [flag for flag in FLAGS if flag in function.flags]
+
+
+def _check_function(name: bytes, known: dict[bytes, Function]) -> None:
+    if not is_name(name):
+        raise CommandError(
+            "ERR Function names can only contain letters, numbers, or underscores(_)"
+            " and must be at least one character long"
+        )
+    if name in known:
+        raise CommandError("ERR Function already exists in the library")

@@ -1,0 +1,228 @@
+"""A channel: one socket with buffered output and back-pressure.
+
+A handler's writes are collected and sent with one system call at the end of the turn. If too much output is
+unsent, the channel stops reading. So a client that sends requests but does not read replies delays only
+itself.
+"""
+
+from __future__ import annotations
+
+import socket
+import struct
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+from attrs import define, field
+
+from trio_dynomite.network.hub import poller
+from trio_dynomite.protocol.pipe import Handler
+
+if TYPE_CHECKING:
+    from trio_dynomite.network.hub.hub import Hub
+
+_READ_BYTES = 1 << 16
+_JOIN_BYTES = 1 << 20
+_JOIN_PARTS = 64
+_BROKEN = poller.ERR | poller.HUP
+_READING = (True, False)
+"""Wait for input only."""
+_NO_LINGER = struct.pack("ii", 1, 0)
+_buffer = bytearray(_READ_BYTES)
+_view = memoryview(_buffer)
+
+
+class Client(Protocol):
+    """A client as the native core knows it."""
+
+    def has_work(self) -> bool:
+        """Whether the core has requests or replies of it."""
+
+    def keep(self, data: bytes) -> None:
+        """Keep bytes behind those. Reading is resumed when the core is done."""
+
+
+@define
+class Traffic:
+    """Counts the bytes of several channels."""
+
+    received: int = 0
+    sent: int = 0
+
+
+@define(eq=False)
+class Channel:
+    """A non-blocking socket in the hub's set."""
+
+    hub: Hub
+    sock: socket.socket
+    handler: Handler = field(init=False)
+    fd: int = field(init=False)
+    output_max: int = 64 << 20
+    """With more unsent bytes, the channel stops reading."""
+    traffic: Traffic = field(factory=Traffic, kw_only=True)
+    """Counts its bytes."""
+    _out: list[bytes] = field(factory=list)
+    _pending: bytes | memoryview | None = None
+    """The rest of a partly sent piece."""
+    _waiting: int = 0
+    """Bytes in `_out`."""
+    _held: bool = False
+    _is_touched: bool = False
+    """It is in the hub's list of channels with output."""
+    _is_full: bool = False
+    """More than `output_max` was unsent. `drained` is called when half of that is left."""
+    _watched: tuple[bool, bool] = _READING
+    room_made: int = 0
+    """See `PeerPipe`."""
+    client: Client | None = None
+    """The client for the native core, if that may serve it."""
+    is_closed: bool = False
+    _closing: bool = False
+
+    def __attrs_post_init__(self) -> None:
+        self.sock.setblocking(False)
+        self.fd = self.sock.fileno()
+
+    def open(self, handler: Handler) -> None:
+        """Start reading; `handler` gets the bytes."""
+        self.handler = handler
+        self.hub.add(self)
+
+    def on_ready(self, event: int) -> None:
+        """Handle a readable, writable or broken socket."""
+        if event & poller.OUT:
+            self.room_made += 1
+            self.flush()
+        if event & ~poller.OUT and not self.is_closed:
+            if self._watched[0] and not self._held:
+                self._read()
+            elif event & _BROKEN:
+                self.close("connection lost")
+
+    def _read(self) -> None:
+        if self.client is not None and self.waits_for_core():
+            return
+        try:
+            size = self.sock.recv_into(_buffer)
+        except BlockingIOError:
+            return
+        except OSError as error:
+            self.close(error.strerror or "connection lost")
+            return
+        if size:
+            self.traffic.received += size
+            self.handler.received(bytes(_view[:size]))
+        else:
+            self.close("closed by the other side")
+
+    def waits_for_core(self) -> bool:
+        """Pause reading if the native core has work of this client, which the connection's end would drop."""
+        if self.client is None or not self.client.has_work():
+            return False
+        self.client.keep(b"")
+        self.hold(True)
+        return True
+
+    def write(self, data: bytes) -> None:
+        """Send `data` when the turn ends."""
+        if not self._is_touched:
+            self._is_touched = True
+            self.hub.touched.append(self)
+        self._out.append(data)
+        self._waiting += len(data)
+
+    def flush(self) -> None:
+        """Send as much as the socket accepts."""
+        self._is_touched = False
+        if self.is_closed:
+            return
+        try:
+            self._send()
+            if self._pending is None and self._watched is _READING and not self._closing:
+                return
+        except BlockingIOError:
+            pass
+        except OSError as error:
+            self.close(error.strerror or "connection lost")
+            return
+        if self._closing and not self.unsent:
+            self._leave()
+        else:
+            self._watch()
+
+    def _send(self) -> None:
+        while self._pending is not None or self._out:
+            data = self._pending
+            if data is None:
+                out = self._out
+                if self._waiting > _JOIN_BYTES:
+                    # In pieces, with long parts by themselves: joining everything would double the memory.
+                    long_at = (at for at, part in enumerate(out[:_JOIN_PARTS]) if len(part) > _JOIN_BYTES)
+                    count = next(long_at, _JOIN_PARTS) or 1
+                    self._pending = data = b"".join(out[:count])
+                    del out[:count]
+                    self._waiting -= len(data)
+                else:
+                    self._pending = data = out[0] if len(out) == 1 else b"".join(out)
+                    out.clear()
+                    self._waiting = 0
+            sent = self.sock.send(data)
+            self.traffic.sent += sent
+            self._pending = memoryview(data)[sent:] if sent < len(data) else None
+
+    def _watch(self) -> None:
+        unsent = self.unsent
+        wanted = (not self._held and unsent <= self.output_max, self._pending is not None)
+        if wanted != self._watched:
+            self._watched = _READING if wanted == _READING else wanted
+            self.hub.watch(self, read=wanted[0], write=wanted[1])
+        if unsent > self.output_max:
+            self._is_full = True
+        elif self._is_full and unsent <= self.output_max // 2:
+            self._is_full = False
+            self.handler.drained()
+
+    def hold(self, held: bool) -> None:
+        """Pause or resume reading."""
+        self._held = held
+        if not self.is_closed:
+            self._watch()
+
+    @property
+    def unsent(self) -> int:
+        """Bytes of unsent output."""
+        return self._waiting + (0 if self._pending is None else len(self._pending))
+
+    def close_when_sent(self) -> None:
+        """Stop reading, and close the socket when all output has been sent."""
+        self._closing = True
+        self._held = True
+        if not self.unsent:
+            self._leave()
+
+    def _leave(self) -> None:
+        """Close the socket so that the last bytes arrive."""
+        if not self.is_closed:
+            self._let_go("closed here", self.hub.lingering.take)
+
+    def abort(self, reason: str) -> None:
+        """Close the socket with a reset."""
+        if not self.is_closed:
+            self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, _NO_LINGER)
+            self.close(reason)
+
+    def close(self, reason: str = "closed here") -> None:
+        """Close the socket now."""
+        if not self.is_closed:
+            self._let_go(reason, socket.socket.close)
+
+    def _let_go(self, reason: str, end: Callable[[socket.socket], None]) -> None:
+        self.is_closed = True
+        self.hub.remove(self)
+        end(self.sock)
+        self._out.clear()
+        self._pending = None
+        handler = self.handler
+        # Breaks the reference cycle, so no garbage collection is needed.
+        del self.handler
+        handler.closed(reason)

@@ -1,0 +1,76 @@
+"""A channel whose output waits until the storage has confirmed the turn's writes."""
+
+from __future__ import annotations
+
+from collections import deque
+
+from attrs import define, field
+
+from trio_dynomite.network.hub.channel import Channel
+from trio_dynomite.storage.gate import Gate
+
+
+@define(eq=False)
+class GatedChannel(Channel):
+    """Holds back output behind the gate (`storage/gate.py`)."""
+
+    gate: Gate = field(kw_only=True)
+    _staged: list[bytes] = field(factory=list)
+    """This turn's output."""
+    _kept: deque[tuple[int, list[bytes]]] = field(factory=deque)
+    """(commit, output that may be sent after it is confirmed)."""
+    _kept_bytes: int = 0
+    """Bytes in both."""
+
+    def write(self, data: bytes) -> None:
+        """Send `data` when the turn has ended and its commits are confirmed."""
+        if not self._is_touched:
+            self._is_touched = True
+            self.hub.touched.append(self)
+        self._staged.append(data)
+        self._kept_bytes += len(data)
+
+    def flush(self) -> None:
+        """Send as much as the gate allows and the socket accepts."""
+        if self._staged:
+            staged, self._staged = self._staged, []
+            if self._kept or self.gate.is_shut:
+                if not self._kept:
+                    self.gate.held.append(self)
+                self._kept.append((self.gate.made, staged))
+            else:
+                self._let_out(staged)
+        super().flush()
+
+    def release(self, safe: int) -> None:
+        """Send output that waited for commits up to `safe`."""
+        while self._kept and self._kept[0][0] <= safe:
+            self._let_out(self._kept.popleft()[1])
+        if self._kept:
+            self.gate.held.append(self)
+        is_touched = self._is_touched
+        super().flush()
+        self._is_touched = is_touched
+
+    def refuse(self, number: int) -> None:
+        """Close the channel if its output depends on the failed commit `number`."""
+        if self._kept and self._kept[-1][0] >= number:
+            self.close("the write that its reply depends on could not be stored")
+
+    def _let_out(self, parts: list[bytes]) -> None:
+        size = sum(map(len, parts))
+        self._out += parts
+        self._waiting += size
+        self._kept_bytes -= size
+
+    @property
+    def unsent(self) -> int:
+        """Bytes of unsent output."""
+        return self._kept_bytes + super().unsent
+
+    def close(self, reason: str = "closed here") -> None:
+        """Close the socket now, and drop held back output."""
+        self._staged.clear()
+        self._kept.clear()
+        self._kept_bytes = 0
+        super().close(reason)

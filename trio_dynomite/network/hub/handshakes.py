@@ -1,0 +1,246 @@
+"""TLS handshakes of accepted connections.
+
+A handshake takes OpenSSL almost a millisecond, so it runs in a thread and requests do not wait for it. The
+thread and the hub wake only for complete records, so thousands of clients that send a byte per second cost
+little. A connection gets its session after the handshake. Slow handshakes are dropped to make room.
+"""
+
+from __future__ import annotations
+
+import socket
+import ssl
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from functools import partial
+from typing import TYPE_CHECKING
+
+import trio
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.pending import PendingConnections
+from trio_dynomite.network.hub.tls import FAILED, TlsPipe, reason_of
+
+if TYPE_CHECKING:
+    from trio_dynomite.network.hub.channel import Channel
+    from trio_dynomite.network.hub.hub import Hub
+
+WAITING_MAX = 512
+"""The most unfinished handshakes. A new one replaces another (`peers/pending.py`)."""
+PATIENCE_S = 10.0
+"""How long a whole handshake may take."""
+_EARLY_MAX = 1 << 17
+"""Bytes that are kept until there is a whole record, or while the thread is busy."""
+_TOGETHER = 8
+"""Handshakes that the thread continues in one batch."""
+_HEAD = 5
+HANDSHAKE = 22
+"""The first byte of a handshake."""
+
+Serve = Callable[[TlsPipe], None]
+"""Called with a secure connection, to open its handler."""
+
+
+@define(eq=False)
+class Handshake:
+    """The handler of a connection during its handshake."""
+
+    handshakes: Handshakes
+    channel: Channel
+    caller: str
+    """The address that it comes from, without the port."""
+    context: ssl.SSLContext
+    serve: Serve
+    on_failed: Callable[[str], None]
+    refusal: bytes
+    tls: ssl.SSLObject | None = None
+    """Made after the first record, because that takes longer than accepting the connection."""
+    incoming: ssl.MemoryBIO = field(init=False)
+    outgoing: ssl.MemoryBIO = field(init=False)
+    has_begun: bool = False
+    """A complete record has arrived."""
+    is_queued: bool = False
+    """The handshake waits for the thread, or runs there."""
+    is_in_work: bool = False
+    """The handshake runs in the thread."""
+    outcome: str | None = None
+    """Why the handshake failed; empty if it succeeded; None if it continues."""
+    _early: bytearray = field(factory=bytearray)
+    _wakes_at: int = 1
+
+    def received(self, data: bytes) -> None:
+        """Buffer bytes of the handshake, or refuse a client that does not speak TLS."""
+        self._early += data
+        if not self.has_begun and self._early[0] != HANDSHAKE:
+            if self.refusal:
+                self.channel.write(self.refusal)
+            self.channel.close_when_sent()
+        elif len(self._early) > _EARLY_MAX:
+            self.channel.close("too much data during the TLS handshake")
+        else:
+            self.go_on()
+
+    def go_on(self) -> None:
+        """Pass the buffered bytes to the thread, once they contain a complete record."""
+        early = self._early
+        size = _HEAD if len(early) < _HEAD else _HEAD + (early[3] << 8 | early[4])
+        if self.is_queued:
+            return
+        if len(early) < size:
+            self._wake_at(size - len(early))
+            return
+        self._wake_at(1)
+        if not self.has_begun:
+            self.incoming, self.outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
+        self.has_begun = self.is_queued = True
+        self.incoming.write(self._early)
+        self._early.clear()
+        self.handshakes.add_work(self)
+
+    def _wake_at(self, count: int) -> None:
+        """Have the socket become readable only when `count` bytes have arrived, or at its end."""
+        if count != self._wakes_at:
+            self._wakes_at = count
+            with suppress(OSError):  # the next read reports a closed connection
+                self.channel.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, count)
+
+    def work(self) -> None:
+        """Continue the handshake. Called in the thread."""
+        try:
+            if self.tls is None:
+                self.tls = self.context.wrap_bio(self.incoming, self.outgoing, server_side=True)
+            self.tls.do_handshake()
+            self.outcome = ""
+        except ssl.SSLWantReadError:
+            self.outcome = None
+        except ssl.SSLError as error:
+            self.outcome = reason_of(error)
+
+    def worked(self) -> None:
+        """Send the thread's output, and serve or close a finished connection. Called in a turn."""
+        self.is_queued = self.is_in_work = False
+        if self.channel.is_closed:
+            return
+        if self.outgoing.pending:
+            self.channel.write(self.outgoing.read())
+        if self.outcome is None:
+            self.go_on()
+        elif self.outcome or self.tls is None:
+            self.handshakes.failed += 1
+            self.on_failed(FAILED + self.outcome)
+            self.channel.close_when_sent()  # after the alert
+        else:
+            self.handshakes.done += 1
+            self.handshakes.forget(self)
+            self._wake_at(1)
+            self.incoming.write(self._early)
+            pipe = TlsPipe(self.handshakes.hub, self.channel, self.tls, self.incoming, self.outgoing, True)
+            self.serve(pipe)
+
+    def drained(self) -> None:
+        """Do nothing: output is not limited here."""
+
+    def closed(self, reason: str) -> None:
+        """Forget the connection."""
+        self.handshakes.forget(self)
+
+
+@define(eq=False)
+class Handshakes:
+    """The unfinished handshakes of a node's clients, or of its peers."""
+
+    hub: Hub
+    done: int = 0
+    failed: int = 0
+    dropped: int = 0
+    """Connections that took too long, or made room for others."""
+    _waiting: PendingConnections[Handshake] = field(factory=PendingConnections)
+    _work: deque[Handshake] = field(factory=deque)
+    _wake: trio.Event = field(factory=trio.Event)
+
+    def __len__(self) -> int:
+        return len(self._waiting)
+
+    def begin(
+        self,
+        channel: Channel,
+        caller: str,
+        context: ssl.SSLContext,
+        serve: Serve,
+        on_failed: Callable[[str], None],
+        *,
+        refusal: bytes = b"",
+        early: bytes = b"",
+    ) -> None:
+        """Start the handshake of a connection from the address `caller`. Plain text gets `refusal`.
+
+        `on_failed` is called with the reason of a failure. `early` has the bytes that another handler of the
+        channel has already read."""
+        # Handshakes in the thread are about to finish, so they stay.
+        if (
+            len(self._waiting) >= WAITING_MAX
+            and (one := self._waiting.one_to_drop(lambda other: not other.is_in_work)) is not None
+        ):
+            self._drop(one, "too many unfinished TLS handshakes")
+        handshake = Handshake(self, channel, caller, context, serve, on_failed, refusal)
+        if not self._waiting:
+            self._wake.set()  # the task has to watch the time limit now
+        self._waiting.add(handshake, time.monotonic())
+        if early:
+            channel.handler = handshake
+            handshake.received(early)
+        else:
+            channel.open(handshake)
+
+    def add_work(self, handshake: Handshake) -> None:
+        """Queue a handshake for the thread."""
+        self._work.append(handshake)
+        self._wake.set()
+
+    def forget(self, handshake: Handshake) -> None:
+        """Remove a handshake that has finished or was closed."""
+        self._waiting.discard(handshake)
+
+    def _drop(self, handshake: Handshake, reason: str) -> None:
+        self.dropped += 1
+        handshake.channel.close(reason)
+
+    async def run(self) -> None:
+        """Run handshakes until cancelled."""
+        while True:
+            if not self._work:
+                with trio.move_on_after(1.0 if self._waiting else float("inf")):
+                    await self._wake.wait()
+                self._wake = trio.Event()
+            if batch := self._next():
+                await trio.to_thread.run_sync(_work_on, batch)
+            for handshake in batch:  # a turn for each: others are served in between
+                self.hub.turn(partial(self._worked, handshake))
+            self.hub.turn(self._drop_late)
+
+    def _next(self) -> list[Handshake]:
+        """Take the next batch of open connections from the queue."""
+        batch: list[Handshake] = []
+        while self._work and len(batch) < _TOGETHER:
+            handshake = self._work.popleft()
+            if not handshake.channel.is_closed:
+                handshake.is_in_work = True
+                batch.append(handshake)
+        return batch
+
+    def _worked(self, handshake: Handshake) -> None:
+        try:
+            handshake.worked()
+        except Exception as error:  # as in the hub: it costs one connection, and not the node
+            self.hub.on_error(error)
+            handshake.channel.close("internal error")
+
+    def _drop_late(self) -> None:
+        for late in self._waiting.added_before(time.monotonic() - PATIENCE_S):
+            self._drop(late, "the TLS handshake took too long")
+
+
+def _work_on(batch: list[Handshake]) -> None:
+    for handshake in batch:
+        handshake.work()

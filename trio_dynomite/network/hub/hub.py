@@ -1,0 +1,183 @@
+"""The hub: the event loop for all sockets of clients, peers and storage servers.
+
+One Trio task waits for one epoll set with all these sockets. When some are ready, it runs a **turn**: read
+each ready socket, call its handler, and then write each channel with new output once. Nothing in a turn
+awaits, so a turn is atomic and needs no locks and no new tasks. The hub moves bytes and does not interpret
+them.
+"""
+
+import time
+from collections.abc import Callable
+from typing import Protocol
+
+import trio
+from attrs import define, field
+
+from trio_dynomite.network.hub import poller
+from trio_dynomite.network.hub.lingering import LingeringClose
+
+
+class Ready(Protocol):
+    """A socket in the set."""
+
+    fd: int
+
+    def on_ready(self, event: int) -> None:
+        """Handle readiness; `event` is a mask of epoll's flags."""
+
+    def close(self, reason: str = "") -> None:
+        """Close the socket."""
+
+
+class Flushable(Protocol):
+    """A channel with unsent bytes."""
+
+    def flush(self) -> None:
+        """Send the bytes."""
+
+
+class Quick(Protocol):
+    """The loop around the native core, which serves simple requests before a turn begins."""
+
+    def wait(self, epoll: int, wait_ms: int, once: bool) -> list[tuple[int, int]] | None:
+        """Wait for sockets and serve some. Returns the others, or None if none was ready."""
+
+    def flush(self) -> None:
+        """Send the core's replies, or write them to their channels."""
+
+    def remove(self, fd: int) -> None:
+        """Stop serving a socket."""
+
+
+READ = poller.IN | poller.PEER_CLOSED
+WRITE = poller.OUT
+_STAY_S = 0.01
+_LINGER_S = 0.001
+
+
+@define(eq=False)
+class Hub:
+    """The readiness set and its turns."""
+
+    begin: Callable[[], None]
+    """Called when a turn begins, to read the clock."""
+    end: Callable[[], None]
+    """Called at the end of a turn, before channels are flushed, to send what the turn has collected."""
+    has_more: Callable[[], bool] = lambda: False
+    """Whether another turn must follow immediately, even if no socket is ready."""
+    on_error: Callable[[Exception], None] = lambda error: None
+    """Called with an exception from a handler. Its socket is closed, and the turn continues."""
+    quick: Quick | None = None
+    on_turn: Callable[[float], None] = lambda seconds: None
+    """Called with the duration of each turn in seconds, after its output was sent."""
+    after: Callable[[], None] = lambda: None
+    """Called after `on_turn`."""
+    on_wait: Callable[[], None] = lambda: None
+    """Called when there is no more work, before the hub waits."""
+    turns: int = 0
+    turn_ms_max: float = 0.0
+    """Milliseconds of the longest turn."""
+    _poller: poller.Poller = field(factory=poller.new_poller)
+    _channels: dict[int, Ready] = field(factory=dict)
+    touched: list[Flushable] = field(factory=list)
+    """Channels with new output."""
+    lingering: LingeringClose = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self.lingering = LingeringClose(self)
+
+    def add(self, channel: Ready) -> None:
+        """Add a channel's socket to the set."""
+        self._channels[channel.fd] = channel
+        self._poller.register(channel.fd, READ)
+
+    def watch(self, channel: Ready, *, read: bool, write: bool) -> None:
+        """Choose the events for a channel's socket."""
+        if channel.fd in self._channels:
+            self._poller.modify(channel.fd, (READ if read else 0) | (WRITE if write else 0))
+
+    def remove(self, channel: Ready) -> None:
+        """Remove a channel's socket from the set."""
+        if self.quick is not None:
+            self.quick.remove(channel.fd)
+        if self._channels.pop(channel.fd, None) is not None:
+            self._poller.unregister(channel.fd)
+
+    def turn(self, act: Callable[[], None] | None = None, wait_s: float = 0) -> bool:
+        """Run one turn, in which `act` is called, if given. Returns whether a socket was ready.
+
+        `wait_s` limits the wait for a first event. It should be at most a millisecond, because all tasks
+        wait."""
+        events = self._wait(wait_s, act is not None)
+        if events is None and act is None and not self.has_more():
+            return False
+        started = time.perf_counter()
+        self.begin()
+        channels = self._channels
+        for fd, event in events or ():
+            channel = channels.get(fd)
+            if channel is not None:
+                try:
+                    channel.on_ready(event)
+                except Exception as error:
+                    self.on_error(error)
+                    channel.close("internal error")
+        if act is not None:
+            act()
+        self.end()
+        self._flush()
+        if self.lingering.leaving:
+            self.lingering.look()
+        self.turns += 1
+        took_s = time.perf_counter() - started
+        if took_s * 1000 > self.turn_ms_max:
+            self.turn_ms_max = took_s * 1000
+        self.on_turn(took_s)
+        self.after()
+        if not wait_s:
+            self.on_wait()
+        return events is not None
+
+    def _wait(self, wait_s: float, once: bool) -> list[tuple[int, int]] | None:
+        """Return the ready sockets, or None if there are none."""
+        if self.quick is None:
+            return self._poller.poll(wait_s, 1024) or None
+        return self.quick.wait(self._poller.fileno(), int(wait_s * 1000), once)
+
+    def _flush_quick(self) -> None:
+        if self.quick is not None:
+            self.quick.flush()
+
+    def _flush(self) -> None:
+        self._flush_quick()
+        touched = self.touched
+        while touched:
+            self.touched = []
+            for channel in touched:
+                channel.flush()
+            # A failed flush closes a channel, which can produce output for others.
+            self.end()
+            self._flush_quick()
+            touched = self.touched
+
+    async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
+        """Run turns until cancelled."""
+        task_status.started()
+        fd = self._poller.fileno()
+        while True:
+            if self.has_more():
+                await trio.lowlevel.checkpoint()
+            else:
+                await trio.lowlevel.wait_readable(fd)
+            # Returning to Trio costs more than a turn. So turns follow each other while requests arrive, with
+            # short waits in the kernel, and the other tasks run every 10 ms.
+            until = time.perf_counter() + _STAY_S
+            while self.turn(wait_s=_LINGER_S) and time.perf_counter() < until:
+                pass
+            self.on_wait()
+
+    def close(self) -> None:
+        """Close all channels and the set."""
+        for channel in list(self._channels.values()):
+            channel.close()
+        self._poller.close()

@@ -1,0 +1,160 @@
+"""Sources of seeds: the list in the configuration, a file, DNS, or a web page. Each call of `read` gets the
+present list.
+
+Errors are reported as `SeedsError` with a reason. The packages for DNS and HTTP belong to the extra `seeds`,
+and are imported when they are first needed.
+"""
+
+from __future__ import annotations
+
+from typing import Protocol
+
+import trio
+from attrs import frozen
+
+from trio_dynomite.errors import DynomiteError
+from trio_dynomite.membership.seeds import (
+    DnsSeeds,
+    FileSeeds,
+    HttpSeeds,
+    ListedSeeds,
+    Seed,
+    SeedsFrom,
+    parse_seeds,
+)
+from trio_dynomite.network.seeds.fetch import FetchError, fetch
+
+DNS_TIMEOUT_S = 5.0
+HTTP_TIMEOUT_S = 5.0
+PAGE_MAX = 1 << 20
+"""The maximum size of a page."""
+OFTEN_S, SELDOM_S = 2.0, 30.0
+"""The time between two readings: first for files, then for all other sources (Dynomite:
+SEEDS_CHECK_INTERVAL)."""
+
+
+class SeedsError(DynomiteError):
+    """A source did not answer, or its answer is not a list of seeds."""
+
+
+class NoSeedsError(SeedsError):
+    """There is no list of seeds: the server says that it does not exist, or the file has not been written."""
+
+
+class Source(Protocol):
+    """A source of seeds."""
+
+    @property
+    def period_s(self) -> float:
+        """The time between two readings."""
+
+    async def read(self) -> list[Seed]:
+        """Return the present seeds. Raises SeedsError."""
+
+
+@frozen
+class Listed:
+    """The list in the configuration."""
+
+    settings: ListedSeeds
+    period_s: float = SELDOM_S
+
+    async def read(self) -> list[Seed]:
+        """Return the seeds."""
+        return list(self.settings.seeds)
+
+
+@frozen
+class File:
+    """A file, which may be written later and may change."""
+
+    settings: FileSeeds
+    period_s: float = OFTEN_S
+
+    async def read(self) -> list[Seed]:
+        """Return the seeds in the file."""
+        try:
+            text = await trio.Path(self.settings.path).read_text(encoding="utf-8-sig")
+        except OSError as error:
+            kind = NoSeedsError if isinstance(error, FileNotFoundError) else SeedsError
+            raise kind(f"{self.settings.path} cannot be read: {error.strerror}") from None
+        except UnicodeDecodeError:
+            raise SeedsError(f"{self.settings.path} is not UTF-8") from None
+        return seeds_in(text, self.settings.path)
+
+
+@frozen
+class Dns:
+    """A DNS name with A, AAAA, SRV or TXT records."""
+
+    settings: DnsSeeds
+    period_s: float = SELDOM_S
+
+    async def read(self) -> list[Seed]:
+        """Return the seeds in the records."""
+        import dns.asyncresolver
+        import dns.exception
+        import dns.nameserver
+        import dns.resolver
+
+        resolver = dns.asyncresolver.Resolver(configure=not self.settings.servers)
+        if self.settings.servers:
+            resolver.nameservers = [
+                dns.nameserver.Do53Nameserver(*one.address) for one in self.settings.servers
+            ]
+        resolver.lifetime = DNS_TIMEOUT_S
+        try:
+            answer = await resolver.resolve(self.settings.name, self.settings.type)
+        except (dns.exception.DNSException, OSError) as error:
+            is_absent = isinstance(error, dns.resolver.NXDOMAIN | dns.resolver.NoAnswer)
+            kind = NoSeedsError if is_absent else SeedsError
+            raise kind(f"DNS, {self.settings.type} of {self.settings.name}: {error}") from None
+        return self._seeds(list(answer))
+
+    def _seeds(self, records: list[object]) -> list[Seed]:
+        if self.settings.type == "TXT":
+            texts = [b"".join(record.strings) for record in records]  # type: ignore[attr-defined]
+            return seeds_in(b"\n".join(texts).decode("utf-8", "replace"), f"TXT of {self.settings.name}")
+        if self.settings.type == "SRV":
+            found = [(str(record.target), record.port) for record in records]  # type: ignore[attr-defined]
+            return [Seed(target.rstrip("."), port) for target, port in found]
+        return [Seed(str(record), self.settings.port) for record in records]
+
+
+@frozen
+class Http:
+    """A web page in Dynomite's format, as Florida and Dynomite-manager serve it."""
+
+    settings: HttpSeeds
+    period_s: float = SELDOM_S
+
+    async def read(self) -> list[Seed]:
+        """Return the seeds on the page."""
+        try:
+            with trio.fail_after(HTTP_TIMEOUT_S):
+                status, page = await fetch(self.settings.url, PAGE_MAX)
+        except trio.TooSlowError:
+            raise SeedsError(f"{self.settings.url} did not answer in time") from None
+        except (FetchError, OSError) as error:
+            raise SeedsError(f"{self.settings.url}: {error}") from None
+        if status != 200:
+            raise SeedsError(f"{self.settings.url} answered {status}")
+        return seeds_in(page.decode("utf-8", "replace"), self.settings.url)
+
+
+def seeds_in(text: str, where: str) -> list[Seed]:
+    """Parse a list of seeds. Raises SeedsError if the text contains anything else."""
+    seeds, mistakes = parse_seeds(text)
+    if mistakes:
+        shown = mistakes[0] if len(mistakes[0]) < 200 else mistakes[0][:200] + "…"
+        raise SeedsError(f"{where}: {shown}")
+    return seeds
+
+
+def source_of(settings: SeedsFrom) -> Source:
+    """Return the source that the configuration names."""
+    if isinstance(settings, ListedSeeds):
+        return Listed(settings)
+    if isinstance(settings, FileSeeds):
+        return File(settings)
+    return Dns(settings) if isinstance(settings, DnsSeeds) else Http(settings)

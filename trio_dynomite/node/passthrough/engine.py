@@ -1,0 +1,238 @@
+"""The engine of the mode without stamps: requests go to the server as bytes, and so do its replies to the
+client.
+
+A read goes to the server of the node that serves it. A write goes to the primary's server first, whose reply
+fixes its place in the order; the other replicas run it in that order. Everything uses one connection, so
+clients and peers of a node see the same order.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any
+
+import hiredis
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.batch import Waiter, nothing_done, outcome_unknown
+from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.commands.memcached.rows import NAMES
+from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.coordinator.all_keys import keyspace_commands
+from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.coordinator.multi_key import scatter
+from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT, reads_more_keys
+from trio_dynomite.coordinator.requests.request import made
+from trio_dynomite.coordinator.routing.routes import VERIFIED
+from trio_dynomite.data.effect import REQUEST
+from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.model import Level
+from trio_dynomite.node.passthrough.outcomes import builds, outcome, probe
+from trio_dynomite.node.passthrough.store import ERRORS, PassthroughStore
+from trio_dynomite.protocol.replies import error
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.servers.pipe import LOST
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.routing.routes import Route
+
+
+@define(eq=False)
+class NoRepair(AntiEntropy):
+    """Replaces anti-entropy: a replica that may have outdated values deletes them."""
+
+    def tick(self) -> None:
+        """Do nothing: there are no digests to compare."""
+
+    def hurry(self, peer: Peer, slots: range | None = None) -> None:
+        """Let `peer` delete all keys: its hints are incomplete."""
+        clock = self.roster.keyspace.clock.next() >> NODE_BITS
+        peer.hints.add_flush((self.roster.node.id, 0, SLOTS - 1), clock)
+        peer.hints.is_incomplete = False
+        self.roster.log("missed more than hints tell: it forgets everything", peer=peer.name)
+
+    def repair(self, slots: range | None) -> int:
+        """Return 0: nothing can be compared."""
+        return 0
+
+    def ring_changed(self) -> None:
+        """Also delete everything if slots became ours again, since their values are outdated."""
+        AntiEntropy.ring_changed(self)
+        if self.roster.replica.regained:
+            self.roster.store.flush(0, SLOTS - 1, self.roster.keyspace.clock.next())
+
+
+pack = hiredis.pack_command
+_NO_LEVEL = error("ERR this level compares replicas, for which a cluster needs stamps (redis.stamps)")
+_MAY_WAIT = ("xread", "xreadgroup")
+"""Commands that wait only if an argument says so."""
+_NO_KEYS = error("ERR syntax error")
+_BLOCKS = error("ERR commands that wait for a key are not for a cluster without stamps (redis.stamps)")
+_NO_MEMCACHED = error("ERR memcached's clients are not served without stamps (redis.stamps)")
+_SCRIPTS = error("ERR scripts are not for a cluster without stamps (redis.stamps)")
+
+
+@define(eq=False)
+class Asked:
+    """A request that the server is answering."""
+
+    engine: PassthroughEngine
+    route: Route
+    row: Row
+    args: list[bytes]
+    level: Level
+    waiter: Waiter
+    size: int
+    flushes: int
+    keys: Sequence[bytes] = ()
+    """Keys whose existence is checked first."""
+
+    def replied_all(self, replies: Any) -> None:
+        """Take the replies about the keys and to the request."""
+        if replies is LOST:
+            self.replied(LOST)
+        else:
+            self.replied(replies[-1], replies[:-1])
+
+    def replied(self, reply: Any, found: Sequence[bytes] = ()) -> None:
+        """Take the server's reply. If the server is lost, this session of the node ends."""
+        engine = self.engine
+        engine.load.end(self.size)
+        if reply is LOST:
+            return
+        if reply[0] in ERRORS:
+            engine.executor.on_failed(self.row, reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace"))
+        elif self.row.write and not self.route.is_alone and self.flushes == engine.passthrough.flushes:
+            engine.pass_on(self.route, self.row, self.args, reply, self.keys, found)
+            engine.answer(self.route, self.row, self.args, reply, self.level, self.waiter)
+            return
+        self.waiter.done(reply)
+
+
+@define(eq=False)
+class PassthroughEngine(Engine):
+    """An engine over a server that keeps only values."""
+
+    passthrough: PassthroughStore = field(init=False)
+    """Its store, with the right type."""
+
+    def __attrs_post_init__(self) -> None:
+        Engine.__attrs_post_init__(self)
+        assert isinstance(self.store, PassthroughStore)
+        self.passthrough = self.store
+        self.repair = NoRepair(self.roster)
+
+    def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command."""
+        if row.has_one_key:
+            return self.submit_to(self.table.of_key(args[row.first]), row, args, caller)
+        if row.spread is Spread.KEYSPACE:
+            return keyspace_commands.submit(self.walker, row, args, caller)
+        refusal = self._refusal(row, args)
+        if refusal is not None:
+            return refusal
+        routes = list(dict.fromkeys(map(self.table.of_key, row.keys(args))))
+        if not routes:
+            return _NO_KEYS
+        if len(routes) == 1 or self._are_here(row, routes, caller):
+            return self.submit_to(routes[0], row, args, caller)
+        return CROSS_SLOT if row.spread is Spread.KEY else scatter.submit(self, row, args, caller)
+
+    def _refusal(self, row: Row, args: list[bytes]) -> bytes | None:
+        if row.name.startswith(("eval", "fcall")):
+            return _SCRIPTS
+        if row.blocking is not None and (row.name not in _MAY_WAIT or b"BLOCK" in map(bytes.upper, args)):
+            return _BLOCKS
+        return CROSS_SLOT if reads_more_keys(self, row, args) else None
+
+    def _are_here(self, row: Row, routes: list[Route], caller: Caller) -> bool:
+        """Whether this node's server can answer a read whose keys have different primaries."""
+        if row.write:
+            return False
+        lanes = caller.lanes
+        return all([route.serves and not (lanes and lanes.hold(route)) for route in routes])
+
+    def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Route a command whose keys all belong to `route`."""
+        if row.write:
+            if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
+                need = route.acks[caller.write_level]
+                if need < 0:
+                    return self._write_rarely(route, row, args, caller, need)
+                return self._ask(route, row, args, caller)
+        elif caller.read_level:
+            return _NO_LEVEL
+        elif route.serves and not ((lanes := caller.lanes) and lanes.hold(route)):
+            return self._ask(route, row, args, caller)
+        return self.elsewhere(route, row, args, caller)
+
+    def _write_rarely(
+        self, route: Route, row: Row, args: list[bytes], caller: Caller, need: int
+    ) -> bytes | None:
+        if need == VERIFIED:
+            return _NO_LEVEL
+        if route.is_changing:
+            return self.forwarder.until_agreed(route, row, args, caller)
+        self.counters.refused += 1
+        return nothing_done(route.write_shortfall[caller.write_level] or "the level cannot be reached")
+
+    def _ask(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        refusal = _NO_MEMCACHED if row.name in NAMES else self.load.over_limit()
+        if refusal is not None:
+            return refusal
+        data = pack(tuple(args))  # type: ignore[arg-type]
+        size, store = len(data), self.passthrough
+        asked = Asked(self, route, row, args, caller.write_level, caller.wait(), size, store.flushes)
+        self.load.begin(size)
+        store.speak(caller.resp)
+        store.passed += 1
+        if row.write and not route.is_alone and builds(row, args):
+            asked.keys = keys = row.keys(args)
+            store.connection.send_all(probe(keys) + data, len(keys) + 1, asked.replied_all)
+        else:
+            store.connection.send(data, asked.replied)
+        return None
+
+    # Writes: this node is the primary
+
+    def answer(
+        self, route: Route, row: Row, args: list[bytes], reply: bytes, level: Level, waiter: Waiter
+    ) -> None:
+        """Reply when the level allows it: our server has run the write, and the replicas get it in this
+        turn."""
+        route = self._now(route, row, args)
+        made(waiter, self.keyspace.clock.last >> NODE_BITS)
+        need = route.acks[level]
+        if need > 0 and route.batch.effects:
+            route.batch.waiting.append((need, waiter, reply))
+        elif need < 0:
+            waiter.done(outcome_unknown(2, 1))
+        else:
+            waiter.done(reply)
+
+    def pass_on(
+        self,
+        route: Route,
+        row: Row,
+        args: list[bytes],
+        reply: bytes,
+        keys: Sequence[bytes],
+        found: Sequence[bytes],
+    ) -> None:
+        """Send the other replicas what our server has run, if it had any effect."""
+        request = outcome(row, args, reply, keys, found)
+        if request is None:
+            return
+        route = self._now(route, row, args)
+        effects = route.batch.effects
+        if not effects:
+            self.sender.dirty.append(route)
+        key = args[row.first] if row.first else row.keys(args)[0]
+        clock = self.keyspace.clock.next() >> NODE_BITS
+        effects += (REQUEST, self.passthrough.slot_of(key), key, clock, request, 0)
+
+    def _now(self, route: Route, row: Row, args: list[bytes]) -> Route:
+        """Return the current route, in case the ring has changed since the request was sent."""
+        return self.table.of_key(row.keys(args)[0]) if route.is_retired else route

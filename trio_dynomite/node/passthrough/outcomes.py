@@ -1,0 +1,108 @@
+"""Which request the other replicas run after the primary's server has run a write.
+
+A write that replaces or removes a value has the same result everywhere, so it is sent unchanged. If chance or
+the server's clock decided, the result is sent: the members that SPOP removed, the id that XADD chose.
+
+A write that **builds** on a value (INCR, HSET, LPUSH) would make an incomplete value on a replica that lacks
+the key. So the primary's server is first asked which of the keys exist. A replica runs the write only if the
+same keys exist there; otherwise it deletes them (`library.lua`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import hiredis
+
+from trio_dynomite.commands.row import Row
+from trio_dynomite.node.passthrough.store import FUNCTION
+
+_REPLACES = ("setex", "psetex", "getset", "mset")
+_DATES = ("expire", "pexpire", "expireat", "pexpireat", "persist", "getex")
+_FIELDS = ("hdel", "hgetdel", "hexpire", "hpexpire", "hexpireat", "hpexpireat", "hpersist")
+_LISTS = ("lpop", "rpop", "lrem", "ltrim", "lset", "linsert", "lpushx", "rpushx")
+_SETS = ("srem", "spop", "zrem", "zpopmin", "zpopmax")
+_RANGES = ("zremrangebyrank", "zremrangebyscore", "zremrangebylex")
+_STREAMS = ("xdel", "xtrim", "xack", "xclaim", "xautoclaim")
+_AS_IT_IS = frozenset(
+    ("del", "unlink", "getdel", *_REPLACES, *_DATES, *_FIELDS, *_LISTS, *_SETS, *_RANGES, *_STREAMS)
+)
+"""Commands that make no key, or replace it completely."""
+_SET_OPTIONS = frozenset([b"EX", b"PX", b"EXAT", b"PXAT", b"GET"])
+_MAY_STORE, _STORES = ("sort", "georadius", "georadiusbymember"), (b"STORE", b"STOREDIST")
+_NO_ID, _NULL = b"*", (b"$-1\r\n", b"_\r\n", b"*-1\r\n")
+_ID_AT_LEAST = 2
+_VALUE_AT = 3
+_ABSENT = b":0\r\n"
+pack = hiredis.pack_command
+
+
+def builds(row: Row, args: list[bytes]) -> bool:
+    """Whether the write builds on the existing value."""
+    if row.name == "set":
+        return not all([word.upper() in _SET_OPTIONS or word.isdigit() for word in args[_VALUE_AT:]])
+    return row.name not in _AS_IT_IS
+
+
+def probe(keys: Sequence[bytes]) -> bytes:
+    """Return one request for each key that asks whether it exists."""
+    return b"".join([bytes(pack((b"EXISTS", key))) for key in keys])  # type: ignore[arg-type]
+
+
+def outcome(
+    row: Row, args: list[bytes], reply: bytes, keys: Sequence[bytes], found: Sequence[bytes]
+) -> bytes | None:
+    """Return the encoded request for the other replicas after a successful `reply`; None: there is nothing to
+    run.
+
+    For a write that builds, `keys` and the replies to their `probe` are given; otherwise they are empty."""
+    run = _outcome(row, args, reply)
+    if run is None:
+        return None
+    if keys:
+        there = b"".join([b"0" if each == _ABSENT else b"1" for each in found])
+        run = (b"FCALL", FUNCTION, b"%d" % len(keys), *keys, there, *run)
+    return bytes(pack(tuple(run)))  # type: ignore[arg-type]
+
+
+def _outcome(row: Row, args: list[bytes], reply: bytes) -> Sequence[bytes] | None:
+    if row.name == "spop":
+        return _after_spop(args[1], reply)
+    if row.name == "xadd":
+        return _after_xadd(args, reply)
+    if row.name in _MAY_STORE and not any([word.upper() in _STORES for word in args]):
+        return None
+    return args
+
+
+def _after_spop(key: bytes, reply: bytes) -> Sequence[bytes] | None:
+    taken = _value(reply)
+    if taken is None:
+        return None
+    members = [taken] if isinstance(taken, bytes) else list(taken)
+    return (b"SREM", key, *members) if members else None
+
+
+def _after_xadd(args: list[bytes], reply: bytes) -> Sequence[bytes] | None:
+    if reply in _NULL:  # NOMKSTREAM
+        return None
+    at = next(at for at in range(_ID_AT_LEAST, len(args)) if _chooses_id(args[at]) or _is_id(args, at))
+    return (*args[:at], _value(reply), *args[at + 1 :])
+
+
+def _chooses_id(word: bytes) -> bool:
+    return word == _NO_ID or (word.endswith(b"-*") and word[:-2].isdigit())
+
+
+def _is_id(args: list[bytes], at: int) -> bool:
+    """Whether this is the id that the client chose. Earlier numbers belong to MAXLEN, MINID and LIMIT."""
+    before = args[at - 1].upper()
+    is_threshold = before in (b"MAXLEN", b"MINID", b"LIMIT", b"~", b"=")
+    return args[at][:1].isdigit() and not (is_threshold and at > _ID_AT_LEAST)
+
+
+def _value(reply: bytes) -> Any:
+    reader = hiredis.Reader(replyError=ValueError)
+    reader.feed(reply)
+    return reader.gets()

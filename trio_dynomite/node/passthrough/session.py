@@ -1,0 +1,270 @@
+"""A client's session in the mode without stamps: requests that arrive together go to the server together.
+
+If this node's server may run all commands of one read, their bytes are sent unchanged, and the replies are
+returned in one piece. Other commands are handled as in any session.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any, ClassVar
+
+import hiredis
+from attrs import define, field
+
+from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.table import QUICK
+from trio_dynomite.node.passthrough.engine import PassthroughEngine
+from trio_dynomite.node.passthrough.outcomes import builds, probe
+from trio_dynomite.node.passthrough.store import ERRORS
+from trio_dynomite.node.passthrough.whole_requests import WholeReader
+from trio_dynomite.protocol.replies import error
+from trio_dynomite.protocol.requests import Limits, RequestReader
+from trio_dynomite.server.outbox import Place
+from trio_dynomite.server.paced import QUEUE_MAX
+from trio_dynomite.server.session import Session
+from trio_dynomite.storage.servers.pipe import LOST
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.routing.routes import Route
+
+pack = hiredis.pack_command
+_REFUSED = frozenset(
+    [
+        "multi",
+        "exec",
+        "discard",
+        "watch",
+        "unwatch",
+        "move",
+        "client|tracking",
+        "script|load",
+        "function|load",
+    ]
+)
+_NONE: list[bytes] = []
+_WITHOUT = "ERR {} is not for a cluster without stamps (redis.stamps)"
+
+
+@define
+class Replicated:
+    """A write that the other replicas must run."""
+
+    at: int
+    """The index of its reply. The replies about its keys come before."""
+    route: Route
+    row: Row
+    args: list[bytes]
+    keys: Sequence[bytes] = ()
+    """The keys to check, if it builds on their values."""
+
+
+@define(eq=False, init=False)
+class Group(Place):
+    """Commands that the server runs one after the other."""
+
+    client: PassthroughSession = field(kw_only=True)
+    engine: PassthroughEngine = field(kw_only=True)
+    size: int = field(kw_only=True)
+    replicated: Sequence[Replicated] = field(kw_only=True)
+    flushes: int = field(kw_only=True)
+
+    def __init__(
+        self,
+        client: PassthroughSession,
+        engine: PassthroughEngine,
+        size: int,
+        replicated: Sequence[Replicated],
+        requests: int,
+    ) -> None:
+        # Written out because it runs for every request: only the fields that a group needs.
+        self.client, self.engine, self.size, self.replicated = client, engine, size, replicated
+        self.flushes = engine.passthrough.flushes
+        self.reply = self.batch = None
+        self.is_blocked = self.is_unheard = False
+        self.promised, self.requests, self.asked_s = _NONE, requests, engine.turn.mono_s
+
+    def replied_one(self, reply: Any) -> None:
+        """Take the reply to a single command."""
+        if self.replicated or reply is LOST or reply[0] in ERRORS:
+            self.replied(LOST if reply is LOST else [reply])
+            return
+        engine = self.engine
+        engine.load.end(self.size)
+        self._answer(reply)
+
+    def replied(self, replies: Any) -> None:
+        """Take all replies. If the server is lost, this session of the node ends."""
+        engine = self.engine
+        engine.load.end(self.size)
+        if replies is LOST:
+            return
+        if self.replicated:
+            self._replicate(replies)
+        reply = b"".join(replies)
+        if b"-" in reply:
+            self._count_errors(replies)
+        self._answer(reply)
+
+    def _replicate(self, replies: list[bytes]) -> None:
+        """Send the writes to the other replicas, and remove the replies about keys."""
+        engine, is_flushed = self.engine, self.flushes != self.engine.passthrough.flushes
+        for replicated in self.replicated:
+            reply = replies[replicated.at]
+            if reply[0] not in ERRORS and not is_flushed:
+                found = replies[replicated.at - len(replicated.keys) : replicated.at]
+                engine.pass_on(
+                    replicated.route, replicated.row, replicated.args, reply, replicated.keys, found
+                )
+        for replicated in reversed(self.replicated):
+            if replicated.keys:
+                del replies[replicated.at - len(replicated.keys) : replicated.at]
+
+    def _answer(self, reply: bytes) -> None:
+        client = self.client
+        if client.hears_at_once(self):
+            client.server.durations.late.append((self.engine.turn.mono_s - self.asked_s, self.requests))
+            client.pipe.write(reply)
+        else:
+            self.reply = reply
+            client.touch()
+
+    def _count_errors(self, replies: list[bytes]) -> None:
+        for reply in replies:
+            if reply[0] in ERRORS:
+                text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
+                self.client.server.tallies.gave_error(text)
+
+
+@define(eq=False)
+class PassthroughSession(Session):
+    """A client's session in this mode."""
+
+    new_reader: ClassVar[Callable[[Limits], RequestReader]] = WholeReader
+
+    def execute(self, row: Row, args: list[bytes]) -> bytes | None:
+        """Run a command, unless this mode does not support it."""
+        if row.name in _REFUSED:
+            return error(_WITHOUT.format(row.name.replace("|", " ").upper()))
+        return Session.execute(self, row, args)
+
+    def hears_at_once(self, group: Group) -> bool:
+        """Whether the client waits only for `group`, which then leaves the queue."""
+        queue = self._queue
+        if len(queue) != 1 or self._is_put_off or self.is_closing or queue[0] is not group:
+            return False
+        queue.popleft()
+        return True
+
+    def _run_all(self, commands: list[list[bytes]], size: int) -> None:
+        if len(commands) > 1 or self._is_put_off or not self._passes_alone(commands[0]):
+            Session._run_all(self, commands, size)
+
+    def _passes_alone(self, args: list[bytes]) -> bool:
+        """Send the only command of a read, if it builds on no value: the fast path."""
+        row, server = QUICK.get(args[0]), self.server
+        if row is None or not ((size := len(args)) == row.fixed_arity or size >= row.least_arity):
+            return False
+        route = server.engine.table.locate(args[row.first])
+        replicated: Sequence[Replicated] = ()
+        if row.write:
+            is_ours = route.is_ready and not route.acks[self.write_level]
+            if not route.is_alone:
+                is_ours, replicated = is_ours and not builds(row, args), (Replicated(0, route, row, args),)
+        else:
+            is_ours = route.serves
+        if not is_ours or not self._may_pass or len(self._queue) > QUEUE_MAX:
+            return False
+        self.last_active_s, self.last_command = server.engine.turn.mono_s, row.name
+        self.commands += 1
+        server.commands += 1
+        server.tallies.of(row.name).calls += 1
+        whole = self.reader.take_whole()  # type: ignore[attr-defined]
+        self._pass_on(whole or bytes(pack(tuple(args))), 1, replicated)  # type: ignore[arg-type]
+        return True
+
+    def _run(self, commands: list[list[bytes]]) -> None:
+        reader = self.reader
+        assert isinstance(reader, WholeReader)
+        if not self._may_pass:
+            reader.whole = b""
+            Session._run(self, commands)
+            return
+        whole = reader.take_whole()
+        replicated: list[Replicated] = []
+        count = self._count_ours(commands, replicated)
+        if count:
+            if not whole or count < len(commands) or any([each.keys for each in replicated]):
+                whole = _encoded(commands[:count], replicated)
+            self._pass_on(whole, count, replicated)
+        if count < len(commands):
+            Session._run(self, commands[count:])
+        elif len(self._queue) > QUEUE_MAX or self.server.engine.load.is_high:
+            self._put_off([])
+
+    @property
+    def _may_pass(self) -> bool:
+        """Whether no mode, limit or request on another node prevents sending directly."""
+        server, engine = self.server, self.server.engine
+        if self.modes or server.modes or self.lanes.are_busy or self.pending_reads or self.read_level:
+            return False
+        return engine.load.in_flight < engine.load.in_flight_max and not engine.load.is_high
+
+    def _count_ours(self, commands: list[list[bytes]], replicated: list[Replicated]) -> int:
+        """Return how many commands, from the first, this node's server may run now."""
+        row_of, locate, level = QUICK.get, self.server.engine.table.locate, self.write_level
+        counts: dict[str, int] = {}
+        last, since, at = None, 0, 0
+        for at, args in enumerate(commands):
+            row = row_of(args[0])
+            if row is None or not ((size := len(args)) == row.fixed_arity or size >= row.least_arity):
+                break
+            route = locate(args[row.first])
+            if row.write:
+                if not route.is_ready or route.acks[level]:
+                    break
+                if not route.is_alone:
+                    replicated.append(
+                        Replicated(at, route, row, args, [args[row.first]] if builds(row, args) else ())
+                    )
+            elif not route.serves:
+                break
+            if row is not last:
+                if last is not None:
+                    counts[last.name] = counts.get(last.name, 0) + at - since
+                last, since = row, at
+        else:
+            at += 1
+        if last is not None:
+            counts[last.name] = counts.get(last.name, 0) + at - since
+            self.last_command = last.name
+            for name, calls in counts.items():
+                self.server.tallies.of(name).calls += calls
+        return at
+
+    def _pass_on(self, data: bytes, count: int, replicated: Sequence[Replicated]) -> None:
+        engine: PassthroughEngine = self.server.engine  # type: ignore[assignment]
+        store, size = engine.passthrough, len(data)
+        group = Group(self, engine, size, replicated, count)
+        self._queue.append(group)
+        engine.load.begin(size)
+        store.speak(self.resp)
+        store.passed += count
+        if replicated:
+            count += sum([len(each.keys) for each in replicated])
+        if count == 1:
+            store.connection.send(data, group.replied_one)
+        else:
+            store.connection.send_all(data, count, group.replied)
+
+
+def _encoded(commands: list[list[bytes]], replicated: list[Replicated]) -> bytes:
+    """Encode commands for the server, with key checks before writes that build. Updates `replicated`."""
+    data = [bytes(pack(tuple(args))) for args in commands]  # type: ignore[arg-type]
+    moved = 0
+    for each in replicated:
+        if each.keys:
+            data[each.at] = probe(each.keys) + data[each.at]
+            moved += len(each.keys)
+        each.at += moved
+    return b"".join(data)

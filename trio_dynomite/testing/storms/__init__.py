@@ -1,0 +1,1 @@
+"""Storms: random faults on a simulated cluster, the clients that load it, and the checks afterwards."""

@@ -1,0 +1,32 @@
+"""All kinds of storms by name."""
+
+from collections.abc import Mapping
+from types import MappingProxyType
+
+from trio_dynomite.testing.storms.calling import CallingStorm
+from trio_dynomite.testing.storms.collecting import CollectingStorm, ServedStorm
+from trio_dynomite.testing.storms.growing import GrowingStorm, RestartingStorm
+from trio_dynomite.testing.storms.pipelining import PipelinedStorm
+from trio_dynomite.testing.storms.storm import (
+    FlushedStorm,
+    LastingStorm,
+    PartedStorm,
+    Storm,
+    SuccessionStorm,
+)
+
+_KINDS = (
+    Storm,
+    PartedStorm,
+    SuccessionStorm,
+    FlushedStorm,
+    CallingStorm,
+    LastingStorm,
+    CollectingStorm,
+    GrowingStorm,
+    ServedStorm,
+    RestartingStorm,
+    PipelinedStorm,
+)
+STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
+"""The storms by kind."""
