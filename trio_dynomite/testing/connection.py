@@ -31,9 +31,7 @@ class Connection:
 
     node: SimNode
     session: Session = field(init=False)
-    on_push: LOST = object()
-"""Replaces a reply that will not arrive."""
-OnReply = lambda message: None
+    on_push: OnReply = lambda message: None
     """Called with messages that the node pushes (RESP3)."""
     is_open: bool = True
     has_left: bool = False
@@ -46,9 +44,7 @@ OnReply = lambda message: None
 
     @classmethod
     def open(
-        cls, node: SimNode, level: Level, on_push: LOST = object()
-"""Replaces a reply that will not arrive."""
-OnReply = lambda message: None, *, is_raw: bool = False
+        cls, node: SimNode, level: Level, on_push: OnReply = lambda message: None, *, is_raw: bool = False
     ) -> Connection:
         """Connect to a node that is up. `is_raw`: replies stay bytes; send one request at a time then."""
         made = cls(node, on_push=on_push)
