@@ -114,7 +114,7 @@ class NativeSubject:
         self.server.catch_up()
         keyspace = self.server.engine.keyspace
         expiring = keyspace.store.expiring([(0, len(keyspace.store.records) - 1)], NOW_MS)[0]
-        return keyspace.hits, keyspace.misses, expiring, self.server.commands
+        return keyspace.hits, keyspace.misses, expiring, self.server.statistics.commands
 
     def joint_digest(self) -> int:
         """Of all keys that are known, and one that is not."""

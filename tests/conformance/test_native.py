@@ -163,7 +163,7 @@ def test_slow_request_is_logged_without_the_bytes_behind_it() -> None:
     subject = NativeSubject(True)
     wire = subject.connect()
     asked(subject, wire, "PING")
-    subject.server.tallies.slow_s, subject.server.slowlog.threshold_usec = 1e-9, 0
+    subject.server.statistics.tallies.slow_s, subject.server.statistics.slowlog.threshold_usec = 1e-9, 0
     subject.server.catch_up()
 
     said = replies(subject, wire, [encoded((b"APPEND", b"k", b"x")) + b"*x\r\n"])

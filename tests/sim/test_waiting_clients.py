@@ -65,7 +65,7 @@ def test_core_makes_a_megabyte_of_replies_behind_a_waiting_request(level: Level)
     Connection.open(node, level).send([[b"SET", far, b"v"], *[[b"GET", near]] * 20], [replies.append] * 21)
     node.front.catch_up()
 
-    assert node.front.commands == 1 + 4
+    assert node.front.statistics.commands == 1 + 4
     simulation.run_for(1.0)
     assert replies == [b"OK", *[value] * 20]
 

@@ -115,7 +115,7 @@ async def log_less(site: Site, request: Request) -> Response:
 
 async def reset_histograms(site: Site, request: Request) -> Response:
     """Reset the latency histograms."""
-    site.observer.server.tallies.forget_spans()
+    site.observer.server.statistics.tallies.forget_spans()
     return text_reply(OK)
 
 

@@ -73,10 +73,13 @@ _FAMILY_OF = {row.name: family for family, rows in FAMILIES.items() for row in r
 def info(server: Server) -> dict[str, object]:
     """The whole document."""
     server.catch_up()
-    engine, calls = server.engine, {name: tally.calls for name, tally in server.tallies.all().items()}
-    usec = sum([tally.usec for tally in server.tallies.all().values()])
+    engine, calls = (
+        server.engine,
+        {name: tally.calls for name, tally in server.statistics.tallies.all().items()},
+    )
+    usec = sum([tally.usec for tally in server.statistics.tallies.all().values()])
     spans: Counter[int] = Counter()
-    for tally in server.tallies.all().values():
+    for tally in server.statistics.tallies.all().values():
         spans.update(tally.spans)
     latencies = {f"latency_{name}": percentile(spans, part) for name, part in _PERCENTILES.items()}
     reads, writes = _reads_and_writes(calls)
@@ -155,8 +158,8 @@ def _pool(server: Server) -> dict[str, int]:
         "dnode_client_connections": len(engine.roster.acceptors),
         "peer_connections": len(peers),
         "peer_requests": engine.counters.forwarded,
-        "peer_request_bytes": server.peer_traffic.sent,
-        "peer_response_bytes": server.peer_traffic.received,
+        "peer_request_bytes": server.statistics.peer_traffic.sent,
+        "peer_response_bytes": server.statistics.peer_traffic.received,
         "peer_out_queue_bytes": unsent(near=True),
         "remote_peer_out_queue_bytes": unsent(near=False),
     }

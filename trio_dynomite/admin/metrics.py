@@ -102,15 +102,15 @@ class NodeCollector(Collector):
 
     def _requests(self) -> Iterator[Metric]:
         server = self.server
-        yield _counter("requests", "Commands of clients", [({}, server.commands)])
+        yield _counter("requests", "Commands of clients", [({}, server.statistics.commands)])
         words = [failure[1:].decode() for failure in FAILURES]
-        failures = [({"error": word}, server.tallies.errors.get(word, 0)) for word in words]
+        failures = [({"error": word}, server.statistics.tallies.errors.get(word, 0)) for word in words]
         yield _counter("failed", "Requests that the cluster could not answer, by error", failures)
         yield HistogramMetricFamily(
             f"{PREFIX}request_duration_seconds",
             "Time from a request's last byte to its reply, other nodes included",
-            buckets=_buckets(server.durations.counts),
-            sum_value=server.durations.total_s,
+            buckets=_buckets(server.statistics.durations.counts),
+            sum_value=server.statistics.durations.total_s,
         )
 
     def _peers(self) -> Iterator[Metric]:

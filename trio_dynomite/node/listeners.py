@@ -58,7 +58,7 @@ class Listeners:
 
         def listen(port: int, serve: Callable[[Channel, str], None]) -> Listener:
             listener = Listener(self.hub, own.host, port, serve, limits.client_output, store.gate)
-            listener.traffic, listener.keepalive_s = server.traffic, lambda: server.keepalive_s
+            listener.traffic, listener.keepalive_s = server.statistics.traffic, lambda: server.keepalive_s
             return listener
 
         def add(
@@ -72,7 +72,7 @@ class Listeners:
 
         self.peers = listen(own.peer_port, entrance.accept)
         self.peers.output_max, self.peers.gate = 2 * limits.peer_output, store.peer_gate
-        self.peers.traffic = server.peer_traffic
+        self.peers.traffic = server.statistics.peer_traffic
         is_tls = "client_port" in instead
         ports = own.client_port, own.client_tls_port
         add(self.clients, ports, self._accept_client, _PLAIN_REDIS, is_tls=is_tls)
@@ -132,7 +132,7 @@ class Listeners:
         open_client(self.hub, session, pipe, channel)
         others = 0 if self.memcached is None else len(self.memcached.sessions)
         if len(server.sessions) + others > server.settings.limits.clients:
-            server.rejected += 1
+            server.statistics.rejected += 1
             pipe.write(error("ERR max number of clients reached"))
             pipe.close_when_sent()
 

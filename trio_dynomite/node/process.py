@@ -141,7 +141,9 @@ class NodeProcess:
         security = Security(settings=settings.peers, place=(node.datacenter, node.rack))
         self.handshakes = Handshakes(self.hub)
         output_max = 2 * settings.limits.peer_output
-        self.caller = Caller(self.hub, security, self.certificates, server.peer_traffic, output_max)
+        self.caller = Caller(
+            self.hub, security, self.certificates, server.statistics.peer_traffic, output_max
+        )
         self.supervisors = Supervisors(self.caller, roster, settings.timeouts.connect)
         self.listeners = Listeners(server, self.hub, self.certificates, self.handshakes)
         # Strangers at the ports of clients take no places from peers.
@@ -179,7 +181,7 @@ class NodeProcess:
         """Start all services, serve until `stop`, and end in order. It has started when it serves clients."""
         log.info("starting", version=__version__, core=core_of(self.server))
         pauses = collector.tune(self.engine.store.freeze)
-        self.server.statistics = self._statistics(pauses)
+        self.server.statistics.more = self._statistics(pauses)
         try:
             async with trio.open_nursery() as nursery:
                 self.services = Services(nursery)

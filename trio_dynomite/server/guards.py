@@ -57,7 +57,7 @@ def _queue(session: Session, row: Row, args: list[bytes]) -> bytes:
     if transaction.size > limit:
         discard(session)
         session.is_closing = True
-        session.server.too_much_input += 1
+        session.server.statistics.too_much_input += 1
         return refuse(session, row, f"ERR {TooMuchInputError(limit)}")
     return QUEUED
 
@@ -79,5 +79,5 @@ def refuse(session: Session, row: Row | None, text: str) -> bytes:
         text = "EXECABORT Transaction discarded because of: " + text.removeprefix("ERR ")
     elif session.transaction is not None:
         session.transaction.is_dirty = True
-    session.server.tallies.rejected(None if row is None else row.name, text)
+    session.server.statistics.tallies.rejected(None if row is None else row.name, text)
     return error(text)

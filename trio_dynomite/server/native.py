@@ -177,16 +177,17 @@ class NativeServer:
     def catch_up(self) -> None:
         """Count what the core has run since the last time."""
         server, ran, strings = self.server, self.core.tallies, self.core.keyspace
-        tallies, keyspace, traffic = server.tallies, server.engine.keyspace, server.traffic
+        statistics, keyspace = server.statistics, server.engine.keyspace
+        tallies, traffic = statistics.tallies, statistics.traffic
         keyspace.hits, keyspace.misses = keyspace.hits + strings.hits, keyspace.misses + strings.misses
         strings.hits = strings.misses = 0
         received, sent = ran.take_traffic()
         traffic.received, traffic.sent = traffic.received + received, traffic.sent + sent
-        server.durations.learn(*ran.take_waits())
+        statistics.durations.learn(*ran.take_waits())
         for session, count, name in ran.take_clients():
             session.commands += count
             session.last_command, session.last_active_s = name, server.engine.turn.mono_s
-            server.commands += count
+            statistics.commands += count
             self.commands += count
         for reply, times in ran.take_errors():
             if reply.startswith(FAILURES):

@@ -112,7 +112,8 @@ class Outbox:
     def drain(self) -> None:
         """Send the replies at the head of the queue that have come."""
         self._is_touched = False
-        queue, late, now_s = self._queue, self.server.durations.late, self.server.engine.turn.mono_s
+        queue, now_s = self._queue, self.server.engine.turn.mono_s
+        late = self.server.statistics.durations.late
         out: list[bytes] = []
         while queue and (reply := queue[0].reply) is not None:
             out.append(reply)
@@ -199,5 +200,5 @@ class Place:
             self.then(self.reply)
         else:
             if reply.startswith(FAILURES):
-                self.session.server.tallies.gave_failure(reply, len(promised) or self.requests)
+                self.session.server.statistics.tallies.gave_failure(reply, len(promised) or self.requests)
             self.session.touch()

@@ -13,19 +13,16 @@ from trio_dynomite.access.users import Users
 from trio_dynomite.commands.memcached.rows import shown_as
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.host import ScriptHost
-from trio_dynomite.commands.table import named
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.model import Level
-from trio_dynomite.network.hub.channel import Traffic
 from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server import permission
 from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
-from trio_dynomite.server.answers.info.rates import Rates
 from trio_dynomite.server.databases import Databases
 from trio_dynomite.server.idle import IdleClients
 from trio_dynomite.server.lua import host_scripts
@@ -37,16 +34,11 @@ from trio_dynomite.server.output import DEFAULT_LIMITS, OutputLimit, class_of
 from trio_dynomite.server.pause import Pause
 from trio_dynomite.server.permission import share
 from trio_dynomite.server.pubsub import PubSub
-from trio_dynomite.server.redaction import redacted
 from trio_dynomite.server.report import report
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
 from trio_dynomite.server.session import Session
-from trio_dynomite.server.statistics.durations import Durations
-from trio_dynomite.server.statistics.history import History, Note
-from trio_dynomite.server.statistics.latency import LatencyMonitor
-from trio_dynomite.server.statistics.slowlog import SlowLog
-from trio_dynomite.server.statistics.tallies import Client, Tallies
+from trio_dynomite.server.statistics.clients import Statistics
 from trio_dynomite.server.tracking import TrackingTable
 from trio_dynomite.storage.saving import Saver
 
@@ -84,34 +76,15 @@ class Server:
     """The commands on the node itself, by name (`answers/table.py`)."""
     snapshots: Saver | None = None
     """Makes snapshots or backups, if the storage has any."""
-    statistics: Mapping[str, object] = field(factory=dict)
-    """More numbers for INFO stats, by name; read when asked."""
     session_kind: type[Session] = Session
     sessions: dict[int, Session] = field(factory=dict)
-    connections: int = 0
-    """Accepted so far."""
-    rejected: int = 0
-    """Refused because there were too many."""
-    too_much_input: int = 0
-    """Clients that were disconnected for more unfinished input than `limits.client_input`."""
-    commands: int = 0
-    traffic: Traffic = field(factory=Traffic)
-    """Of Redis's and memcached's clients."""
-    peer_traffic: Traffic = field(factory=Traffic)
-    """Of the other nodes."""
-    rates: Rates = field(init=False)
-    durations: Durations = field(factory=Durations)
-    """How long clients waited for their replies."""
-    history: History = field(init=False)
+    statistics: Statistics = field(init=False)
     work: Work = field(init=False)
     """The progress of syncs, comparisons and hint delivery."""
     troubles: Troubles = field(init=False)
     """The problems of this node."""
-    startup_bytes: int = field(factory=resident_bytes)
-    """The memory of the process when the node was made."""
     certificate_days: Callable[[float], float] = lambda now_s: inf
     """Given the Unix time: days until a certificate of this node expires."""
-    protocol_errors: int = 0
     _logs_foreign_s: float = 0.0
     """Monotonic time from which on a foreign protocol is logged again."""
     touched: list[Outbox] = field(factory=list)
@@ -136,19 +109,10 @@ class Server:
     keepalive_s: int = field(init=False)
     """After how much silence the system asks whether a client is there; of those that connect from now on."""
     monitors: Monitors = field(init=False)
-    tallies: Tallies = field(init=False)
-    slowlog: SlowLog = field(factory=SlowLog)
-    latency: LatencyMonitor = field(factory=LatencyMonitor)
-    tracks_latency: bool = True
-    """Whether INFO latencystats and LATENCY HISTOGRAM report the durations of commands."""
-    percentiles: tuple[float, ...] = (50.0, 99.0, 99.9)
-    """The percentiles in INFO latencystats."""
     _rests_until_s: float = 0.0
     notifications: Notifications = field(init=False)
     pushes_limits: Mapping[str, OutputLimit] = DEFAULT_LIMITS
     """How much a client may leave unread of what it is sent unasked, by Redis's class of client."""
-    cut_off: int = 0
-    """Clients that were disconnected because they left more unread."""
 
     native: NativeServer | None = None
     """The native core, if there is one."""
@@ -156,6 +120,7 @@ class Server:
     _alarms_set: int = 0
 
     def __attrs_post_init__(self) -> None:
+        self.statistics = Statistics(self.engine.turn, self._was_slow_together, resident_bytes())
         self.users.most = self.settings.limits.users
         self.users.configure(self.settings.access.definitions)
         self.databases = Databases(self.engine, self.settings.cluster.databases)
@@ -166,16 +131,15 @@ class Server:
         self.notifications = Notifications(self.engine, self.pubsub)
         self.notifications.listen()
         self.tracking = TrackingTable(self)
-        self.rates = Rates(self._totals)
-        self.history, self.work, self.troubles = History(self._note), Work(self.engine), Troubles(self)
+        self.work, self.troubles = Work(self.engine), Troubles(self)
         report.listen(self)
         self.pause = Pause(self)
         self.idle = IdleClients(self)
         self.idle.set_timeout(ceil(self.settings.timeouts.idle))
         self.keepalive_s = ceil(self.settings.timeouts.keepalive)
         self.monitors = Monitors(self)
-        self.tallies = Tallies(self._was_slow, self._was_slow_together)
-        self.engine.executor.on_failed = lambda row, text: self.tallies.failed(shown_as(row.name), text)
+        tallies = self.statistics.tallies
+        self.engine.executor.on_failed = lambda row, text: tallies.failed(shown_as(row.name), text)
         self.set_slow()
 
     def set_slow(
@@ -184,26 +148,10 @@ class Server:
         max_entries: int | None = None,
         threshold_ms: int | None = None,
     ) -> None:
-        """Change when a command is slow: for the slow log, for the latency monitor; and how many are kept."""
-        if threshold_usec is not None:
-            self.slowlog.threshold_usec = threshold_usec
-        if max_entries is not None:
-            self.slowlog.max_entries = max_entries
-            self.slowlog.trim()
-        if threshold_ms is not None:
-            self.latency.threshold_ms = threshold_ms
-        log_s = self.slowlog.threshold_usec / 1e6 if self.slowlog.threshold_usec >= 0 else inf
-        self.tallies.slow_s = min(log_s, self.latency.threshold_ms / 1e3 or inf)
-        self.modes = self.modes | TIMED if self.tallies.slow_s < _PIPELINE_S else self.modes & ~TIMED
-
-    def _was_slow(self, session: Client, name: str, args: list[bytes], seconds: float) -> None:
-        now_s, usec = self.engine.turn.now_ms // 1000, int(seconds * 1e6)
-        row = named(name.encode())
-        is_fast = row is not None and "fast" in row.flags
-        if row is not None and "skip_commandlog" in row.flags:
-            return
-        self.latency.add("fast-command" if is_fast else "command", now_s, usec // 1000)
-        self.slowlog.add(now_s, usec, redacted(name, args), session.address, session.name)
+        """As `Statistics.set_slow`. Below a millisecond, each command is timed from now on."""
+        self.statistics.set_slow(threshold_usec, max_entries, threshold_ms)
+        is_timed = self.statistics.tallies.slow_s < _PIPELINE_S
+        self.modes = self.modes | TIMED if is_timed else self.modes & ~TIMED
 
     def _was_slow_together(self) -> None:
         if not self.modes & LOOKING and self.engine.turn.mono_s >= self._rests_until_s:
@@ -216,12 +164,12 @@ class Server:
 
     def open_session(self, pipe: Pipe, address: str, local_address: str) -> Session:
         """A client has connected."""
-        self.connections += 1
+        self.statistics.connections += 1
         now = self.engine.turn.mono_s
         session = self.session_kind(
             self,
             pipe,
-            self.connections,
+            self.statistics.connections,
             address,
             local_address,
             self.session_kind.new_reader(self.limits),
@@ -251,12 +199,12 @@ class Server:
         self.pause.tick()
         self.check_databases()
         self.tracking.tick()
-        self.tallies.count_single()
+        self.statistics.tallies.count_single()
         self.catch_up()
-        self.rates.tick(self.engine.turn.mono_s)
+        self.statistics.rates.tick(self.engine.turn.mono_s)
         self.work.tick()
-        if self.history.tick(self.engine.turn.mono_s):
-            self.durations.forget_longest()
+        if self.statistics.history.tick(self.engine.turn.mono_s):
+            self.statistics.durations.forget_longest()
             self.troubles.look()
 
     def check_databases(self) -> None:
@@ -268,23 +216,9 @@ class Server:
 
     def catch_up(self) -> None:
         """Count what the native core has run, and how long clients waited."""
-        self.durations.catch_up()
+        self.statistics.durations.catch_up()
         if self.native is not None:
             self.native.catch_up()
-
-    def _note(self) -> Note:
-        counts, longest_s = tuple(self.durations.counts), self.durations.longest_s
-        return Note(self.engine.turn.mono_s, self.commands, self.tallies.failures, counts, longest_s)
-
-    def _totals(self) -> dict[str, int]:
-        return {
-            "commands": self.commands,
-            "failed": self.tallies.failures,
-            "input": self.traffic.received,
-            "output": self.traffic.sent,
-            "peer_input": self.peer_traffic.received,
-            "peer_output": self.peer_traffic.sent,
-        }
 
     def after(self, seconds: float, act: Callable[[], None]) -> None:
         """Run a function in a turn after a delay in seconds, up to a tick late."""
@@ -324,7 +258,7 @@ class Server:
 
     def script_runs(self, row: Row, args: list[bytes]) -> None:
         """A script runs a command on this node: it is counted, seen, and what it reads is tracked."""
-        self.tallies.of(row.name).calls += 1
+        self.statistics.tallies.of(row.name).calls += 1
         self.tracking.script_runs(row, args)
         if self.modes & MONITORED:
             self.monitors.show_script(row, args, self.scripts.calls.database)
@@ -335,7 +269,7 @@ class Server:
         if unread <= limit.calm:
             session.too_slow_since_s = 0.0
         elif limit.is_passed(session, unread, self.engine.turn.mono_s):
-            self.cut_off += 1
+            self.statistics.cut_off += 1
             session.pipe.close("it does not read what it is sent (client-output-buffer-limit)")
 
     def set_levels(self, read: Level, write: Level) -> None:

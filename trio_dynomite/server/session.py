@@ -134,10 +134,10 @@ class Session(Paced):
             mistake = permission.announces_too_much(self)
         if mistake is not None and not self.is_closing:
             if isinstance(mistake, TooMuchInputError):
-                self.server.too_much_input += 1
+                self.server.statistics.too_much_input += 1
                 self.reader = RequestReader(self.reader.limits)
             else:
-                self.server.protocol_errors += 1
+                self.server.statistics.protocol_errors += 1
             if isinstance(mistake, ForeignProtocolError):
                 self.server.refused_foreign(self.address, mistake)
                 self._last_words = b""
@@ -169,7 +169,7 @@ class Session(Paced):
     def _run_all(self, commands: list[list[bytes]], size: int) -> None:
         self.last_active_s = self.server.engine.turn.mono_s
         self.commands += len(commands)
-        self.server.commands += len(commands)
+        self.server.statistics.commands += len(commands)
         self._run_or_wait(commands, size)
 
     def _run(self, commands: list[list[bytes]]) -> None:
@@ -183,7 +183,7 @@ class Session(Paced):
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
         out: list[bytes] = []
         server, queue, row_of = self.server, self._queue, QUICK.get
-        engine, tallies = server.engine, server.tallies
+        engine, tallies = server.engine, server.statistics.tallies
         locate, submit_to = engine.table.locate, engine.submit_to
         is_special, first_renamed = self.modes or server.modes, self._first_renamed
         counts: dict[str, int] = {}
@@ -234,7 +234,7 @@ class Session(Paced):
                 break
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
         if out:
-            server.durations.answered += len(out)
+            server.statistics.durations.answered += len(out)
             if engine.counters.refused != refused:
                 tallies.look_for_failures(out)
             self.pipe.write(out[0] if len(out) == 1 else b"".join(out))
@@ -253,7 +253,7 @@ class Session(Paced):
     ) -> None:
         """Count the quick commands that ran; `of_last` of them are the last in a row, which are not
         counted yet."""
-        tallies, seconds = self.server.tallies, perf_counter() - started
+        tallies, seconds = self.server.statistics.tallies, perf_counter() - started
         if last is not None and of_last:
             self.last_command = last.name
             if not counts and of_last == 1:
@@ -273,7 +273,7 @@ class Session(Paced):
             self.last_command = rows[-1].name
             counts = Counter([row.name for row in rows])
             self._queue[-1].requests = len(rows)
-            self.server.tallies.ran_together(counts, perf_counter() - started)
+            self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
         if rows and (len(self._queue) > QUEUE_MAX or self.server.engine.load.is_high):
             self._put_off(commands[len(rows) :])
             return len(commands)
@@ -316,14 +316,14 @@ class Session(Paced):
             else:
                 reply = self.server.engine.submit(row, args, self)
             self._is_apart = was_apart
-        self.server.tallies.ran(self, row.name, args, perf_counter() - started)
+        self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
         return reply
 
     def _submit_changed(self, row: Row, args: list[bytes]) -> bytes | None:
         try:
             request = for_nodes(self, row, args, self.database)
         except CommandError as refusal:
-            self.server.tallies.failed(row.name, str(refusal))
+            self.server.statistics.tallies.failed(row.name, str(refusal))
             return replies.error(str(refusal))
         return self.server.engine.submit(*request, self)
 
@@ -341,7 +341,7 @@ class Session(Paced):
         try:
             return self.server.answers[row.name](self, args)
         except CommandError as error:
-            self.server.tallies.failed(row.name, str(error))
+            self.server.statistics.tallies.failed(row.name, str(error))
             return replies.error(str(error))
 
     def _unless_muted(self, reply: bytes | None) -> bytes | None:

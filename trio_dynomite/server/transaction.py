@@ -122,13 +122,13 @@ def _for_nodes(session: Session, request: Request, database: int) -> tuple[Row |
     try:
         return for_nodes(session, row, args, database)
     except CommandError as refusal:
-        session.server.tallies.failed(row.name, str(refusal))
+        session.server.statistics.tallies.failed(row.name, str(refusal))
         return None, error(str(refusal))
 
 
 def _count(session: Session, requests: list[Request], seconds: float) -> None:
     """Count and time requests that ran together, each with an equal share."""
-    tallies = session.server.tallies
+    tallies = session.server.statistics.tallies
     tallies.add_together(Counter([row.name for row, _ in requests]), seconds)
     if seconds >= tallies.slow_s:
         for row, args in requests:

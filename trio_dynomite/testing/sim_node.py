@@ -154,7 +154,8 @@ class SimNode:
         )
         self.engine, self.front = raw.engine, raw.server
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
-        self.front.tallies.on_slow_pipeline = lambda: None  # the speed of this machine must change no story
+        # The speed of this machine must change no story.
+        self.front.statistics.tallies.on_slow_pipeline = lambda: None
         self.connections = {}
         alarm = SimAlarm(simulation.timeline, self.run_turn())
         raw.pulse.set_alarm = lambda when_s: alarm.set(

@@ -33,7 +33,7 @@ def test_requests_are_counted_by_how_long_they_took() -> None:
     subject = make()
     client = subject.client()
     client("GET", "a")
-    subject.server.durations.ended(0.0003)
+    subject.server.statistics.durations.ended(0.0003)
     found = samples(subject)
     assert found["trio_dynomite_requests_total"] == {(): 1}
     assert found["trio_dynomite_request_duration_seconds_count"] == {(): 1}

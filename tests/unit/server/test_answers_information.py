@@ -68,7 +68,7 @@ def test_stats_count_what_happened(subject: Subject, client: Client) -> None:
 
 
 def test_stats_include_what_the_node_adds_called_when_asked(subject: Subject, client: Client) -> None:
-    subject.server.statistics = {"turns": lambda: 40 + 2, "fixed": 7}
+    subject.server.statistics.more = {"turns": lambda: 40 + 2, "fixed": 7}
     told = facts(client.text("INFO", "stats"))
     assert (told["turns"], told["fixed"]) == ("42", "7")
 
@@ -159,7 +159,7 @@ def test_a_set_is_done_whole_or_not_at_all(client: Client) -> None:
 
 
 def test_resetstat_begins_to_count_anew(subject: Subject, client: Client) -> None:
-    subject.engine.counters.read_repairs = subject.server.rejected = 5
+    subject.engine.counters.read_repairs = subject.server.statistics.rejected = 5
     assert client("CONFIG", "RESETSTAT") == b"OK"
     told = facts(client.text("INFO", "stats"))
     assert (told["read_repairs"], told["rejected_connections"]) == ("0", "0")

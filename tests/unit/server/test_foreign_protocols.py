@@ -16,7 +16,7 @@ def test_a_web_page_gives_no_commands(data: bytes) -> None:
     assert stage.raw(b"PING\r\n" + data) == b"+PONG\r\n"
     assert stage.pipe.is_closing
     assert stage.session.is_closing
-    assert stage.subject.server.protocol_errors == 1
+    assert stage.subject.server.statistics.protocol_errors == 1
     assert logged == ["client.foreign_protocol"]
     assert not stage.asked
     assert not stage.subject.engine.store.key_count(0, 16383)

@@ -84,7 +84,7 @@ def test_a_transaction_beyond_the_limit_ends_its_client() -> None:
     assert sent.count(b"\r\n") == 1
     assert stage.is_ending()
     assert stage.session.transaction is None
-    assert server.too_much_input == 1
+    assert server.statistics.too_much_input == 1
 
 
 def test_an_unfinished_command_beyond_the_limit_ends_its_client() -> None:
@@ -94,7 +94,7 @@ def test_an_unfinished_command_beyond_the_limit_ends_its_client() -> None:
     sent = stage.say(("PING",)) + stage.raw(b"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$600000\r\nx")
     assert sent.startswith(b"+PONG\r\n-ERR Protocol error: unfinished command")
     assert stage.is_ending()
-    assert (server.too_much_input, server.protocol_errors) == (1, 0)
+    assert (server.statistics.too_much_input, server.statistics.protocol_errors) == (1, 0)
 
 
 def test_the_limit_can_be_changed_and_is_told() -> None:

@@ -128,7 +128,7 @@ def test_a_listener_that_does_not_read_is_cut_off_and_counted(subject: Subject, 
     assert client("PUBLISH", "a", "x") == 1
     assert other.wire.closed_for is not None
     assert client("PUBLISH", "a", "x") == 0
-    assert subject.server.cut_off == 2
+    assert subject.server.statistics.cut_off == 2
 
 
 def test_no_limit_is_no_limit(subject: Subject) -> None:

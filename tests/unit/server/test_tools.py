@@ -67,7 +67,7 @@ class TestSlowLog:
 
     def test_a_slow_pipeline_is_looked_at_one_by_one_for_a_while(self, subject: Subject) -> None:
         server = subject.server
-        server.tallies.ran_together({"get": 100}, 0.05)
+        server.statistics.tallies.ran_together({"get": 100}, 0.05)
         assert server.modes & LOOKING
         pass_time(subject, 11)
         assert not server.modes & LOOKING
@@ -90,7 +90,9 @@ class TestSlowLog:
 
 class TestLatency:
     def spike(self, subject: Subject, seconds: float, name: str = "get") -> None:
-        subject.server.tallies.on_slow(next(iter(subject.server.sessions.values())), name, [b"X"], seconds)
+        subject.server.statistics.tallies.on_slow(
+            next(iter(subject.server.sessions.values())), name, [b"X"], seconds
+        )
 
     def test_spikes_are_kept_by_event_and_second(self, subject: Subject, client: Client) -> None:
         assert client("LATENCY", "LATEST") == []

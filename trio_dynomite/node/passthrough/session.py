@@ -123,7 +123,9 @@ class Group(Place):
     def _answer(self, reply: bytes) -> None:
         client = self.client
         if client.hears_at_once(self):
-            client.server.durations.late.append((self.engine.turn.mono_s - self.asked_s, self.requests))
+            client.server.statistics.durations.late.append(
+                (self.engine.turn.mono_s - self.asked_s, self.requests)
+            )
             client.pipe.write(reply)
         else:
             self.reply = reply
@@ -133,7 +135,7 @@ class Group(Place):
         for reply in replies:
             if reply[0] in ERRORS:
                 text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
-                self.client.server.tallies.gave_error(text)
+                self.client.server.statistics.tallies.gave_error(text)
 
 
 @define(eq=False)
@@ -177,8 +179,8 @@ class PassthroughSession(Session):
             return False
         self.last_active_s, self.last_command = server.engine.turn.mono_s, row.name
         self.commands += 1
-        server.commands += 1
-        server.tallies.of(row.name).calls += 1
+        server.statistics.commands += 1
+        server.statistics.tallies.of(row.name).calls += 1
         whole = self.reader.take_whole()  # type: ignore[attr-defined]
         self._pass_on(whole or bytes(pack(tuple(args))), 1, replicated)  # type: ignore[arg-type]
         return True
@@ -239,7 +241,7 @@ class PassthroughSession(Session):
             counts[last.name] = counts.get(last.name, 0) + at - since
             self.last_command = last.name
             for name, calls in counts.items():
-                self.server.tallies.of(name).calls += calls
+                self.server.statistics.tallies.of(name).calls += calls
         return at
 
     def _pass_on(self, data: bytes, count: int, replicated: Sequence[Replicated]) -> None:

@@ -49,14 +49,14 @@ _LINES = 4
 
 def latency_history(session: Session, args: list[bytes]) -> bytes:
     """LATENCY HISTORY event: [time, milliseconds] of each second that had a spike."""
-    event = session.server.latency.events.get(quoted(args[2]))
+    event = session.server.statistics.latency.events.get(quoted(args[2]))
     samples = [] if event is None else event.samples
     return array([array([integer(time_s), integer(ms)]) for time_s, ms in samples])
 
 
 def latency_latest(session: Session, args: list[bytes]) -> bytes:
     """LATENCY LATEST: of each event when the last spike was, how long, the longest, the sum, the count."""
-    return array([_latest(name, event) for name, event in session.server.latency.events.items()])
+    return array([_latest(name, event) for name, event in session.server.statistics.latency.events.items()])
 
 
 def _latest(name: str, event: Event) -> bytes:
@@ -66,13 +66,13 @@ def _latest(name: str, event: Event) -> bytes:
 
 def latency_reset(session: Session, args: list[bytes]) -> bytes:
     """LATENCY RESET [event…]: delete events, and reply with their number."""
-    return integer(session.server.latency.reset([quoted(name) for name in args[2:]]))
+    return integer(session.server.statistics.latency.reset([quoted(name) for name in args[2:]]))
 
 
 def latency_graph(session: Session, args: list[bytes]) -> bytes:
     """LATENCY GRAPH event."""
     name = quoted(args[2])
-    event = session.server.latency.events.get(name)
+    event = session.server.statistics.latency.events.get(name)
     if event is None:
         raise CommandError(f"ERR No samples available for event '{name}'")
     now_s = session.server.engine.turn.now_ms // 1000
@@ -109,7 +109,7 @@ def _age(seconds: int) -> str:
 
 def latency_doctor(session: Session, args: list[bytes]) -> bytes:
     """LATENCY DOCTOR: the spikes in words."""
-    monitor = session.server.latency
+    monitor = session.server.statistics.latency
     if not monitor.threshold_ms:
         return verbatim(_OFF.encode(), session.resp)
     if not monitor.events:
@@ -128,7 +128,7 @@ def latency_doctor(session: Session, args: list[bytes]) -> bytes:
 
 def latency_histogram(session: Session, args: list[bytes]) -> bytes:
     """LATENCY HISTOGRAM [command…]: calls by power of two of microseconds, each with those below it."""
-    tallies = session.server.tallies.all() if session.server.tracks_latency else {}
+    tallies = session.server.statistics.tallies.all() if session.server.statistics.tracks_latency else {}
     names = _named(args[2:]) if len(args) > 2 else list(tallies)
     found = {name: tallies[name] for name in names if name in tallies and tallies[name].spans}
     pairs = [(bulk(name.encode()), _histogram(tally, session.resp)) for name, tally in found.items()]

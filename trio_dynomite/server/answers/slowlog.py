@@ -55,24 +55,24 @@ def slowlog_get(session: Session, args: list[bytes]) -> bytes:
         raise CommandError(
             f"ERR unknown subcommand or wrong number of arguments for '{quoted(args[1])}'. Try SLOWLOG HELP."
         )
-    return _entries(session.server.slowlog, _count(args[2]) if len(args) == 3 else _COUNT_DEFAULT)
+    return _entries(session.server.statistics.slowlog, _count(args[2]) if len(args) == 3 else _COUNT_DEFAULT)
 
 
 def slowlog_len(session: Session, args: list[bytes]) -> bytes:
     """SLOWLOG LEN."""
-    return integer(len(session.server.slowlog.entries))
+    return integer(len(session.server.statistics.slowlog.entries))
 
 
 def slowlog_reset(session: Session, args: list[bytes]) -> bytes:
     """SLOWLOG RESET."""
-    session.server.slowlog.entries.clear()
+    session.server.statistics.slowlog.entries.clear()
     return OK
 
 
 def commandlog_get(session: Session, args: list[bytes]) -> bytes:
     """COMMANDLOG GET count type."""
     count = _count(args[2])
-    return _entries(session.server.slowlog, count) if _is_slow(args[3]) else array([])
+    return _entries(session.server.statistics.slowlog, count) if _is_slow(args[3]) else array([])
 
 
 def commandlog_len(session: Session, args: list[bytes]) -> bytes:

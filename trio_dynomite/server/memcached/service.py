@@ -96,7 +96,7 @@ class Memcached:
             self.counts[verb] = self.counts.get(verb, 0) + count
         if is_counted:
             return
-        tallies = self.server.tallies
+        tallies = self.server.statistics.tallies
         if len(requests) == 1:
             name = name_of(requests[0].verb)
             tallies.single_s[name].append(seconds)
@@ -116,7 +116,7 @@ class Memcached:
             server.monitors.show_line(session.address, args)
         started = perf_counter()
         reply = answer(request)
-        server.tallies.ran(session, name, args, perf_counter() - started)
+        server.statistics.tallies.ran(session, name, args, perf_counter() - started)
         return reply
 
     def flush_later(self, delay: int) -> None:

@@ -61,9 +61,9 @@ class MemcachedSession(Paced):
             self._run_or_wait(found, len(data))
         if mistake is not None and not self.is_closing:
             if isinstance(mistake, TooMuchInputError):
-                self.server.too_much_input += 1
+                self.server.statistics.too_much_input += 1
             else:
-                self.server.protocol_errors += 1
+                self.server.statistics.protocol_errors += 1
             if isinstance(mistake, ForeignProtocolError):
                 self.server.refused_foreign(self.address, mistake)
             self._last_words = b""
@@ -89,7 +89,7 @@ class MemcachedSession(Paced):
                     break
                 continue
             if engine.counters.refused != refused:
-                self.server.tallies.look_for_failures([reply])
+                self.server.statistics.tallies.look_for_failures([reply])
                 refused = engine.counters.refused
             reply = spoken(reply)
             if queue:
@@ -105,7 +105,7 @@ class MemcachedSession(Paced):
         if counts:
             service.count(self, counts, commands, perf_counter() - started, is_counted=bool(watch))
         if out:
-            self.server.durations.answered += len(out)
+            self.server.statistics.durations.answered += len(out)
             self.pipe.write(b"".join(out))
         if self.is_closing:
             self.end()

@@ -121,7 +121,7 @@ def read_report(answer: Any) -> Report | None:
 
 def report_of(server: Server, *, with_standings: bool = False) -> Report:
     """Return the report of this node."""
-    engine, history = server.engine, server.history
+    engine, history = server.engine, server.statistics.history
     server.catch_up()
     now, routes, eviction = history.now(), engine.table.routes, engine.eviction
     points = list(history.points)
@@ -134,8 +134,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         memory_bytes=resident_bytes(),
         memory_limit_bytes=eviction.limit,
         clients=len(server.sessions),
-        requests_per_s=server.rates.per_s.get("commands", 0.0),
-        failed_per_s=server.rates.per_s.get("failed", 0.0),
+        requests_per_s=server.statistics.rates.per_s.get("commands", 0.0),
+        failed_per_s=server.statistics.rates.per_s.get("failed", 0.0),
         p50_s=now.p50_s,
         p99_s=now.p99_s,
         turn_max_s=history.turn_max_s,
@@ -155,7 +155,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         jobs=server.work.jobs(),
         peer_hints=_peer_hints(server),
         troubles=server.troubles.look(),
-        slow=[_slow(entry) for entry in list(server.slowlog.entries)[:_SLOW]],
+        slow=[_slow(entry) for entry in list(server.statistics.slowlog.entries)[:_SLOW]],
         events=events_of(engine.node.name, logs.recent()),
     )
 

@@ -75,7 +75,7 @@ def _find(server: Server) -> list[Trouble]:
     is_cache = eviction.policy != NO_EVICTION and not eviction.is_full
     if eviction.limit and not is_cache and eviction.used >= FULL_RATIO * eviction.limit:
         add("memory_nearly_full", figure=eviction.used / eviction.limit)
-    if (ratio := server.history.failed_ratio) > FAILING_RATIO:
+    if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
         add("requests_fail", figure=ratio)
     if (days := server.certificate_days(engine.turn.now_ms / 1000)) < CERTIFICATE_DAYS:
         add("certificate_expires", figure=days)

@@ -135,7 +135,7 @@ def client_unblock(session: Session, args: list[bytes]) -> bytes:
     target = session.server.sessions.get(integer_argument(args[2]))
     is_unblocked = target is not None and session.server.engine.blocking.unblock(target, as_error=as_error)
     if target is not None and is_unblocked and as_error:
-        session.server.tallies.failed(target.last_command, "UNBLOCKED")
+        session.server.statistics.tallies.failed(target.last_command, "UNBLOCKED")
     return integer(is_unblocked)
 
 

@@ -74,10 +74,7 @@ def config_set(session: Session, args: list[bytes]) -> bytes | None:
 def config_resetstat(session: Session, args: list[bytes]) -> bytes:
     """CONFIG RESETSTAT: reset the counters, except that of connections, which gives clients their ids."""
     server, engine = session.server, session.server.engine
-    server.commands = server.rejected = server.protocol_errors = server.cut_off = 0
-    server.tallies.reset()
-    server.traffic.received = server.traffic.sent = 0
-    server.peer_traffic.received = server.peer_traffic.sent = 0
+    server.statistics.reset()
     engine.keyspace.hits = engine.keyspace.misses = 0
     engine.eviction.evicted = engine.expired_keys = 0
     engine.counters.refused = engine.counters.forwarded = engine.counters.internal_errors = 0

@@ -139,9 +139,9 @@ def _set_latency_tracking(server: Server, value: bytes) -> Act:
     check("latency-tracking", value)
 
     def act() -> None:
-        server.tracks_latency = value.lower() == b"yes"
-        if not server.tracks_latency:
-            server.tallies.forget_spans()
+        server.statistics.tracks_latency = value.lower() == b"yes"
+        if not server.statistics.tracks_latency:
+            server.statistics.tallies.forget_spans()
         server.config["latency-tracking"] = value.lower()
 
     return act
@@ -154,7 +154,7 @@ def _set_percentiles(server: Server, value: bytes) -> Act:
         raise ValueError("Invalid latency-tracking-info-percentiles") from None
     if any(not 0 <= share <= 100 for share in shares):
         raise ValueError("latency-tracking-info-percentiles should contain values between 0.0 and 100.0")
-    return lambda: setattr(server, "percentiles", tuple(shares))
+    return lambda: setattr(server.statistics, "percentiles", tuple(shares))
 
 
 def _set_password(server: Server, value: bytes) -> Act:
@@ -206,12 +206,14 @@ def _live(server: Server) -> dict[str, str]:
         "cluster-node-timeout": str(round(timeouts.down_after * 1000)),
         "cluster-port": str(node.peer_port),
         "cluster-require-full-coverage": "no",
-        "commandlog-execution-slower-than": str(server.slowlog.threshold_usec),
-        "commandlog-slow-execution-max-len": str(server.slowlog.max_entries),
+        "commandlog-execution-slower-than": str(server.statistics.slowlog.threshold_usec),
+        "commandlog-slow-execution-max-len": str(server.statistics.slowlog.max_entries),
         "datacenter": node.datacenter,
         "hash-tag": server.settings.cluster.hash_tag,
-        "latency-monitor-threshold": str(server.latency.threshold_ms),
-        "latency-tracking-info-percentiles": " ".join([f"{share:g}" for share in server.percentiles]),
+        "latency-monitor-threshold": str(server.statistics.latency.threshold_ms),
+        "latency-tracking-info-percentiles": " ".join(
+            [f"{share:g}" for share in server.statistics.percentiles]
+        ),
         "databases": str(server.databases.count),
         "cluster-databases": str(server.databases.count),
         "maxclients": str(limits.clients),
@@ -223,8 +225,8 @@ def _live(server: Server) -> dict[str, str]:
         "request-timeout": str(round(engine.deadlines.request_timeout_s * 1000)),
         "requirepass": default_password(server).decode(),
         "requests-in-flight": str(engine.load.in_flight_max),
-        "slowlog-log-slower-than": str(server.slowlog.threshold_usec),
-        "slowlog-max-len": str(server.slowlog.max_entries),
+        "slowlog-log-slower-than": str(server.statistics.slowlog.threshold_usec),
+        "slowlog-max-len": str(server.statistics.slowlog.max_entries),
         "tcp-keepalive": str(server.keepalive_s),
         "timeout": str(server.idle.timeout_s),
         "tracking-table-max-keys": str(server.tracking.max_keys),

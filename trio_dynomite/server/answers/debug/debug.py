@@ -108,7 +108,7 @@ def _sleep(session: Session, args: list[bytes]) -> bytes | None:
     place, server, started_s = session.stall(), session.server, session.server.engine.turn.mono_s
 
     def wake() -> None:
-        server.tallies.waited(session, "debug", args, server.engine.turn.mono_s - started_s)
+        server.statistics.tallies.waited(session, "debug", args, server.engine.turn.mono_s - started_s)
         place.done(OK)
 
     server.after(seconds, wake)

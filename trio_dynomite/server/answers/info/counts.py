@@ -18,13 +18,13 @@ def count_fields(server: Server) -> Fields:
     engine, denied = server.engine, server.users.log.counts
     in_core = 0 if server.native is None else server.native.commands
     own: Fields = {
-        "total_connections_received": server.connections,
-        "total_commands_processed": server.commands,
+        "total_connections_received": server.statistics.connections,
+        "total_commands_processed": server.statistics.commands,
         "native_commands_processed": in_core,
-        "native_commands_perc": f"{100 * in_core / max(server.commands, 1):.2f}%",
+        "native_commands_perc": f"{100 * in_core / max(server.statistics.commands, 1):.2f}%",
         **_traffic_fields(server),
-        "rejected_connections": server.rejected,
-        "protocol_errors": server.protocol_errors,
+        "rejected_connections": server.statistics.rejected,
+        "protocol_errors": server.statistics.protocol_errors,
         "peer_connections_closed": engine.roster.strangers.closed,
         "expired_keys": engine.expired_keys,
         "evicted_keys": engine.eviction.evicted,
@@ -42,14 +42,14 @@ def count_fields(server: Server) -> Fields:
         "tracking_total_keys": len(server.tracking.readers),
         "tracking_total_items": sum(map(len, server.tracking.readers.values())),
         "tracking_total_prefixes": len(server.tracking.prefixes),
-        "total_error_replies": server.tallies.error_replies,
+        "total_error_replies": server.statistics.tallies.error_replies,
         "unexpected_error_replies": 0,
         "acl_access_denied_auth": denied[Reason.AUTH],
         "acl_access_denied_cmd": denied[Reason.COMMAND],
         "acl_access_denied_key": denied[Reason.KEY],
         "acl_access_denied_channel": denied[Reason.CHANNEL],
-        "client_query_buffer_limit_disconnections": server.too_much_input,
-        "client_output_buffer_limit_disconnections": server.cut_off,
+        "client_query_buffer_limit_disconnections": server.statistics.too_much_input,
+        "client_output_buffer_limit_disconnections": server.statistics.cut_off,
         "requests_in_flight": engine.load.in_flight,
         "requests_parked": len(engine.parking),
         "request_bytes": engine.load.waiting_bytes,
@@ -72,19 +72,19 @@ def count_fields(server: Server) -> Fields:
         "tombstones_held_by": ",".join(engine.repair.tombstones.held_by),
         **hint_fields(server),
     }
-    more = {name: value() if callable(value) else value for name, value in server.statistics.items()}
+    more = {name: value() if callable(value) else value for name, value in server.statistics.more.items()}
     return {**own, **more}
 
 
 def _traffic_fields(server: Server) -> Fields:
     """Return the network traffic, in total and in the last second."""
-    per_s = server.rates.per_s
+    per_s = server.statistics.rates.per_s
     return {
         "instantaneous_ops_per_sec": round(per_s.get("commands", 0)),
-        "total_net_input_bytes": server.traffic.received,
-        "total_net_output_bytes": server.traffic.sent,
-        "total_net_repl_input_bytes": server.peer_traffic.received,
-        "total_net_repl_output_bytes": server.peer_traffic.sent,
+        "total_net_input_bytes": server.statistics.traffic.received,
+        "total_net_output_bytes": server.statistics.traffic.sent,
+        "total_net_repl_input_bytes": server.statistics.peer_traffic.received,
+        "total_net_repl_output_bytes": server.statistics.peer_traffic.sent,
         "instantaneous_input_kbps": _kbps(per_s, "input"),
         "instantaneous_output_kbps": _kbps(per_s, "output"),
         "instantaneous_input_repl_kbps": _kbps(per_s, "peer_input"),
@@ -115,7 +115,7 @@ def hint_fields(server: Server) -> Fields:
 
 def command_fields(server: Server) -> Fields:
     """# Commandstats: each command that was run. Those of a pipeline share its time equally."""
-    return {f"cmdstat_{name}": _of_command(tally) for name, tally in server.tallies.all().items()}
+    return {f"cmdstat_{name}": _of_command(tally) for name, tally in server.statistics.tallies.all().items()}
 
 
 def _of_command(tally: Tally) -> str:
@@ -126,14 +126,14 @@ def _of_command(tally: Tally) -> str:
 
 def error_fields(server: Server) -> Fields:
     """# Errorstats: errors by their first words."""
-    return {f"errorstat_{word}": f"count={count}" for word, count in server.tallies.errors.items()}
+    return {f"errorstat_{word}": f"count={count}" for word, count in server.statistics.tallies.errors.items()}
 
 
 def latency_fields(server: Server) -> Fields:
     """# Latencystats: microseconds within which such a share of a command's calls was done."""
-    tallies = server.tallies.all() if server.tracks_latency else {}
+    tallies = server.statistics.tallies.all() if server.statistics.tracks_latency else {}
     return {
-        f"latency_percentiles_usec_{name}": _percentiles(tally, server.percentiles)
+        f"latency_percentiles_usec_{name}": _percentiles(tally, server.statistics.percentiles)
         for name, tally in tallies.items()
         if tally.spans
     }

@@ -89,9 +89,10 @@ def client_fields(server: Server) -> Fields:
 def memory_fields(server: Server) -> Fields:
     """# Memory: the system's figures, and the sum of all keys, which `maxmemory` limits."""
     used, peak, eviction = resident_bytes(), peak_bytes(), server.engine.eviction
+    startup = server.statistics.startup_bytes
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     unsent = sum([session.pipe.unsent for session in server.sessions.values()])
-    overhead = min(used, server.startup_bytes + unsent)
+    overhead = min(used, startup + unsent)
     return {
         "used_memory": used,
         "used_memory_human": human(used),
@@ -100,10 +101,10 @@ def memory_fields(server: Server) -> Fields:
         "used_memory_peak": peak,
         "used_memory_peak_human": human(peak),
         "used_memory_peak_perc": f"{100 * used / peak:.2f}%",
-        "used_memory_startup": server.startup_bytes,
+        "used_memory_startup": startup,
         "used_memory_overhead": overhead,
         "used_memory_dataset": used - overhead,
-        "used_memory_dataset_perc": f"{100 * (used - overhead) / max(1, used - server.startup_bytes):.2f}%",
+        "used_memory_dataset_perc": f"{100 * (used - overhead) / max(1, used - startup):.2f}%",
         **_script_memory(server),
         "total_system_memory": total,
         "total_system_memory_human": human(total),
