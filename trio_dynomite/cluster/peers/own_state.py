@@ -24,18 +24,20 @@ class OwnState:
     """Initial sync is complete for the slots that this node has in the current ring."""
     no_quorum: str | None = None
     """Why this node does not count for quorums, and refuses these levels for its ranges."""
+    handicap: int = 0
+    """The `HANDICAPS` that this node reports, so that another replica is primary."""
     view_number: int = 1
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each route's primary, as this node sees it."""
-    abilities: int = int(Ability.GROUPS | Ability.DATABASES)
+    abilities: int = int(Ability.GROUPS | Ability.DATABASES | Ability.PASSES_OVER)
     """The protocol features that this node announces."""
 
     def report(self, turn: Turn) -> Report:
         """Return what every heartbeat has."""
         report = Report(self.state, turn.now_ms, self.view_number, self.view.ring, self.has_all_data)
         if self.abilities:
-            report.abilities, report.steady_ms = self.abilities, int(turn.steady_ms)
+            report.abilities, report.steady_ms = self.abilities | self.handicap, int(turn.steady_ms)
             if self.no_quorum:
                 report.abilities |= int(Ability.NO_QUORUM)
         return report

@@ -9,7 +9,7 @@ from trio_dynomite.cluster.peers.clocks import Offset
 from trio_dynomite.cluster.peers.link import LOST, Asked, Link
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.frames import HANDICAPS, Ability
 
 NOT_YET = "not connected yet"
 """The reason for a missing link right after the start."""
@@ -125,6 +125,21 @@ class Peer:
     def counts_for_quorums(self) -> bool:
         """Whether it is connected, and does not report that it may lack acknowledged writes."""
         return self.is_open and not self.abilities & Ability.NO_QUORUM
+
+    @property
+    def handicap(self) -> int:
+        """0 if it can write; otherwise the larger, the less it can."""
+        return self.abilities & HANDICAPS
+
+    @property
+    def passes_over(self) -> bool:
+        """Whether it chooses no primary that cannot write. One that is down chooses none at all."""
+        return self.liveness is Liveness.DOWN or bool(self.abilities & Ability.PASSES_OVER)
+
+    @property
+    def acknowledges(self) -> bool:
+        """Whether it is connected, and stores the writes that it gets."""
+        return self.is_open and not self.abilities & Ability.NO_ACKS
 
     @property
     def is_outdated(self) -> bool:

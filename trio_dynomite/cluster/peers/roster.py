@@ -194,7 +194,7 @@ class Roster:
         is_prompt = self.turn.mono_s - asked_s <= PROMPT_S
         self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
-        counted = peer.counts_for_quorums
+        counted, handicap = peer.counts_for_quorums, peer.handicap
         peer.abilities = report.abilities
         if counted is not peer.counts_for_quorums:
             peer.synced = False  # it has learned writes that this node may lack, too
@@ -203,8 +203,8 @@ class Roster:
             self.clocks.add_reading(peer.clock, report.steady_ms, self.turn.mono_s, is_prompt=is_prompt)
         if peer.synced and peer.token != report.view_number:
             self.disagree(peer)
-        has_moved = peer.ring != ring
-        if has_moved:
+        has_moved = peer.ring != ring or peer.handicap != handicap
+        if peer.ring != ring:
             peer.ring = ring
             self._compare_rings(peer)
             self.members.ring_differs(peer)
@@ -359,6 +359,17 @@ class Roster:
             self.keyspace.clock.advance(now_ms, stamp_ms, int(self.turn.mono_s * 1000))
         else:
             self.keyspace.clock.now_ms = now_ms
+
+    def set_handicap(self, handicap: int) -> None:
+        """Report how far this node cannot write, so that another replica becomes primary.
+
+        An older node would still send its writes here. While there is one, this node stays primary."""
+        if handicap and not all(peer.passes_over for peer in self.peers.values()):
+            handicap = 0
+        if handicap != self.own.handicap:
+            self.own.handicap = handicap
+            self.coordinator.routes_changed()
+            self.report_state()
 
     def state_changed(self) -> None:
         """Report this node's new state to all peers."""

@@ -1,9 +1,10 @@
 """Refuse writes while storage cannot write, and accept them again when it can.
 
-The store reports that its disk or its server takes no writes (`storage.store.Store.failure`). As a primary,
-the node then refuses writes. As a replica, it merges effects into memory until they can be written, and does
-not acknowledge them, since a crash would lose them. If that takes too much memory, it accepts nothing more
-from its peers, and they see it as down.
+The store reports that its disk or its server takes no writes (`storage.store.Store.failure`). The node then
+leaves its keys to the next replica that can write. If there is none, it stays primary and refuses writes. As
+a replica, it merges effects into memory until they can be written, and does not acknowledge them, since a
+crash would lose them. If that takes too much memory, it accepts nothing more from its peers, and they see it
+as down.
 
 If only a server's memory is nearly full (`Store.shortage`), commands that need no memory still run, above all
 deletes.
@@ -17,6 +18,7 @@ from attrs import define
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, TRANSACTION, VERSIONS, may_grow
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
@@ -78,10 +80,17 @@ class FullDisk:
         if (store.shortage is None) != (self._logged_shortage is None):
             self._shortage_changed(store.shortage)
         self._logged_failure, self._logged_shortage = store.failure, store.shortage
+        self.roster.set_handicap(self._handicap())
+
+    def _handicap(self) -> int:
+        store = self.roster.store
+        if store.failure is not None:
+            return int(Ability.NO_ACKS if store.is_behind else Ability.NO_WRITES)
+        return 0 if store.shortage is None else int(Ability.LOW_MEMORY)
 
     def _changed(self, failure: str | None) -> None:
         if failure is not None:
-            self.roster.log("disk.full", reason=failure, told="writes are refused until there is room")
+            self.roster.log("disk.full", reason=failure, told="only other replicas can take writes")
             return
         self.roster.log("disk.healed")
         self.eviction.configure()
@@ -120,6 +129,13 @@ class FullDisk:
         """Return the error for a flush that would only be kept in memory, and be undone by a crash."""
         store = self.roster.store
         if not (store.is_behind and store.capabilities.is_remote):
+            return None
+        return self._misconfigured(f": {store.failure or 'it catches up'}")
+
+    def refusal_of_shared(self) -> bytes | None:
+        """Return the error for a change that all nodes store, if neither this node nor a peer can."""
+        store = self.roster.store
+        if not store.is_behind or any(peer.acknowledges for peer in self.roster.peers.values()):
             return None
         return self._misconfigured(f": {store.failure or 'it catches up'}")
 

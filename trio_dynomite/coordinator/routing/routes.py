@@ -124,7 +124,7 @@ class Route:
     def refresh(self, me: str, own: OwnState) -> None:
         """Update the route. `me` and `own` are this node's name and state."""
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
-        self._choose_primary(is_normal)
+        self._choose_primary(own)
         if self.formers or self.unsynced:
             self._look_back(me, has_all_data)
         self.serves = self.is_replica and is_normal and (has_all_data or me not in self.unsynced)
@@ -132,7 +132,7 @@ class Route:
             dc: [p for p in peers if p.counts_for_quorums] for dc, peers in self._by_datacenter().items()
         }
         here = {self.local: int(self.is_replica)}
-        writable = {dc: len(open_) + here.get(dc, 0) for dc, open_ in others.items()}
+        writable = {dc: sum(p.acknowledges for p in open_) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
         readable = {dc: sum(map(self.knows, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         self.write_shortfall = [self._shortfall(level, writable, own) for level in Level]
@@ -244,16 +244,12 @@ class Route:
         self.read_shortfall = self.write_shortfall = ["the ring has changed"] * len(Level)
         self.note()
 
-    def _choose_primary(self, is_normal: bool) -> None:
-        self.is_primary, self.primary = False, None
-        for replica in self.order:
-            if replica is None:
-                if is_normal:
-                    self.is_primary = True
-                    return
-            elif replica.may_be_primary:
-                self.primary = replica
-                return
+    def _choose_primary(self, own: OwnState) -> None:
+        """Choose the first replica that can write. If none can, one is still primary, and says why."""
+        is_normal = own.state is NodeState.NORMAL
+        able = [one for one in self.order if (is_normal if one is None else one.may_be_primary)]
+        self.primary = min(able, key=lambda one: (own if one is None else one).handicap, default=None)
+        self.is_primary = bool(able) and self.primary is None
 
     def _by_datacenter(self) -> dict[str, list[Peer]]:
         return {self.local: self.copies, **self.remote}

@@ -11,12 +11,14 @@ def test_what_is_in_memory_only_is_not_acknowledged() -> None:
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store
     store.is_behind, store.failure = True, "No space left on device"
-    pair.turn(B, pair.engines[B].tick)
     reply = pair.call(A, Level.DC_QUORUM, b"SET", pair.key_led_by(A), b"v")
     pair.settle()
     assert reply == []
     assert pair.record(B, pair.key_led_by(A))[1] == b"v", "it is there all the same"
-    refused = pair.call(B, Level.DC_ONE, b"SET", pair.key_led_by(B), b"v")
+    own_key = pair.key_led_by(B)
+    pair.engines[B].roster.peers[A].abilities = 0  # an older node: B stays primary
+    pair.turn(B, pair.engines[B].tick)
+    refused = pair.call(B, Level.DC_ONE, b"SET", own_key, b"v")
     assert refused == [
         b"-MISCONF d1r2n1 cannot write to its disk: No space left on device; nothing was done\r\n"
     ]

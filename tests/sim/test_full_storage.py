@@ -1,0 +1,96 @@
+"""A node that cannot write is not primary while another replica can."""
+
+from collections.abc import Iterable
+
+import pytest
+
+from tests.sim.joining import Writer, diverged
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+NAMES = A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
+STATES = {
+    "healthy": (None, None, False),
+    "short": (None, "its memory is nearly full", False),
+    "full": ("fewer than storage.reserve", None, False),
+    "failing": ("No space left on device", None, True),
+}
+
+
+def started(seed: int = 1) -> Simulation:
+    simulation = Simulation(layout([1, 1, 1]), seed)
+    simulation.start()
+    return simulation
+
+
+def become(simulation: Simulation, state: str, names: Iterable[str], then_s: float = 2.5) -> None:
+    for name in names:
+        store = simulation.nodes[name].engine.store
+        store.failure, store.shortage, store.is_behind = STATES[state]
+    simulation.run_for(then_s)
+
+
+def outcomes(simulation: Simulation, level: Level = Level.DC_QUORUM) -> set[bytes]:
+    """The first words of the replies to writes on all ranges, through all nodes."""
+    replies = [simulation.ask(name, level, b"SET", b"k%d" % at, b"v") for name in NAMES for at in range(8)]
+    return {reply.split()[0] for reply in replies}
+
+
+def primaries(simulation: Simulation) -> set[str]:
+    return {name for node in simulation.nodes.values() for name in node.engine.own.primaries}
+
+
+@pytest.mark.parametrize("state", ["short", "full", "failing"])
+def test_other_replicas_take_over_until_the_node_has_room(state: str) -> None:
+    simulation = started()
+    become(simulation, state, [A])
+    assert (primaries(simulation), outcomes(simulation)) == ({B, C}, {b"+OK"})
+    assert simulation.ask(A, Level.DC_ONE, b"GET", b"k1") == b"$1\r\nv\r\n"
+    become(simulation, "healthy", [A])
+    assert (primaries(simulation), outcomes(simulation)) == ({A, B, C}, {b"+OK"})
+
+
+def test_primary_says_why_if_no_replica_can_write() -> None:
+    simulation = started()
+    become(simulation, "full", NAMES)
+    assert outcomes(simulation) == {b"-MISCONF"}
+    become(simulation, "short", [B])
+    assert outcomes(simulation) == {b"-OOM"}
+    assert simulation.ask(A, Level.DC_QUORUM, b"DEL", b"k1") == b":0\r\n"
+
+
+def test_quorum_of_replicas_that_acknowledge_nothing_is_refused_before_the_write() -> None:
+    simulation = started()
+    become(simulation, "failing", [A, B])
+    assert outcomes(simulation) == {b"-NOREPLICAS"}
+    assert outcomes(simulation, Level.DC_ONE) == {b"+OK"}
+
+
+def test_full_node_stays_primary_while_an_older_node_would_not_pass_it_over() -> None:
+    simulation = started()
+    simulation.nodes[C].engine.own.abilities &= ~int(Ability.PASSES_OVER)
+    become(simulation, "full", [A])
+    assert outcomes(simulation) == {b"+OK", b"-MISCONF"}
+    simulation.crash(C)
+    simulation.run_for(2.5)
+    assert set(simulation.nodes[B].engine.own.primaries) == {B}
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_disks_that_fill_and_heal_lose_no_acknowledged_write(seed: int) -> None:
+    simulation = started(seed)
+    writers = [Writer(simulation, name) for name in NAMES]
+    for writer in writers:
+        writer.begin()
+    rng = simulation.rng
+    for _ in range(12):
+        become(simulation, rng.choice(["healthy", *STATES]), [rng.choice(NAMES)], rng.uniform(0.02, 0.2))
+    for writer in writers:
+        writer.is_running = False
+    become(simulation, "healthy", NAMES)
+    for writer in writers:
+        assert writer.pushed
+        writer.check(A)
+    assert diverged(simulation) == []
