@@ -58,6 +58,22 @@ def test_what_was_changed_is_there_after_a_restart(make_cluster: MakeCluster) ->
     assert node.command("ACL", "LIST") == users
 
 
+def test_user_that_was_written_and_then_removed_ends_with_a_rolling_restart(
+    make_cluster: MakeCluster,
+) -> None:
+    cluster = make_cluster({"dc1": [1, 1]})
+    path = cluster.directory / "cluster.toml"
+    without = path.read_text(encoding="utf-8")
+    cluster["node1"].command("ACL", "SETUSER", "shop", "on", ">secret")
+    assert cluster["node1"].command("CONFIG", "REWRITE") == b"OK"
+    path.write_text(without, encoding="utf-8")
+    for node in cluster:
+        assert node.stop() == 0
+        node.start()
+        node.wait_ready()
+    assert [node.command("ACL", "USERS") for node in cluster] == [[b"default"]] * 2
+
+
 def test_what_was_written_is_what_the_file_said_when_it_is_read_again(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     node.command("CONFIG", "SET", "timeout", 600)

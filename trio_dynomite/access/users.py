@@ -1,13 +1,19 @@
 """The users of a node, and their replication to other nodes.
 
-Every node starts with the users of its configuration, which is the same on all nodes and is not replicated.
-Later changes form one map for the whole cluster, from the name to a timestamp and the user's definition.
-Nodes send the whole map, and the larger timestamp wins (`changes`, `merge`).
+Every node starts with the users of its configuration file, which is the same on all nodes and is not
+replicated. Later changes form one map for the whole cluster, from the name to a timestamp and the user's
+definition. Nodes send the whole map, and the larger timestamp wins (`changes`, `merge`).
+
+A change lasts until the user changes in the file. So it is sent with its **base**: a digest of that user in
+the sender's file. A starting node skips changes with another base than its own, and they end with the last
+node that has the old file. A change that is itself in a file has no base that matches: every node finds it in
+its own file, unless the file has changed again.
 """
 
+import hashlib
 from collections.abc import Iterable, Sequence
 
-from attrs import define, field
+from attrs import define, field, frozen
 
 from trio_dynomite.access.log import AccessLog
 from trio_dynomite.access.passwords import hashed, is_among
@@ -19,8 +25,27 @@ from trio_dynomite.errors import CommandError
 _NOBODY = (hashed(b""),)
 """The hash that the password of an unknown user is compared with, so that it takes the same time."""
 
+Configured = Iterable[tuple[bytes, Sequence[bytes]]]
+"""The users of a file, with their rules."""
 Changes = list[tuple[bytes, bytes, Definition | None]]
 """For each changed user: the name, the packed timestamp, the definition or None if it was deleted."""
+_BASES = b" bases"
+"""The name of a last entry, which has pairs of a name and a base. No user has this name, and older nodes skip
+the entry for its timestamp 0."""
+_IN_FILE = b"file"
+"""The base of a change that is in a file."""
+
+
+@frozen
+class Change:
+    """The last change of a user."""
+
+    since: int
+    definition: Definition | None = None
+    is_in_file: bool = False
+
+
+_UNCHANGED = Change(0)
 
 
 @define(eq=False)
@@ -34,18 +59,48 @@ class Users:
     most: int = 10_000
     """The maximum number of users. Those of other nodes are accepted beyond it."""
     _known: dict[bytes, User] = field(factory=dict)
-    _changes: dict[bytes, tuple[int, Definition | None]] = field(factory=dict)
+    _changes: dict[bytes, Change] = field(factory=dict)
+    _in_file: dict[bytes, Definition] = field(factory=dict)
+    """The users as this node's file defines them."""
+    _skipped: dict[bytes, int] = field(factory=dict)
+    """The timestamp of the newest change of each user that the file has replaced."""
+    _serves_from: int | None = None
 
     def __attrs_post_init__(self) -> None:
         self._known[DEFAULT] = self.default
         self.default.change(ALL_RIGHTS)
+        self._in_file = _defined(())
 
-    def configure(self, users: Iterable[tuple[bytes, Sequence[bytes]]]) -> None:
-        """Add the users of the configuration, with their rules. Raises CommandError."""
-        for name, rules in users:
-            user = self._known.setdefault(name, User(name))
-            user.reset()
-            user.change(rules)
+    def configure(self, users: Configured) -> None:
+        """Add the users of the file at the start. Raises CommandError."""
+        self._in_file = _defined(users)
+        for name, definition in self._in_file.items():
+            self._take_over(name, definition)
+
+    def reconfigure(self, users: Configured, since: int) -> list[User]:
+        """Apply what has changed in the file, and return these users. Raises CommandError without changing
+        anything."""
+        before, now = self._in_file, _defined(users)
+        if len(now.keys() | self._known.keys() - before.keys()) > max(self.most, len(self._known)):
+            raise CommandError(f"ERR there would be more than {self.most} users: limits.users")
+        self._in_file, changed = now, []
+        for name in before | now:
+            if before.get(name) != now.get(name):
+                self._changes[name] = Change(since, now.get(name), is_in_file=True)
+                changed += self._take_over(name, now.get(name))
+        return changed
+
+    def saved(self, users: Configured, since: int) -> None:
+        """Note that CONFIG REWRITE has written these users into the file."""
+        self._in_file = _defined(users)
+        for name, change in self._changes.items():
+            if not change.is_in_file and change.definition == self._in_file.get(name):
+                self._changes[name] = Change(since, change.definition, is_in_file=True)
+
+    def serve_from(self, since: int) -> None:
+        """Note when the node first serves. Later changes are newer than its file, whatever their base."""
+        if self._serves_from is None:
+            self._serves_from = max(since, self.newest)
 
     def find(self, name: bytes) -> User | None:
         """Return the user called `name`."""
@@ -81,7 +136,7 @@ class Users:
         user = self._known.get(name) or User(name)
         user.change(rules)
         self._known[name] = user
-        self._changes[name] = (since, user.definition)
+        self._changes[name] = Change(since, user.definition)
         return user
 
     def delete(self, names: Iterable[bytes], since: int) -> list[User]:
@@ -92,17 +147,25 @@ class Users:
         gone = [self._known.pop(name) for name in dict.fromkeys(names) if name in self._known]
         for user in gone:
             user.reset()
-            self._changes[user.name] = (since, None)
+            self._changes[user.name] = Change(since)
         return gone
 
     def changes(self) -> Changes:
         """Return all changes, made here or elsewhere, for another node."""
-        return [(name, stamp.pack(since), definition) for name, (since, definition) in self._changes.items()]
+        changes: Changes = []
+        bases = []
+        for name, change in self._changes.items():
+            changes.append((name, stamp.pack(change.since), change.definition))
+            bases.append([name, _IN_FILE if change.is_in_file else self._base(name)])
+        return [*changes, (_BASES, stamp.pack(0), bases)] if changes else []
+
+    def _base(self, name: bytes) -> bytes:
+        return _digest(self._in_file.get(name))
 
     @property
     def newest(self) -> int:
         """Return the largest timestamp of a change; 0 if there was none."""
-        return max([since for since, _ in self._changes.values()], default=0)
+        return max([*(change.since for change in self._changes.values()), *self._skipped.values()], default=0)
 
     def merge(self, changes: Changes) -> list[User]:
         """Apply the newer changes of another node, and return the users that changed or were deleted.
@@ -110,13 +173,26 @@ class Users:
         A deleted user has no permissions any more, and `find` does not return it. A user whose definition
         this node does not understand has none either, but is still replicated as it is.
         """
+        bases = {user: base for name, _, pairs in changes if name == _BASES for user, base in pairs or ()}
         changed = []
         for name, packed, definition in changes:
-            since = stamp.unpack(packed)
-            if since > self._changes.get(name, (0, None))[0]:
-                self._changes[name] = (since, definition)
+            since, base = stamp.unpack(packed), bases.get(name)
+            if since <= self._changes.get(name, _UNCHANGED).since or since < self._skipped.get(name, 0):
+                continue
+            if self._is_in_force(name, since, base):
+                self._changes[name] = Change(since, definition, is_in_file=base == _IN_FILE)
                 changed += self._take_over(name, definition)
+            else:
+                self._skipped[name] = since
+                if self._changes.pop(name, None) is not None:
+                    changed += self._take_over(name, self._in_file.get(name))
         return changed
+
+    def _is_in_force(self, name: bytes, since: int, base: bytes | None) -> bool:
+        """Whether a change overrides this node's file."""
+        if base is None:  # of an older node
+            return since != self._skipped.get(name)
+        return base == self._base(name) or (self._serves_from is not None and since > self._serves_from)
 
     def _take_over(self, name: bytes, definition: Definition | None) -> list[User]:
         user = self._known.get(name)
@@ -132,3 +208,17 @@ class Users:
         except ValueError:
             user.reset()
         return [user]
+
+
+def _defined(users: Configured) -> dict[bytes, Definition]:
+    """Return the definitions of a file's users, the default user included."""
+    found = {}
+    for name, rules in [(DEFAULT, ALL_RIGHTS), *users]:
+        user = User(name)
+        user.change(rules)
+        found[name] = user.definition
+    return found
+
+
+def _digest(definitions: object) -> bytes:
+    return hashlib.sha256(repr(definitions).encode()).digest()[:16]

@@ -112,6 +112,7 @@ class Reload:
         else:
             log.info("configuration written", file=str(file.path), settings=names)
             self.settings = _with(self.settings, descriptors.fitted(now.of_node(self.name)), names)
+            node.hub.turn(lambda: rewrite.written(node.server, self.settings))
             first = file.overridden()
             reply = _reply(lost, {name: first[name] for name in names if name in first})
         node.hub.turn(lambda: done(reply))

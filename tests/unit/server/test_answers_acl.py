@@ -145,7 +145,7 @@ def test_the_other_nodes_are_told_of_every_change(subject: Subject) -> None:
     told: list[int] = []
 
     def share(then: Callable[[], None]) -> None:
-        told.append(len(subject.server.users.changes()))
+        told.append(len(subject.server.users.changes()[:-1]))
         then()
 
     subject.server.share_users = share

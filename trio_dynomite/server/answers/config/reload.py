@@ -11,7 +11,6 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import evolve, frozen
 
-from trio_dynomite.access.words import ALL_RIGHTS, DEFAULT
 from trio_dynomite.config import units
 from trio_dynomite.config.changes import Change, changes
 from trio_dynomite.errors import CommandError
@@ -86,21 +85,12 @@ def _set_parameter(server: Server, change: Change) -> str:
 
 def _change_access(server: Server, before: Access, now: Access) -> str:
     """Apply the file's users if they have changed, and return why that failed, or ""."""
-    old, new = dict(before.definitions), dict(now.definitions)
-    if old == new:
+    if before.definitions == now.definitions:
         return ""
-    if DEFAULT in old:
-        new.setdefault(DEFAULT, [*ALL_RIGHTS])
-    users, clock = server.users, server.engine.keyspace.clock
-    changed = []
     try:
-        for name, rules in new.items():
-            if old.get(name) != rules:
-                changed.append(users.change(name, [b"reset", *rules], clock.next()))
+        changed = server.users.reconfigure(now.definitions, server.engine.keyspace.clock.next())
     except CommandError as why:
         return str(why)
-    finally:
-        changed += users.delete(old.keys() - new.keys(), clock.next())
-        after_change(server, changed)
-        server.share_users(lambda: None)
+    after_change(server, changed)
+    server.share_users(lambda: None)
     return ""

@@ -28,6 +28,12 @@ def edits(server: Server, settings: Settings) -> list[AnyEdit]:
     return [*_settings(server, settings), *_users(server.users, settings.access)]
 
 
+def written(server: Server, settings: Settings) -> None:
+    """Let all nodes know which changes of users are in the file now, so that its next edit replaces them."""
+    server.users.saved(settings.access.definitions, server.engine.keyspace.clock.next())
+    server.share_users(lambda: None)
+
+
 def without_setting(server: Server, at_start: Mapping[str, bytes]) -> list[str]:
     """Return the changed parameters that have no setting; `started` has all values at the start of the
     node."""
