@@ -23,9 +23,11 @@ from trio_dynomite.coordinator.pulse import Pulse
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.gossip import make_gossip
 from trio_dynomite.membership.member import Member
+from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server.answers.table import ANSWERS
+from trio_dynomite.server.lua import recall_libraries
 from trio_dynomite.server.native import native_server
 from trio_dynomite.server.server import Server
 
@@ -33,7 +35,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.hints.keeper import HintKeeper
     from trio_dynomite.config import Settings
     from trio_dynomite.coordinator.engine import Engine
-    from trio_dynomite.model import NodeState
     from trio_dynomite.storage.store import Store
     from trio_dynomite.topology.partitioner import Partitioner
 
@@ -98,6 +99,10 @@ class RawNode:
         return min(self.engine.roster.rhythm.due_s, self.gossip.due_s)
 
     def _on_state(self, state: NodeState) -> None:
+        if state is NodeState.JOINING:  # the store is open
+            recall_libraries(self.server)
+        elif state is NodeState.NORMAL:
+            self.server.users.serve_from(self.engine.keyspace.clock.last)
         self.gossip.gossip.announce(self.gossip.clock(), state=state)
         self.on_state(state)
 

@@ -1,5 +1,8 @@
 """Set up scripts on this node: the script host, its permissions, and replication to all nodes.
 
+Libraries are stored with the data, as in Redis; scripts are only a cache. Deleted libraries are stored, too,
+so that a node with older data does not bring them back.
+
 A script runs on the primary of its keys, wherever its client is connected. If the client's user has
 restrictions, its name is sent along (`internal_commands.AS`), and every command of the script is checked for
 that user.
@@ -10,6 +13,8 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
+
+import msgspec
 
 from trio_dynomite.access import gate
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
@@ -76,11 +81,24 @@ def host_scripts(server: Server) -> ScriptHost:
         in_cluster=engine.table.view.partitioner.name == SLOTS,
         log=lambda level, text: engine.log("script.log", level=level, text=text.decode("utf-8", "replace")),
         on_new_script=lambda change: share(server, change, lambda: None),
+        on_libraries=lambda: _keep_libraries(server),
     )
     engine.keyspace.scripts = host
     everything = lambda: _packed(host.shared.entries)  # noqa: E731 - half of a topic
     engine.common.topics[SCRIPTS] = Topic(everything, lambda received: _merge(host, received))
     return host
+
+
+def recall_libraries(server: Server) -> None:
+    """Load the libraries that the open store has."""
+    if stored := server.engine.store.libraries:
+        server.engine.keyspace.clock.observe(_merge(server.scripts, msgspec.msgpack.decode(stored)))
+
+
+def _keep_libraries(server: Server) -> None:
+    libraries = msgspec.msgpack.encode(_packed(server.scripts.shared.of_libraries()))
+    if libraries != server.engine.store.libraries:
+        server.engine.store.keep_libraries(libraries)
 
 
 def share(server: Server, change: Change, then: Callable[[], None]) -> None:

@@ -3,7 +3,7 @@
 A snapshot is a mark and frames behind it. A frame is a length (4 bytes), a checksum (CRC-32 of its body, 4
 bytes) and a body of MessagePack:
 
-    the first      {format, node, time_ms, partitioner, identity, members, …}
+    the first      {format, node, time_ms, partitioner, identity, members, libraries, …}
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
     the last       {records}
 
@@ -104,6 +104,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
                 raise SnapshotError("it has more or fewer records than it says")
             store.is_restored = True
             store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
+            store.libraries = facts.get("libraries", b"")
             return facts
         count += _merge(store, *body)
     raise SnapshotError("its end is missing")

@@ -60,6 +60,7 @@ class Snapshotter(Saver):
             "partitioner": self.partitioner,
             "identity": self.store.identity,
             "members": self.store.members,
+            "libraries": self.store.libraries,
         }
         file = WholeFile(self.folder / SNAPSHOT)
         try:

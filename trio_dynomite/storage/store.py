@@ -82,6 +82,8 @@ class Store(Listing):
     """The members of the owner's cluster (`membership/stored.py`)."""
     on_members: Callable[[bytes], None] = lambda members: None
     """Called with new members, by a store that does not write them at the end of the turn."""
+    libraries: bytes = b""
+    """The libraries of functions (`server/lua.py`)."""
     other_data: str = ""
     """Describes data that another engine has left in the node's directory."""
     was_flushed: bool = False
@@ -122,6 +124,10 @@ class Store(Listing):
         """Store the members of the owner's cluster."""
         self.members = members
         self.on_members(members)
+
+    def keep_libraries(self, libraries: bytes) -> None:
+        """Store the libraries of functions."""
+        self.libraries = libraries
 
     def recover(self, now_s: float) -> None:
         """Check whether storage accepts writes again. Called a few times a second."""

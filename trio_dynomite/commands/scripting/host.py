@@ -15,7 +15,15 @@ from trio_dynomite.commands.scripting.calls import Calls
 from trio_dynomite.commands.scripting.libraries import Libraries
 from trio_dynomite.commands.scripting.machine import Machine
 from trio_dynomite.commands.scripting.scripts import NO_SCRIPT, Scripts
-from trio_dynomite.commands.scripting.shared import FLUSH, LIBRARY, RECENT, SCRIPT, Change, Shared
+from trio_dynomite.commands.scripting.shared import (
+    FLUSH,
+    LIBRARY,
+    RECENT,
+    SCRIPT,
+    Change,
+    Shared,
+    is_of_libraries,
+)
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 
@@ -100,6 +108,8 @@ class ScriptHost:
     """Whether the running script may still use more memory."""
     on_new_script: Callable[[Change], None] = _nothing
     """Called with scripts that EVAL added."""
+    on_libraries: Callable[[], None] = _nothing
+    """Called after libraries were added or removed."""
     begin_undo: Callable[[], Undo] = NoUndo
     """Called before a script runs; returns what can undo its writes."""
     shared: Shared = field(init=False, factory=Shared)
@@ -150,13 +160,13 @@ class ScriptHost:
     def learn(self, changes: Change, stamp: int) -> None:
         """Apply a change made at `stamp`, here or on another node. Repeating it, or applying it late, has no
         effect."""
-        self._apply(self.shared.learn(changes, stamp))
+        self._changed(self.shared.learn(changes, stamp))
         for name, value in changes:
             self._recall(name, stamp, value)
 
     def merge(self, entries: Mapping[bytes, tuple[int, bytes | None]]) -> None:
         """Merge the entries of another node (its `shared.entries`)."""
-        self._apply(self.shared.merge(entries))
+        self._changed(self.shared.merge(entries))
         for name, (stamp, value) in entries.items():
             self._recall(name, stamp, value)
 
@@ -164,6 +174,11 @@ class ScriptHost:
         """Add a script that another node ran, if `name` is one's."""
         if name.startswith(RECENT) and value is not None and not self.shared.is_flushed(SCRIPT, stamp):
             self.scripts.recall(name.removeprefix(RECENT), value)
+
+    def _changed(self, names: list[bytes]) -> None:
+        self._apply(names)
+        if any(map(is_of_libraries, names)):
+            self.on_libraries()
 
     def _apply(self, changed: Iterable[bytes]) -> None:
         for name in changed:

@@ -21,6 +21,11 @@ FLUSH = b"flush:"
 """The prefix of flushes; the prefix of the deleted names follows."""
 
 
+def is_of_libraries(name: bytes) -> bool:
+    """Whether an entry is a library, or a flush of all libraries."""
+    return name.startswith(LIBRARY) or name == FLUSH + LIBRARY
+
+
 @define
 class Shared:
     """The map of one node."""
@@ -47,6 +52,10 @@ class Shared:
         for name, (stamp, value) in {**flushes, **entries}.items():
             changed += self.learn([(name, value)], stamp)
         return changed
+
+    def of_libraries(self) -> dict[bytes, tuple[int, bytes | None]]:
+        """Return the entries of libraries, with their deletions and their last flush."""
+        return {name: entry for name, entry in self.entries.items() if is_of_libraries(name)}
 
     def is_flushed(self, kind: bytes, stamp: int) -> bool:
         """Whether all names with the prefix `kind` were flushed after `stamp`."""

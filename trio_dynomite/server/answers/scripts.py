@@ -27,7 +27,10 @@ def function(session: Session, args: list[bytes]) -> bytes | None:
     """FUNCTION and its subcommands."""
     if session.share is not None and (reply := repeated(session.server.scripts, args)) is not None:
         return reply
-    return _shared(session, *function_command(session.server.scripts, args, session.resp))
+    reply, change = function_command(session.server.scripts, args, session.resp)
+    if change and (refusal := session.server.engine.disk.refusal_of_shared()) is not None:
+        return refusal
+    return _shared(session, reply, change)
 
 
 def _shared(session: Session, reply: bytes, change: Change) -> bytes | None:

@@ -27,7 +27,6 @@ from trio_dynomite.storage.remote.driver import Reply
 KEY_MAX, ENCODED_MAX = 250, 186
 """Bytes of a key, before base 64 if that is needed."""
 _HEAD = b"\xd7\x01"
-_OWN_KEY = b"\x01identity"
 _NOT_KEPT = (b"SERVER_ERROR out of memory storing object", b"SERVER_ERROR object too large for cache")
 """The reply if there is no room for an item. memcached has then deleted the key."""
 _OVERHEAD = 1024
@@ -45,11 +44,12 @@ class MemcachedDriver:
     item_max: int
     """Bytes of the largest item."""
     grace_s: float
-    own_key: bytes = _OWN_KEY
+    identity_key: bytes = b"\x01identity"
+    libraries_key: bytes = b"\x01libraries"
 
     def refusal(self, key: bytes) -> str | None:
         """Refuse empty keys, and keys over 250 bytes."""
-        if key == _OWN_KEY:
+        if key in (self.identity_key, self.libraries_key):
             return "ERR this key is the node's own"
         longest = KEY_MAX if _is_plain(key) else ENCODED_MAX
         if 0 < len(key) <= longest:

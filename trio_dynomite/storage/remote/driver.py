@@ -96,7 +96,11 @@ class UnlistingDriver(Driver, Protocol):
     """For a kind of server that cannot list its keys. Each key is written separately."""
 
     @property
-    def own_key(self) -> bytes:
+    def libraries_key(self) -> bytes:
+        """The key of the node's libraries of functions, which clients cannot use."""
+
+    @property
+    def identity_key(self) -> bytes:
         """A key that clients cannot use, for the node's identity."""
 
     def write(self, key: bytes, entry: Entry, now_ms: int) -> bytes:

@@ -25,7 +25,7 @@ from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.pipe import LOST
 from trio_dynomite.storage.store import Store
 
-_FLOOR, _CUTOFF, _IDENTITY, _MEMBERS = b"F", b"C", b"I", b"N"
+_FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
 _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
 
@@ -63,6 +63,7 @@ class ListedStore(RemoteStore):
 
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")
+        self.libraries = notes.get(_LIBRARIES, b"")
         for name, value in notes.items():
             if name[:1] == _CUTOFF:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))
@@ -309,6 +310,10 @@ class ListedStore(RemoteStore):
     def keep_members(self, members: bytes) -> None:
         """As in `Store`; the server keeps them, too."""
         self.members = self._notes[_MEMBERS] = members
+
+    def keep_libraries(self, libraries: bytes) -> None:
+        """As in `Store`; the server keeps them, too."""
+        self.libraries = self._notes[_LIBRARIES] = libraries
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`; the server keeps it, too."""

@@ -32,30 +32,41 @@ class UnlistedStore(RemoteStore):
     """Records that came from other replicas since the start."""
     _forgotten: int = 0
     """Everything as old as this was deleted by the server."""
-    _own: Entry = field(factory=lambda: Entry(None))
-    """The node's identity as the server has it."""
 
     def begin(self, then: Callable[[], None]) -> None:
-        """Read whose data the server has, and call `then`."""
-        key = self.driver.own_key
+        """Read whose data the server has, and the libraries, and call `then`."""
 
-        def found(own: Entry) -> None:
-            self._own = own
-            self.identity = own.record[VALUE] or b"" if own.record else b""
+        def found_identity(identity: bytes) -> None:
+            self.identity = identity
+            self._read_own(self.driver.libraries_key, found_libraries)
+
+        def found_libraries(libraries: bytes) -> None:
+            self.libraries = libraries
             then()
+
+        self._read_own(self.driver.identity_key, found_identity)
+
+    def _read_own(self, key: bytes, then: Callable[[bytes], None]) -> None:
+        def found(own: Entry) -> None:
+            then(own.record[VALUE] or b"" if own.record else b"")
 
         self._ask(self.driver.read(key), partial(self.driver.found, key), found)
 
     def keep_identity(self, identity: bytes) -> None:
         """Store the owner's identity, until memcached evicts it."""
         super().keep_identity(identity)
-        self._own.record = (TICK | 1, identity, 0, 0, None)
-        request = self.driver.write(self.driver.own_key, self._own, self.now_ms())
-        self._ask(request, partial(self.driver.wrote, self._own), self._kept, lambda why: None)
+        self._write_own(self.driver.identity_key, identity)
 
-    def _kept(self, is_written: bool) -> None:
-        if not is_written:  # memcached had evicted it; the next write creates it again
-            self._own = Entry(None)
+    def keep_libraries(self, libraries: bytes) -> None:
+        """Store the libraries of functions, until memcached evicts them."""
+        super().keep_libraries(libraries)
+        self._write_own(self.driver.libraries_key, libraries)
+
+    def _write_own(self, key: bytes, value: bytes) -> None:
+        """Delete an item and add it again: that works whichever version the server has, if any."""
+        for entry in (Entry(None), Entry((TICK | 1, value, 0, 0, None))):
+            request = self.driver.write(key, entry, self.now_ms())
+            self._ask(request, partial(self.driver.wrote, entry), lambda is_written: None, lambda why: None)
 
     def is_unknown(self, key: bytes) -> bool:
         """Whether the server did not have this cached key."""
@@ -118,10 +129,11 @@ class UnlistedStore(RemoteStore):
                     self.cache.changed(key, entry)
 
     def _flushed(self, reply: Reply) -> None:
-        """Ignore errors, since the floors have the same effect, and store the node's identity again."""
+        """Ignore errors, since the floors have the same effect, and store the node's own items again."""
         if reply is not LOST and self.identity:
-            self._own = Entry(None)
             self.keep_identity(self.identity)
+        if reply is not LOST and self.libraries:
+            self.keep_libraries(self.libraries)
 
     def slot_digests(self, slots: list[int]) -> list[int]:
         """Return digests of the last flush: nothing else is known of whole slots."""

@@ -6,6 +6,7 @@ Besides the records, the bodies, the journal and the calendar, the database has 
     "C", slot → its cutoff
     "D" → empty; present if any name contains a database
     "I" → the identity of the node that owns the data
+    "L" → the libraries of functions
     "M" → the data format and the partitioner
     "P" → the members of its cluster
 
@@ -35,6 +36,7 @@ from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
 
 _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, _ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
+_LIBRARIES = b"L"
 _FORMAT = 3
 _LOOK_EVERY_S = 0.5
 _REOPENING_TAKES = 80 << 20
@@ -84,6 +86,7 @@ class RocksStore(Store):
         self.newest = max(*self.absent_at, *self._journal.newests)
         self.identity = self.disk.area(_IDENTITY).get(_IDENTITY) or b""
         self.members = self.disk.area(_MEMBERS).get(_MEMBERS) or b""
+        self.libraries = self.disk.area(_LIBRARIES).get(_LIBRARIES) or b""
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
@@ -133,6 +136,11 @@ class RocksStore(Store):
         """As in `Store`. The turn's commit writes them."""
         self.members = members
         self.disk.area(_MEMBERS).put(_MEMBERS, members)
+
+    def keep_libraries(self, libraries: bytes) -> None:
+        """As in `Store`. The turn's commit writes them."""
+        self.libraries = libraries
+        self.disk.area(_LIBRARIES).put(_LIBRARIES, libraries)
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""

@@ -1,0 +1,171 @@
+"""Functions and users through restarts: functions are data, and a changed file replaces changed users."""
+
+from collections.abc import Iterable
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from tests.sim.joining import wait_serving
+from trio_dynomite.access.passwords import hashed
+from trio_dynomite.config.settings import Access, UserSettings
+from trio_dynomite.model import Level
+from trio_dynomite.server.answers.config import rewrite
+from trio_dynomite.server.answers.config.reload import put_in_force
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+NAMES = A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
+
+
+def say(simulation: Simulation, name: str, *words: str) -> Any:
+    replies: list[Any] = []
+    connection = Connection.open(simulation.nodes[name], Level.DC_QUORUM)
+    connection.send([[word.encode() for word in words]], [replies.append])
+    simulation.run_for(0.1)
+    return replies[0]
+
+
+def restart(simulation: Simulation, names: Iterable[str]) -> None:
+    for name in names:
+        simulation.crash(name)
+        simulation.restart(name)
+        wait_serving(simulation)
+
+
+def load(simulation: Simulation, name: str) -> Any:
+    code = f"#!lua name={name}\nredis.register_function('{name}', function() return 7 end)"
+    return say(simulation, A, "FUNCTION", "LOAD", code)
+
+
+@pytest.mark.parametrize("give", [Simulation.give_disks, Simulation.give_servers])
+@pytest.mark.parametrize("removal", [("DELETE", "old"), ("FLUSH",)])
+def test_functions_and_their_removal_survive_a_full_stop(give: Any, removal: tuple[str, ...]) -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    give(simulation)
+    simulation.start()
+    load(simulation, "old")
+    simulation.crash(C)
+    say(simulation, A, "FUNCTION", *removal)
+    load(simulation, "new")
+    simulation.crash(A)
+    simulation.crash(B)
+    for name in (C, B):
+        simulation.restart(name)
+    simulation.run_for(4.0)
+    for name in (B, C):
+        assert [library[1] for library in say(simulation, name, "FUNCTION", "LIST")] == [b"new"]
+        assert say(simulation, name, "FCALL", "new", "0") == 7
+
+
+def test_function_that_no_node_can_store_is_refused() -> None:
+    simulation = Simulation(layout([1]), 1)
+    simulation.start()
+    store = simulation.nodes[A].engine.store
+    store.failure, store.is_behind = "No space left on device", True
+    assert str(load(simulation, "new")).startswith("MISCONF")
+    assert say(simulation, A, "FUNCTION", "LIST") == []
+
+
+def access(password: str | None) -> Access:
+    """A file in which `shop` has this password, or is absent."""
+    if password is None:
+        return Access()
+    return Access(users=(UserSettings(name="shop", rules=(b"on",), password=hashed(password.encode())),))
+
+
+def with_file(password: str | None) -> Simulation:
+    simulation = Simulation(evolve(layout([1, 1, 1]), access=access(password)), 1)
+    simulation.start()
+    return simulation
+
+
+def edit(simulation: Simulation, password: str | None, hung_up: Iterable[str] = ()) -> None:
+    """Change the file, and have some nodes read it."""
+    now = evolve(simulation.settings, access=access(password))
+    for name, node in simulation.nodes.items():
+        if name in hung_up:
+            node.turn(lambda node=node: put_in_force(node.front, node.settings, now))  # type: ignore[arg-type,misc]
+        node.settings = now
+    simulation.run_for(0.1)
+
+
+def accepted(simulation: Simulation) -> list[str]:
+    """The passwords of `shop` that each node accepts."""
+    words = ("first", "second", "third")
+    return [
+        " ".join(word for word in words if node.front.users.authenticate(b"shop", word.encode()))
+        for node in simulation.nodes.values()
+    ]
+
+
+def change(simulation: Simulation, how: str, name: str = A) -> None:
+    """Make "second" the password at run time."""
+    if how.startswith("SIGHUP"):
+        edit(simulation, "second", NAMES if how == "SIGHUP to all" else [name])
+        return
+    say(simulation, name, "ACL", "SETUSER", "shop", "reset", "on", ">second")
+    if how == "REWRITE":
+        edit(simulation, "second")
+        node = simulation.nodes[name]
+        node.turn(lambda: rewrite.written(node.front, node.settings))
+        simulation.run_for(0.1)
+
+
+@pytest.mark.parametrize(
+    ("how", "first", "last"),
+    [
+        ("SETUSER", "first", "third"),
+        ("SETUSER", "first", None),
+        ("SETUSER", None, "third"),
+        ("SIGHUP to all", "first", "third"),
+        ("SIGHUP to all", None, None),
+        ("SIGHUP to one", "first", "first"),
+        ("REWRITE", None, None),
+    ],
+)
+def test_changed_file_wins_with_a_rolling_restart(how: str, first: str | None, last: str | None) -> None:
+    simulation = with_file(first)
+    change(simulation, how)
+    assert accepted(simulation) == ["second"] * 3
+    edit(simulation, last)
+    restart(simulation, [A])
+    say(simulation, B, "ACL", "SETUSER", "other")  # sends all changes again
+    assert accepted(simulation) == [last or "", "second", "second"]
+    restart(simulation, [B, C])
+    assert accepted(simulation) == [last or ""] * 3
+    assert all(node.front.users.find(b"other") for node in simulation.nodes.values())
+
+
+@pytest.mark.parametrize("how", ["SETUSER", "SIGHUP to one", "REWRITE"])
+def test_change_stays_while_the_file_does(how: str) -> None:
+    simulation = with_file("first")
+    change(simulation, how)
+    restart(simulation, NAMES)
+    assert accepted(simulation) == ["second"] * 3
+
+
+def test_change_during_a_rolling_restart_applies_to_all_nodes() -> None:
+    simulation = with_file("first")
+    edit(simulation, "third")
+    restart(simulation, [A])
+    change(simulation, "SETUSER", C)
+    assert accepted(simulation) == ["second"] * 3
+    restart(simulation, [B, C])
+    assert accepted(simulation) == ["second"] * 3
+
+
+def test_node_that_was_cut_off_brings_no_old_password_back() -> None:
+    simulation = with_file("first")
+    change(simulation, "SETUSER")
+    simulation.isolate([C])
+    edit(simulation, "third")
+    for name in (A, B):
+        simulation.crash(name)
+    for name in (A, B):
+        simulation.restart(name)
+    simulation.run_for(4.0)
+    simulation.network.heal()
+    wait_serving(simulation)
+    assert accepted(simulation) == ["third", "third", "second"]
