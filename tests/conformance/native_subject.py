@@ -11,8 +11,8 @@ from attrs import define, field
 from trio_dynomite.cluster.hints.queue import HintQueue
 from trio_dynomite.config.nodes import NodeSettings
 from trio_dynomite.config.settings import Cluster, Limits, Settings
+from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.model import NodeState
 from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.hub import Hub
@@ -107,7 +107,7 @@ class NativeSubject:
     def numbers(self) -> list[tuple[int, int]]:
         """The digest sum of each slot that has one, and its dead."""
         store = self.server.engine.keyspace.store
-        return [(at, total & DIGEST_MASK, store.dead[at]) for at, total in enumerate(store.sums) if total]
+        return [(at, total & SUM_MASK, store.dead[at]) for at, total in enumerate(store.sums) if total]
 
     def counts(self) -> tuple[int, int, int, int]:
         """Keys that were read and found, and that were not there; keys that expire; commands."""

@@ -13,6 +13,7 @@ from attrs import define, evolve, field
 
 from trio_dynomite.data import effect
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.digests import SUM_MASK, mixed
 from trio_dynomite.data.effect import (
     COUNT,
     FIELDS,
@@ -28,7 +29,6 @@ from trio_dynomite.data.merge import drop_collected, merge, refresh_value
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
-    DIGEST_MASK,
     EXPIRES,
     VALUE,
     Record,
@@ -91,11 +91,11 @@ class Model:
     def sum(self, slot: int) -> int:
         """Of hash(key) * digest(record)."""
         weighed = [xxhash.xxh3_64_intdigest(key) * digest(record) for key, record in self.records(slot)]
-        return sum(weighed) & DIGEST_MASK
+        return sum(weighed) & SUM_MASK
 
     def slot_digest(self, slot: int) -> int:
         """What two replicas have in common that know the same."""
-        return (self.sum(slot) + self.floor(slot) * SLOTS) & DIGEST_MASK
+        return mixed(self.sum(slot) + self.floor(slot) * SLOTS)
 
     def dead(self, slot: int) -> int:
         """Records without a value."""

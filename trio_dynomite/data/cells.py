@@ -65,7 +65,7 @@ class Cells:
     due_ms: int = 0
     """The earliest expiry time of a field; 0: no field expires."""
     sum: int = 0
-    """The sum of hash(element) * digest(cell)."""
+    """The sum of hash(element) * digest(cell). Engines store all of its bits."""
     dead: int = 0
     """Cells without a value."""
     cells: CellMap = field(init=False)

@@ -155,10 +155,9 @@ def merge_counts(a: tuple[Count, ...] | None, b: tuple[Count, ...] | None) -> tu
 
 
 def digest(record: Record) -> int:
-    """Return a number that is equal for equal records; for a record that was only set, its timestamp.
+    """Return a sum that is equal for equal records; for a record that was only set, its timestamp.
 
-    It is a sum, so that the digest of a slot can be updated by differences. It is reduced modulo 2**64 only
-    for comparisons.
+    The sum of a slot is updated by the differences of these. `digests.py` reduces sums to 64 bits.
     """
     stamp, _, expiry, _, extra = record
     total = stamp + expiry * _EXPIRY_WEIGHT if expiry else stamp

@@ -393,7 +393,7 @@ cdef class Core:
                 pack_bytes(&asked.buffer, request.args[1], request.sizes[1])
                 asked.count += 1
                 self.ring.locate(request.args[1], request.sizes[1], &place)
-                digest += <uint64_t>(at + 1) * self.keyspace.digest(place.slot, request.args[1], request.sizes[1])
+                digest = self.keyspace.chain(digest, place.slot, request.args[1], request.sizes[1])
             keys.append(asked)
             digests.append(digest)
         return replies, keys, digests

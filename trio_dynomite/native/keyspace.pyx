@@ -24,9 +24,9 @@ from trio_dynomite.native.buffers cimport (
 from trio_dynomite.native.effects cimport Effects, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
 from trio_dynomite.native.records cimport (
-    HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Table,
-    count_of, date_of, digest_of, set_count, set_date, stamp_as_int, stamp_from_int, value_of,
-    weight_of_origin,
+    HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Sum, Table,
+    count_of, date_of, digest_of, minus, mixed, plus, read_sum, set_count, set_date, stamp_as_int,
+    stamp_from_int, sum_of, sum_of_stamp, times, value_of, weight_of_origin,
 )
 
 cdef extern from *:
@@ -35,7 +35,6 @@ cdef extern from *:
 
 cdef int COUNT = _COUNT, EXPIRE = _EXPIRE, PATCH = _PATCH, PUT = _PUT
 cdef object _decode = msgspec.msgpack.Decoder().decode
-cdef object _MASK = (1 << 64) - 1
 
 
 cdef bint is_live(Entry* entry, int64_t now_ms) noexcept nogil:
@@ -80,10 +79,12 @@ cdef int total_of(Entry* entry, int64_t* total) noexcept nogil:
     return not add_overflows(total[0], count.total, total)
 
 
-cdef uint64_t _digest(Table table, Entry* entry) except? 0:
+cdef inline int _digest(Table table, Entry* entry, Sum* total) except -1:
+    """Compute the sum of any record."""
     if entry.form & IS_OBJECT:
-        return digest_of_record(table.record(entry)) & _MASK
-    return digest_of(entry)
+        return read_sum(digest_of_record(table.record(entry)), total)
+    total[0] = digest_of(entry)
+    return 0
 
 
 cdef bint _has_value(Table table, Entry* entry) except -1:
@@ -154,25 +155,31 @@ cdef class Keyspace:
         self.clock += 1
         return self.clock
 
-    cdef uint64_t digest(self, int slot, const uint8_t* key, size_t size) except? 0:
-        """Return the digest of a key's record. For an unknown key it is the timestamp max(floor, cutoff)
-        of the slot."""
+    cdef uint64_t chain(self, uint64_t digest, int slot, const uint8_t* key, size_t size) except? 0:
+        """Return the joint digest of a key and the keys before it, which have `digest`.
+
+        The sum of an unknown key is the timestamp max(floor, cutoff) of the slot."""
         cdef Entry* entry = self.table.find(slot, key, size)
-        cdef Stamp absent_at
+        cdef Sum total
         if entry != NULL:
-            return _digest(self.table, entry)
-        absent_at = self.table.absent_at[slot]
-        return (absent_at.clock << 32) + absent_at.node
+            _digest(self.table, entry, &total)
+        else:
+            total = sum_of_stamp(self.table.absent_at[slot].clock, self.table.absent_at[slot].node)
+        return mixed(plus(total, sum_of(digest)))
 
     def digest_of(self, slots: list[int], keys: list[bytes]) -> int:
         """Return the joint digest of some keys (`Store.digest_of`)."""
-        cdef uint64_t total = 0
+        cdef uint64_t digest = 0
         cdef int at
         cdef bytes key
         for at in range(len(keys)):
             key = keys[at]
-            total += <uint64_t>(at + 1) * self.digest(slots[at], <const uint8_t*>key, len(key))
-        return total
+            digest = self.chain(digest, slots[at], <const uint8_t*>key, len(key))
+        return digest
+
+    cdef void _add(self, int slot, const uint8_t* key, size_t size, Sum change) noexcept:
+        """Update the sum of a slot after that of a key's record has changed."""
+        self.table.sums[slot] = plus(self.table.sums[slot], times(change, weight_of(key, size)))
 
     cdef int put(
         self, int slot, const uint8_t* key, size_t size,
@@ -196,11 +203,11 @@ cdef class Keyspace:
         """Write a new record. Its timestamp must be newer than that of the old one."""
         cdef Table table = self.table
         cdef Entry* entry = table.find(slot, key, size)
-        cdef uint64_t before = 0
+        cdef Sum before = sum_of(0)
         cdef bint was_dead = False
         cdef uint8_t form = (HAS_VALUE if value != NULL else 0) | (IS_DATED if expires_ms else 0)
         if entry != NULL:
-            before = _digest(table, entry)
+            _digest(table, entry, &before)
             was_dead = not _has_value(table, entry)
             if entry.form & (IS_DATED | IS_OBJECT):
                 table.date(slot, entry, -1)
@@ -211,7 +218,7 @@ cdef class Keyspace:
         if value != NULL:
             memcpy(value_of(entry), value, value_size)
         table.dead[slot] += (value == NULL) - was_dead
-        table.sums[slot] += weight_of(key, size) * (digest_of(entry) - before)
+        self._add(slot, key, size, minus(digest_of(entry), before))
         if expires_ms:
             table.date(slot, entry, 1)
             self.calendar.plan(key[:size], expires_ms)
@@ -222,7 +229,8 @@ cdef class Keyspace:
     ) except -1:
         """Append to an existing string that is no counter. Its expiry time stays."""
         cdef Date date = date_of(old)
-        cdef uint64_t before = digest_of(old), clock = old.clock
+        cdef Sum before = digest_of(old)
+        cdef uint64_t clock = old.clock
         cdef uint32_t node = old.node
         cdef uint8_t form = HAS_VALUE | (IS_DATED if date.expires_ms else 0)
         cdef Buffer* content
@@ -233,7 +241,7 @@ cdef class Keyspace:
         if date.expires_ms:
             set_date(entry, Date(self.clock, self.node, date.expires_ms))
         memcpy(value_of(entry), <const uint8_t*>value, len(value))
-        self.table.sums[slot] += weight_of(key, size) * (digest_of(entry) - before)
+        self._add(slot, key, size, minus(digest_of(entry), before))
         if self.effects is not None:
             self.effects.head(PATCH, slot, key, size, self.clock)
             content = &self.effects.buffer
@@ -251,7 +259,7 @@ cdef class Keyspace:
         cdef Entry* entry = table.find(slot, key, size)
         cdef Stamp stamp = table.absent_at[slot]
         cdef Count count = Count(self.origin.clock, self.origin.node, 0, 0), known
-        cdef uint64_t change = 0
+        cdef Sum change = sum_of(0)
         cdef uint8_t[20] digits
         cdef bint was_dead = False
         cdef Date date = Date(0, 0, 0)
@@ -277,7 +285,7 @@ cdef class Keyspace:
                 count = known
             stamp = Stamp(entry.clock, entry.node)
         else:
-            change = (stamp.clock << 32) + stamp.node
+            change = sum_of_stamp(stamp.clock, stamp.node)
         if add_overflows(count.total, delta, &count.total):
             return 0
         count.sequence += 1
@@ -288,7 +296,7 @@ cdef class Keyspace:
             entry.clock, entry.node = stamp.clock, stamp.node
         set_count(entry, count)
         table.dead[slot] -= was_dead
-        table.sums[slot] += weight_of(key, size) * (change + self._weight(self.origin))
+        self._add(slot, key, size, plus(change, sum_of(self._weight(self.origin))))
         self._stamp(key, size)
         if self.effects is not None:
             self.effects.head(COUNT, slot, key, size, self.clock)
@@ -332,11 +340,11 @@ cdef class Keyspace:
         return 0
 
     cdef int _set_expiry(self, int slot, const uint8_t* key, size_t size, Entry* entry, Date date) except -1:
-        cdef uint64_t before = digest_of(entry)
+        cdef Sum before = digest_of(entry)
         self.table.date(slot, entry, -1)
         entry = self._dated(slot, key, size, entry, date)
         self.table.date(slot, entry, 1)
-        self.table.sums[slot] += weight_of(key, size) * (digest_of(entry) - before)
+        self._add(slot, key, size, minus(digest_of(entry), before))
         if date.expires_ms:
             self.calendar.plan(key[:size], date.expires_ms)
         return 0
@@ -440,7 +448,7 @@ cdef class Keyspace:
         cdef Stamp base, stamp = table.absent_at[slot], origin
         cdef Count count = Count(0, 0, 0, 0), known
         cdef uint32_t fields = 0
-        cdef uint64_t change = 0
+        cdef Sum change = sum_of(0)
         cdef int64_t steps = 0
         cdef bint was_dead = False
         cdef Date date = Date(0, 0, 0)
@@ -470,13 +478,13 @@ cdef class Keyspace:
                 return 1
             steps = known.sequence
         else:
-            change = 0 if entry != NULL else (stamp.clock << 32) + stamp.node
+            if entry == NULL:
+                change = sum_of_stamp(stamp.clock, stamp.node)
             entry = self._counted(slot, key, size, entry, date)
             entry.clock, entry.node = stamp.clock, stamp.node
         set_count(entry, count)
         table.dead[slot] -= was_dead
-        change += self._weight(origin) * <uint64_t>(count.sequence - steps)
-        table.sums[slot] += weight_of(key, size) * change
+        self._add(slot, key, size, plus(change, times(sum_of(count.sequence - steps), self._weight(origin))))
         return 1
 
 

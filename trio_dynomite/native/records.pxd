@@ -21,6 +21,45 @@ cdef extern from *:
         uint8_t form
         uint8_t* data  # the parts that `form` lists, then the key, then the value
 
+cdef extern from *:
+    """
+    typedef struct { unsigned long long low, middle, high; } Sum;
+
+    static inline unsigned __int128 sum_lower(Sum a) { return (unsigned __int128)a.middle << 64 | a.low; }
+
+    static inline Sum sum_plus(Sum a, Sum b) {
+        unsigned __int128 lower = sum_lower(a) + sum_lower(b);
+        return (Sum){lower, lower >> 64, a.high + b.high + (lower < sum_lower(a))};
+    }
+
+    static inline Sum sum_minus(Sum a, Sum b) {
+        unsigned __int128 lower = sum_lower(a) - sum_lower(b);
+        return (Sum){lower, lower >> 64, a.high - b.high - (sum_lower(a) < sum_lower(b))};
+    }
+
+    static inline Sum sum_times(Sum a, unsigned long long factor) {
+        unsigned __int128 low = (unsigned __int128)a.low * factor;
+        unsigned __int128 middle = (unsigned __int128)a.middle * factor + (low >> 64);
+        return (Sum){low, middle, a.high * factor + (middle >> 64)};
+    }
+
+    static inline Sum sum_of(unsigned long long number) { return (Sum){number, 0, 0}; }
+
+    static inline Sum sum_of_stamp(unsigned long long clock, unsigned int node) {
+        return (Sum){clock << 32 | node, clock >> 32, 0};
+    }
+    """
+    ctypedef struct Sum:  # a number modulo 2**192 (`data/digests.py`)
+        uint64_t low
+        uint64_t middle
+        uint64_t high
+
+    Sum plus "sum_plus"(Sum a, Sum b) noexcept nogil
+    Sum minus "sum_minus"(Sum a, Sum b) noexcept nogil
+    Sum times "sum_times"(Sum a, uint64_t factor) noexcept nogil
+    Sum sum_of(uint64_t number) noexcept nogil
+    Sum sum_of_stamp(uint64_t clock, uint32_t node) noexcept nogil
+
 cdef enum:
     HAS_VALUE = 1  # else it is a tombstone, or what is left of an expired record
     IS_DATED = 2
@@ -52,7 +91,7 @@ cdef struct Places:
 cdef class Table:
     cdef readonly int slot_count
     cdef Places* places
-    cdef uint64_t* sums
+    cdef Sum* sums
     cdef int64_t* dead
     cdef int64_t* dated
     cdef uint64_t* dates
@@ -74,7 +113,9 @@ cdef Date date_of(Entry* entry) noexcept nogil
 cdef void set_date(Entry* entry, Date date) noexcept nogil
 cdef Count count_of(Entry* entry) noexcept nogil
 cdef void set_count(Entry* entry, Count count) noexcept nogil
-cdef uint64_t digest_of(Entry* entry) noexcept
+cdef Sum digest_of(Entry* entry) noexcept
+cdef uint64_t mixed(Sum total) noexcept
+cdef int read_sum(object number, Sum* total) except -1
 cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept
 cdef object stamp_as_int(uint64_t clock, uint32_t node)
 cdef Stamp stamp_from_int(object stamp)

@@ -37,6 +37,8 @@ cdef enum:
 
 cdef uint64_t _EXPIRY_WEIGHT = 0xC2B2AE3D27D4EB4F  # as in data/record.py
 cdef object _MASK = (1 << 64) - 1
+cdef object _SUM_MASK = (1 << 192) - 1
+cdef object _to_bytes = int.to_bytes, _from_bytes = int.from_bytes
 
 
 cdef object stamp_as_int(uint64_t clock, uint32_t node):
@@ -102,18 +104,30 @@ cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept:
     return weight_of(packed, 12) | 1
 
 
-cdef uint64_t digest_of(Entry* entry) noexcept:
-    """Return the digest of a record that is not stored as a tuple, as in data/record.py."""
-    cdef uint64_t digest = (entry.clock << 32) + entry.node
+cdef Sum digest_of(Entry* entry) noexcept:
+    """Return the sum of a record that is not stored as a tuple, as in data/record.py."""
+    cdef Sum total = sum_of_stamp(entry.clock, entry.node)
     cdef Date date
     cdef Count count
     if entry.form & IS_DATED:
         date = date_of(entry)
-        digest += ((date.clock << 32) + date.node) * _EXPIRY_WEIGHT
+        total = plus(total, times(sum_of_stamp(date.clock, date.node), _EXPIRY_WEIGHT))
     if entry.form & IS_COUNTED:
         count = count_of(entry)
-        digest += weight_of_origin(count.clock, count.node) * <uint64_t>count.sequence
-    return digest
+        total = plus(total, times(sum_of(count.sequence), weight_of_origin(count.clock, count.node)))
+    return total
+
+
+cdef uint64_t mixed(Sum total) noexcept:
+    """Return the digest of a sum, as in data/digests.py."""
+    return weight_of(<const uint8_t*>&total, sizeof(Sum)) if total.low | total.middle | total.high else 0
+
+
+cdef int read_sum(object number, Sum* total) except -1:
+    """Convert a Python integer to a sum."""
+    cdef bytes packed = _to_bytes(number & _SUM_MASK, sizeof(Sum), "little")
+    memcpy(total, PyBytes_AS_STRING(packed), sizeof(Sum))
+    return 0
 
 
 cdef inline uint8_t _tag(size_t hashed) noexcept nogil:
@@ -128,7 +142,7 @@ cdef class Table:
     def __cinit__(self, int slot_count) -> None:
         self.slot_count = slot_count
         self.places = <Places*>PyMem_RawCalloc(slot_count, sizeof(Places))
-        self.sums = <uint64_t*>PyMem_RawCalloc(slot_count, sizeof(uint64_t))
+        self.sums = <Sum*>PyMem_RawCalloc(slot_count, sizeof(Sum))
         self.dead = <int64_t*>PyMem_RawCalloc(slot_count, sizeof(int64_t))
         self.dated = <int64_t*>PyMem_RawCalloc(slot_count, sizeof(int64_t))
         self.dates = <uint64_t*>PyMem_RawCalloc(slot_count, sizeof(uint64_t))
@@ -491,7 +505,7 @@ cdef class Slot:
 
 @cython.final
 cdef class Sums:
-    """The digest sum of each slot, modulo 2**64."""
+    """The digest sum of each slot, modulo 2**192."""
 
     cdef Table table
 
@@ -502,23 +516,29 @@ cdef class Sums:
         return self.table.slot_count
 
     def __getitem__(self, int slot) -> int:
-        return self.table.sums[self.table.checked(slot)]
+        cdef Sum* total = &self.table.sums[self.table.checked(slot)]
+        return _from_bytes(PyBytes_FromStringAndSize(<char*>total, sizeof(Sum)), "little")
 
     def __setitem__(self, int slot, object value) -> None:
-        self.table.sums[self.table.checked(slot)] = value & _MASK
+        read_sum(value, &self.table.sums[self.table.checked(slot)])
 
-    def digests(self, list slots not None, list floors not None) -> list[int]:
+    def digests(self, list slots not None, list floors not None, bint is_mixed) -> list[int]:
         """As `Store.slot_digests`."""
         cdef int slot
+        cdef Sum total
+        cdef Stamp floor
         cdef list found = []
         for slot in slots:
-            floor = floors[slot]
-            found.append(self[slot] if not floor else (self[slot] + floor * self.table.slot_count) & _MASK)
+            total = self.table.sums[self.table.checked(slot)]
+            if floors[slot]:
+                floor = stamp_from_int(floors[slot])
+                total = plus(total, times(sum_of_stamp(floor.clock, floor.node), self.table.slot_count))
+            found.append(mixed(total) if is_mixed else total.low)
         return found
 
     def mark(self) -> bytes:
         """Return a copy of all sums, to find changes later."""
-        return PyBytes_FromStringAndSize(<char*>self.table.sums, self.table.slot_count * sizeof(uint64_t))
+        return PyBytes_FromStringAndSize(<char*>self.table.sums, self.table.slot_count * sizeof(Sum))
 
 
 @cython.final

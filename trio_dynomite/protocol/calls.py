@@ -340,18 +340,36 @@ class Branch(Fields):
     """Of each of its slots."""
 
 
-class CompareBranches(NodeCall):
+class Compare(NodeCall):
+    """A step of anti-entropy. Each has a form with truncated digests, and one for `Ability.DIGESTS`."""
+
+    is_mixed: ClassVar[bool] = False
+
+
+class CompareBranches(Compare):
     """Anti-entropy sends the digest of each group of slots."""
 
     name, has_rest, answer_form = b"branches", True, list[Branch]
     digests: list[int]
 
 
-class AskSlotDigests(NodeCall):
+class CompareMixedBranches(CompareBranches):
+    """The same with mixed digests."""
+
+    name, is_mixed = b"mixed branches", True
+
+
+class AskSlotDigests(Compare):
     """Anti-entropy asks for the digests of some slots."""
 
     name, has_rest = b"slots", True
     slots: list[int]
+
+
+class AskMixedSlotDigests(AskSlotDigests):
+    """The same with mixed digests."""
+
+    name, is_mixed = b"mixed slots", True
 
 
 class SlotKeys(Fields):
@@ -378,11 +396,17 @@ class SlotDifference(Fields):
     is_complete: bool
 
 
-class CompareKeys(NodeCall):
+class CompareKeys(Compare):
     """Anti-entropy sends the digests of the keys in some slots."""
 
     name, has_rest, answer_form = b"keys", True, list[SlotDifference]
     slots: list[SlotKeys]
+
+
+class CompareMixedKeys(CompareKeys):
+    """The same with mixed digests."""
+
+    name, is_mixed = b"mixed keys", True
 
 
 class RaiseCutoff(NodeCall):
@@ -398,7 +422,9 @@ def _subclasses(base: Any) -> list[Any]:
 
 
 _SURVEYS: dict[bytes, type[Survey]] = {form.name: form for form in _subclasses(Survey)}
-_NODE_CALLS: dict[bytes, type[NodeCall]] = {form.name: form for form in _subclasses(NodeCall)}
+_NODE_CALLS: dict[bytes, type[NodeCall]] = {
+    form.name: form for form in _subclasses(NodeCall) if form is not Compare
+}
 
 
 def read_call(entry: RunEntry) -> Command | Survey | NodeCall | None:

@@ -53,6 +53,8 @@ class Ability(enum.IntFlag):
     LOW_MEMORY = 128  # the node's storage server has room for deletes only
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none
+    DIGESTS = 1024  # mixed digests (`data/digests.py`)
+    SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)

@@ -229,6 +229,8 @@ class Digest(Message):
 
     kind = Kind.DIGEST
     keys: list[Any]
+    is_mixed: bool = False
+    """Otherwise they are truncated. Needs `Ability.DIGESTS`."""
 
 
 class Digests(Message):
@@ -261,6 +263,8 @@ class SyncSlots(Message):
     number: int
     slots: list[int]
     digests: list[int]
+    is_mixed: bool = False
+    """Otherwise they are truncated. Needs `Ability.DIGESTS`."""
 
 
 class SlotLimits(Fields):

@@ -90,8 +90,10 @@ class NativeStore(MemoryStore):
         """Count the keys of each numbered database in some slots."""
         return self._table.tally(slots, now_ms)
 
-    def digest_of(self, keys: list[bytes]) -> int:
+    def digest_of(self, keys: list[bytes], *, is_mixed: bool = True) -> int:
         """Return the joint digest of some keys, in order."""
+        if not is_mixed:
+            return super().digest_of(keys, is_mixed=False)
         return self.strings.digest_of([*map(self.slot_of, keys)], keys)
 
     def read_effects(self, body: memoryview) -> tuple[int, Flat]:
@@ -108,9 +110,9 @@ class NativeStore(MemoryStore):
             return super().apply(origin, effects)
         return self.strings.join(effects, origin, self, self._apply)
 
-    def slot_digests(self, slots: list[int]) -> list[int]:
+    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return the digest of each slot."""
-        return self.sums.digests(slots, self.floors)  # type: ignore[attr-defined, no-any-return]
+        return self.sums.digests(slots, self.floors, is_mixed)  # type: ignore[attr-defined, no-any-return]
 
     def freeze(self) -> None:
         """Hide all objects from the garbage collector: those that exist now will live long."""

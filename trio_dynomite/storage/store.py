@@ -3,7 +3,7 @@
 Everything happens inside a turn. For each slot the store keeps:
 
 * the sum of hash(key) * digest(record), updated at every write, so that comparing a slot means comparing one
-  number;
+  number (`data/digests.py`);
 * how many records are without a value;
 * the `floor`: the timestamp of the last flush, below which everything is deleted;
 * the `cutoff`: the timestamp up to which tombstones were collected (`tombstones.py`). All replicas have every
@@ -20,13 +20,13 @@ from attrs import define, field
 from trio_dynomite.data import effect, elements
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
+from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import COUNT, EXPIRE, FIELDS, FLUSH, PUT, RECORD, Flat, unpack_record
 from trio_dynomite.data.elements import CELLS
 from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
-    DIGEST_MASK,
     EXPIRES,
     VALUE,
     Record,
@@ -52,7 +52,9 @@ class Store(Listing):
     capabilities: ClassVar[Capabilities] = Capabilities()
     slot_of: Callable[[bytes], int]
     sums: list[int] = field(init=False)
-    """For each slot, the digest sum. Compare modulo 2**64."""
+    """For each slot, the digest sum. Compare modulo 2**192."""
+    short_sums: set[int] = field(factory=set)
+    """Slots of whose sums only the lowest 64 bits are right, because an older version has stored them."""
     floors: list[int] = field(init=False)
     """For each slot, the timestamp of the last flush."""
     cutoffs: list[int] = field(init=False)
@@ -288,10 +290,9 @@ class Store(Listing):
         """Return the digest of the record at `key`; 0 if there is none."""
         return digest(self.records[slot].get(key, ABSENT))
 
-    def digest_of(self, keys: list[bytes]) -> int:
+    def digest_of(self, keys: list[bytes], *, is_mixed: bool = True) -> int:
         """Return the joint digest of some keys, in order."""
-        weighed = [at * digest(self.get(self.slot_of(key), key)) for at, key in enumerate(keys, 1)]
-        return sum(weighed) & DIGEST_MASK
+        return joint([digest(self.get(self.slot_of(key), key)) for key in keys], is_mixed=is_mixed)
 
     def read_effects(self, body: memoryview) -> tuple[int, Flat]:
         """Decode effects from a frame. Return their origin, and the effects in the best form for `apply`."""
@@ -404,15 +405,16 @@ class Store(Listing):
     def set_counted(self, slot: int, counted: tuple[int, int]) -> None:
         """Set the result of `counted`."""
         self.sums[slot], self.dead[slot] = counted
+        self.short_sums.discard(slot)
 
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""
         return list(self.sums), list(self.floors)
 
-    def slot_digests(self, slots: list[int]) -> list[int]:
+    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return one number for each slot, equal on replicas with equal records."""
         sums, floors = self.sums, self.floors
-        return [(sums[slot] + floors[slot] * SLOTS) & DIGEST_MASK for slot in slots]
+        return digests_of([sums[slot] + floors[slot] * SLOTS for slot in slots], is_mixed=is_mixed)
 
     def digests(self, slot: int) -> Iterator[tuple[bytes, int]]:
         """Iterate over a slot's keys and the digests of their records."""

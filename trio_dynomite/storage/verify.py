@@ -5,10 +5,13 @@ by key forever. A difference means a bug or faulty memory.
 """
 
 from trio_dynomite.data.cells import Cells
-from trio_dynomite.data.record import COUNTS, DIGEST_MASK, Record
+from trio_dynomite.data.digests import SUM_MASK
+from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.storage.store import Store
 
 _ELEMENTS_MAX = 1000
+_RECORDS_A_SEEK = 10
+"""Finding a slot on disk costs as much as reading this many records."""
 
 
 def verify(store: Store, slot: int) -> bool:
@@ -20,10 +23,18 @@ def verify(store: Store, slot: int) -> bool:
     for key, record in wrong:
         records[key] = record  # with the sum that is right now
     counted = total, dead = store.counted(slot)
-    is_right = (total - store.sums[slot]) & DIGEST_MASK == 0 and dead == store.dead[slot]
+    is_right = (total - store.sums[slot]) & SUM_MASK == 0 and dead == store.dead[slot]
     if not is_right:
         store.set_counted(slot, counted)
     return is_right and not wrong
+
+
+def complete_sums(store: Store, records_max: int) -> None:
+    """Recompute short sums, slot by slot, until about `records_max` records were read."""
+    while store.short_sums and records_max > 0:
+        slot = store.short_sums.pop()
+        store.set_counted(slot, store.counted(slot))
+        records_max -= len(store.records[slot]) + _RECORDS_A_SEEK
 
 
 def _is_sound(record: Record) -> bool:

@@ -32,8 +32,8 @@ def crashed(path: str) -> str:
 
 
 def test_columns_are_unpacked_as_they_were_packed() -> None:
-    told = unpacked(packed(7, [3, 5], [1, 2**64 - 1], [9, 2**96 - 1], [5], ([1], [2], [3], [True])))
-    assert (told.generation, told.slots, told.sums) == (7, [3, 5], [1, 2**64 - 1])
+    told = unpacked(packed(7, [3, 5], [1, -1], [9, 2**96 - 1], [5], ([1], [2], [3], [True]), [3]))
+    assert (told.generation, told.slots, told.sums, told.short) == (7, [3, 5], [1, 2**192 - 1], [3])
     assert (told.newests, told.recounted) == ([9, 2**96 - 1], [5])
     assert (told.sizes, told.dead, told.volatile, told.with_dead_cells) == ([1], [2], [3], [True])
     told = unpacked(packed(7, [3, 5], [1, 2], [9]))
@@ -89,7 +89,7 @@ def test_a_journal_that_has_grown_begins_anew(path: str, monkeypatch: pytest.Mon
     fill(store, 100, range(3))
     assert entries(store) == 10
     monkeypatch.setattr(journal, "_ENTRIES_MAX", SLOTS)
-    monkeypatch.setattr(journal, "_BYTES_MAX", 20_000)
+    monkeypatch.setattr(journal, "_BYTES_MAX", 52_000)
     fill(store, 100, range(300, 400))
     assert 10 < entries(store) < 22
     assert not faults(store)

@@ -9,6 +9,7 @@ from hypothesis import strategies as st
 
 from tests.engines import folder
 from tests.rocks import act, counted, faults, keyspace, known, opened
+from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.storage.expiry import expire
@@ -19,6 +20,7 @@ from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
 from trio_dynomite.storage.rocksdb.records import NUMBERS
 from trio_dynomite.storage.rocksdb.store import open_store
 from trio_dynomite.storage.rocksdb.summaries import ROW, SUMMARIES, unpacked
+from trio_dynomite.storage.verify import complete_sums
 
 SLOTS_USED = 50
 T0 = 1_700_000_000_000
@@ -94,7 +96,10 @@ def made_second(path: str) -> None:
     told = unpacked(area.get(SUMMARIES) or b"")
     counts = (told.sizes, told.dead, told.volatile, told.with_dead_cells)
     for slot, sum_, newest, *row in zip(told.slots, told.sums, told.newests, *counts, strict=True):
-        area.put(SUMMARIES + slot.to_bytes(2), ROW.pack(sum_, newest >> 32, newest & 0xFFFFFFFF, *row))
+        area.put(
+            SUMMARIES + slot.to_bytes(2),
+            ROW.pack(sum_ & DIGEST_MASK, newest >> 32, newest & 0xFFFFFFFF, *row),
+        )
     for name in [SUMMARIES, *[name for name, _ in disk.area(JOURNAL).walk()]]:
         disk.area(name[:1]).put(name, None)
     disk.area(b"M").put(b"M", b"2 slots")
@@ -117,6 +122,7 @@ def test_data_of_an_older_format_is_upgraded_once(made_old: Callable[[str], None
         made_old(path)
         for _ in range(2):
             store = opened(path)
+            complete_sums(store, 1000)
             assert known(store) == before
             assert not faults(store)
             ks = keyspace(store)
@@ -166,4 +172,42 @@ def test_what_a_flush_left_in_the_calendar_is_dropped_when_its_time_comes(path: 
     assert expire(store, ks.now_ms + 10_000, 1000) == 100
     assert len(store.expiry_index) == len(store.expiry_index.all_keys()) == 0
     assert sum(store.dead) == left
+    store.close()
+
+
+def made_third(path: str) -> None:
+    """As the released versions have it: without the last two columns of the summaries."""
+    disk = Disk(open_database(path, Tuning()), Tuning())
+    for area in (disk.area(SUMMARIES), disk.area(JOURNAL)):
+        for name, data in list(area.walk()):
+            columns = unpacked(data)
+            area.put(name, data[: len(data) - 16 * len(columns.slots) - 2 * len(columns.short)])
+    disk.close()
+
+
+def test_short_sums_are_completed_step_by_step_through_writes_and_restarts(path: str) -> None:
+    store, slots = open_store(path, slot_of, "of a test"), list(range(SLOTS_USED))
+    for number in range(1000):
+        store.put(number % SLOTS_USED, b"%d" % number, (T0 + number << 48) + 1, b"v", 0)
+    truncated = store.slot_digests(slots, is_mixed=False)
+    store.close()
+    made_third(path)
+
+    store = open_store(path, slot_of, "of a test")
+    assert counted(store) <= SLOTS_USED + 20
+    assert (store.short_sums, store.slot_digests(slots, is_mixed=False)) == (set(slots), truncated)
+    for step in range(1, 11):
+        complete_sums(store, 150)
+        for slot in slots[step % 2 :: 2]:
+            store.put(slot, b"%d" % slot, (T0 + step * 2**16 << 48) + 1, b"new", 0)
+        store.commit()
+        left = set(store.short_sums)
+        assert len(left) == SLOTS_USED - 5 * step
+        if step % 2:
+            store.close()
+        else:
+            store.disk.close()  # as at a crash: the journal has the changes
+        store = open_store(path, slot_of, "of a test")
+        assert store.short_sums == left
+    assert not faults(store)
     store.close()

@@ -8,8 +8,9 @@ from hypothesis import strategies as st
 from hypothesis.stateful import RuleBasedStateMachine, invariant, rule, run_state_machine_as_test
 
 from tests.engines import MakeStore, examples
+from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import COUNT, EXPIRE, FLUSH, PATCH, PUT, record_effect
-from trio_dynomite.data.record import DIGEST_MASK, Record, digest
+from trio_dynomite.data.record import Record, digest
 from trio_dynomite.data.stamp import pack
 from trio_dynomite.storage.expiry import expire
 
@@ -94,7 +95,7 @@ class StoreMachine(RuleBasedStateMachine):
             records = dict(store.scan(slot))
             weighed = [xxhash.xxh3_64_intdigest(key) * digest(record) for key, record in records.items()]
             live = [key for key, record in records.items() if record[1] is not None]
-            assert (store.sums[slot] - sum(weighed)) & DIGEST_MASK == 0
+            assert (store.sums[slot] - sum(weighed)) & SUM_MASK == 0
             assert store.dead[slot] == len(records) - len(live)
             assert store.key_count(slot, slot) == len(live)
             assert not any(max(record[0], record[2]) < store.floors[slot] for record in records.values())

@@ -158,7 +158,8 @@ class Acceptor:
         self.roster.coordinator.serve(self, run.entries)
 
     def _on_digest(self, asked: Digest) -> None:
-        self.pipe.write(Digests(list(map(self.roster.replica.digest_of, asked.keys))).encoded())
+        digest_of, is_mixed = self.roster.replica.digest_of, asked.is_mixed
+        self.pipe.write(Digests([digest_of(keys, is_mixed=is_mixed) for keys in asked.keys]).encoded())
 
     def _on_fetch(self, fetch: Fetch) -> None:
         self.pipe.write(Records(fetch.number, self.roster.replica.records_of(fetch.keys)).encoded())
@@ -167,7 +168,7 @@ class Acceptor:
         self.pipe.close(f"{self.name} said: {goodbye.reason}")
 
     def _on_sync(self, asked: SyncSlots) -> None:
-        differ = self.roster.replica.first_that_differ(asked.slots, asked.digests)
+        differ = self.roster.replica.first_that_differ(asked)
         if self.roster.store.when_open(differ, lambda: self._send_slots(asked)):
             self._send_slots(asked)
 

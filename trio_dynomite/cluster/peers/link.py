@@ -13,7 +13,7 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
-from msgspec import Raw
+from msgspec import Raw, msgpack
 from msgspec.structs import asdict
 
 from trio_dynomite.cluster.peers.clocks import Offset
@@ -106,6 +106,8 @@ class Questions:
     asked_s: float
     is_late: bool = False
     """The callbacks have been called with LATE."""
+    translations: list[tuple[int, int]] = field(factory=list)
+    """For a peer that answers with truncated digests: this node's truncated and mixed digest of each."""
 
 
 @define(eq=False)
@@ -239,9 +241,9 @@ class Link:
         """Ask for the peer's records of some keys."""
         self.pipe.write(Fetch(self._ask(Asked(answer)), keys).encoded())
 
-    def sync(self, slots: list[int], digests: list[int], answer: Answer) -> None:
+    def sync(self, slots: list[int], digests: list[int], answer: Answer, *, is_mixed: bool = False) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
-        self.pipe.write(SyncSlots(self._ask(Asked(answer)), slots, digests).encoded())
+        self.pipe.write(SyncSlots(self._ask(Asked(answer)), slots, digests, is_mixed).encoded())
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
@@ -258,14 +260,20 @@ class Link:
             self.pipe.write(Run(self._runs).encoded())
             self._runs = []
         if self._questions:
-            questions, self._questions = self._questions, []
-            self.pipe.write(Digest([keys for keys, _, _ in questions]).encoded())
-            # This turn's effects were sent before, so the peer's digests will include them, too.
-            digest_of = self.roster.replica.digest_of
-            ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
-            self._digests.append(
-                Questions([answer for _, answer, _ in questions], ours, self.roster.turn.mono_s)
-            )
+            self._send_questions()
+
+    def _send_questions(self) -> None:
+        questions, self._questions = self._questions, []
+        is_mixed = self.peer.mixes_digests
+        self.pipe.write(Digest([keys for keys, _, _ in questions], is_mixed).encoded())
+        # This turn's effects were sent before, so the peer's digests will include them, too.
+        digest_of = self.roster.replica.digest_of
+        ours = [digest_of(keys) if known is None else known for keys, _, known in questions]
+        asked = Questions([answer for _, answer, _ in questions], ours, self.roster.turn.mono_s)
+        if not is_mixed:
+            each = [msgpack.decode(keys) if isinstance(keys, Raw) else keys for keys, _, _ in questions]
+            asked.translations = [(digest_of(keys, is_mixed=False), digest_of(keys)) for keys in each]
+        self._digests.append(asked)
 
     def _ask(self, asked: Asked) -> int:
         number = self._next_id
@@ -315,8 +323,11 @@ class Link:
             self._asked.pop(result.number, _NOBODY).answer(value, result.clock)
 
     def _on_digests(self, answered: Digests) -> None:
-        asked = self._digests.popleft()
-        for answer, ours, theirs in zip(asked.answers, asked.ours, answered.digests, strict=True):
+        asked, digests = self._digests.popleft(), answered.digests
+        if asked.translations:
+            both = zip(digests, asked.translations, strict=True)
+            digests = [mixed if theirs == truncated else mixed ^ 1 for theirs, (truncated, mixed) in both]
+        for answer, ours, theirs in zip(asked.answers, asked.ours, digests, strict=True):
             answer(theirs, ours)
 
     def _on_records(self, answered: Records | Slots) -> None:

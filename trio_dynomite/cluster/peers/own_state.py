@@ -30,7 +30,7 @@ class OwnState:
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each route's primary, as this node sees it."""
-    abilities: int = int(Ability.GROUPS | Ability.DATABASES | Ability.PASSES_OVER)
+    abilities: int = int(Ability.GROUPS | Ability.DATABASES | Ability.PASSES_OVER | Ability.DIGESTS)
     """The protocol features that this node announces."""
 
     def report(self, turn: Turn) -> Report:

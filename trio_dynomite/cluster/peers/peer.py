@@ -11,6 +11,7 @@ from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import HANDICAPS, Ability
 
+_DIGESTS = int(Ability.DIGESTS)  # an operation on a flag takes a microsecond
 NOT_YET = "not connected yet"
 """The reason for a missing link right after the start."""
 
@@ -120,6 +121,11 @@ class Peer:
     def takes_groups(self) -> bool:
         """Whether it understands GROUPS frames."""
         return bool(self.abilities & Ability.GROUPS)
+
+    @property
+    def mixes_digests(self) -> bool:
+        """Whether it knows mixed digests (`data/digests.py`)."""
+        return bool(self.abilities & _DIGESTS)
 
     @property
     def counts_for_quorums(self) -> bool:

@@ -13,6 +13,7 @@ from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import (
     FIELDS,
     Flat,
@@ -20,9 +21,9 @@ from trio_dynomite.data.effect import (
     record_effect,
     unpack_record,
 )
-from trio_dynomite.data.record import COUNTS, DIGEST_MASK, digest
+from trio_dynomite.data.record import COUNTS, digest
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, pack
-from trio_dynomite.protocol.frames import PAGE_BYTES
+from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
 from trio_dynomite.protocol.messages import SlotLimits, Slots, SyncSlots
 from trio_dynomite.storage.contract import SLOTS_OPEN
 from trio_dynomite.storage.sizes import weight_of_any
@@ -114,9 +115,14 @@ class Replica:
         relay = link.peer.node.datacenter != self.node.datacenter
         link.send_effects(encode_effects(origin, effects), Batch(effects), origin, effects, relay=relay)
 
-    def first_that_differ(self, slots: list[int], digests: list[int]) -> list[int]:
+    def mixes_slots_with(self, peer: Peer) -> bool:
+        """Whether both this node and `peer` have mixed digests of their slots."""
+        return peer.mixes_digests and not (peer.abilities & Ability.SHORT_SUMS or self.store.short_sums)
+
+    def first_that_differ(self, asked: SyncSlots) -> list[int]:
         """Return the first few slots that differ."""
-        known = self.store.slot_digests(slots)
+        slots, digests = asked.slots, asked.digests
+        known = self.store.slot_digests(slots, is_mixed=asked.is_mixed)
         differ = (slot for slot, ours, theirs in zip(slots, known, digests, strict=True) if ours != theirs)
         return list(islice(differ, SLOTS_OPEN))
 
@@ -124,7 +130,7 @@ class Replica:
         """Return the records of the slots that differ, and this node's view of the primaries."""
         store, own, slots, digests = self.store, self.own, asked.slots, asked.digests
         page = Slots(asked.number, 0, [], [], own.view_number, own.primaries, own.view.ring)
-        known = store.slot_digests(slots)
+        known = store.slot_digests(slots, is_mixed=asked.is_mixed)
         if known == digests:
             page.compared = len(slots)
             return page
@@ -168,10 +174,11 @@ class Replica:
                 found.update(range(slot_of(range_.first), slot_of(range_.last) + 1))
         return sorted(found)
 
-    def digest_of(self, keys: bytes | list[bytes]) -> int:
+    def digest_of(self, keys: bytes | list[bytes], *, is_mixed: bool = True) -> int:
         """Return the digest of a key's record, or of several keys' records together."""
         keyspace, store = self.keyspace, self.store
-        if isinstance(keys, bytes):
-            slot = keyspace.slot if keys is keyspace.key else store.slot_of(keys)
-            return digest(store.get(slot, keys)) & DIGEST_MASK
-        return store.digest_of(keys)
+        if not isinstance(keys, bytes):
+            return store.digest_of(keys, is_mixed=is_mixed)
+        if not is_mixed:
+            return store.digest_of([keys], is_mixed=False)
+        return mixed(digest(store.get(keyspace.slot if keys is keyspace.key else store.slot_of(keys), keys)))

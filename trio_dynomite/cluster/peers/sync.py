@@ -67,7 +67,9 @@ class Sync:
         if not page and self._at:
             self.on_done(self.roster.own.view_number == self._own_view)
             return
-        self.link.sync(page, self.roster.store.slot_digests(page), self._answered)
+        is_mixed = self.roster.replica.mixes_slots_with(self.peer)
+        digests = self.roster.store.slot_digests(page, is_mixed=is_mixed)
+        self.link.sync(page, digests, self._answered, is_mixed=is_mixed)
 
     def _answered(self, answer: Any) -> None:
         if answer is LOST:

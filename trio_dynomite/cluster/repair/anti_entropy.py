@@ -12,33 +12,40 @@ Source: Dynamo, 4.7.
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
-from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison
+from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison, key_digests
 from trio_dynomite.cluster.repair.handoff import Handoff
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.data.effect import Flat, record_effect
-from trio_dynomite.data.record import DIGEST_MASK, digest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
+    AskMixedSlotDigests,
     AskSlotDigests,
     Branch,
     CompareBranches,
     CompareKeys,
+    CompareMixedBranches,
+    CompareMixedKeys,
     Repair,
     SlotDifference,
 )
-from trio_dynomite.protocol.frames import PAGE_BYTES
+from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import weight_of_any
-from trio_dynomite.storage.verify import verify
+from trio_dynomite.storage.verify import complete_sums, verify
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
+
+_SHORT_SUMS = int(Ability.SHORT_SUMS)
+_RECORDS_A_TICK = 2000
+"""About how many records are read in a tick to complete short sums."""
 
 
 @frozen
@@ -86,9 +93,15 @@ class AntiEntropy:
         self.roster.compare, self.roster.raise_cutoff = self.hurry, self.tombstones.adopt
         broadcasts = self.roster.broadcasts
         broadcasts.listen(Repair, self._on_repair)
-        broadcasts.listen_late(CompareBranches, self._on_branches)
-        broadcasts.listen(AskSlotDigests, lambda asked: self.roster.store.slot_digests(asked.slots))
-        broadcasts.listen_late(CompareKeys, self._on_keys)
+        for branches, slots, keys in (
+            (CompareBranches, AskSlotDigests, CompareKeys),
+            (CompareMixedBranches, AskMixedSlotDigests, CompareMixedKeys),
+        ):
+            broadcasts.listen_late(branches, self._on_branches)
+            broadcasts.listen(slots, self._on_slots)
+            broadcasts.listen_late(keys, self._on_keys)
+        if self.roster.store.short_sums:
+            self.roster.own.abilities |= _SHORT_SUMS
 
     @property
     def is_under_way(self) -> bool:
@@ -96,12 +109,15 @@ class AntiEntropy:
         if 0 < min(self.interval_s or 1.0, self.tombstones.pause_s or 1.0) < 1.0:
             return True
         is_wanted = any([wanted.peer.is_serving and wanted.peer.synced for wanted in self.urgent.values()])
-        is_busy = self.tombstones.is_busy or self.handoff.is_busy
+        is_busy = self.tombstones.is_busy or self.handoff.is_busy or self._may_complete_sums
         return self.comparison is not None or is_wanted or is_busy
 
     def tick(self) -> None:
         """Continue the comparison, or begin the next one when it is due."""
-        self._verify()
+        if self._may_complete_sums:
+            self._complete_sums()
+        elif not self.roster.store.short_sums:
+            self._verify()
         self.tombstones.tick()
         self.handoff.tick()
         now_s = self.roster.turn.mono_s
@@ -145,7 +161,7 @@ class AntiEntropy:
         if some is None:
             self._asked_s[peer.name] = now_s
             self.comparison = Comparison(self, peer, peer.link, slots, now_s)
-            self.comparison.start(self.branches.of(slots))
+            self.comparison.start(self.branches)
         else:
             slots = [slot for slot in slots if slot in some]
             self.comparison = Comparison(self, peer, peer.link, slots, now_s, is_whole=False)
@@ -177,13 +193,6 @@ class AntiEntropy:
         ]
         return min(peers, key=lambda peer: self._asked_s.get(peer.name, 0.0), default=None)
 
-    def known(self, slot: int) -> list[int]:
-        """Return the hash and digest of every key in a slot, in one flat list."""
-        flat: list[int] = []
-        for key, found in self.roster.store.digests(slot):
-            flat += (hash_of(key), found & DIGEST_MASK)
-        return flat
-
     def ring_changed(self) -> None:
         """Forget earlier results, which were about other slots and replicas."""
         self.agreed_s.clear()
@@ -204,10 +213,14 @@ class AntiEntropy:
             answer(None)  # by its ring we share other slots
             return
         slots = self.roster.replica.slots_shared_with(acceptor.peer)
-        ours, digests = self.branches.of(slots), self.roster.store.slot_digests
+        ours = self.branches.of(slots, is_mixed=call.is_mixed)
+        digests = partial(self.roster.store.slot_digests, is_mixed=call.is_mixed)
         differing = [at for at, one in enumerate(call.digests) if at < len(ours) and one != ours[at]]
         size = SLOTS_A_BRANCH
         answer([Branch(at, digests(slots[at * size : (at + 1) * size])) for at in differing])
+
+    def _on_slots(self, asked: AskSlotDigests) -> list[int]:
+        return self.roster.store.slot_digests(asked.slots, is_mixed=asked.is_mixed)
 
     def _on_keys(self, acceptor: Acceptor, call: CompareKeys, answer: Callable[[Any], None]) -> None:
         """Return, for each slot, the records that differ, and the hashes of the keys that the peer should
@@ -234,7 +247,7 @@ class AntiEntropy:
                 answers.append(SlotDifference(*limits, [], 0, [], is_complete=False))
                 continue
             theirs = dict(zip(one.digests[::2], one.digests[1::2], strict=True))
-            effects, wanted, weight = differing(self.roster, slot, theirs, room)
+            effects, wanted, weight = differing(self.roster, slot, theirs, room, is_mixed=call.is_mixed)
             room -= weight
             answers.append(SlotDifference(*limits, effects, weight, wanted, is_complete=room > 0))
             if room <= 0:
@@ -242,6 +255,21 @@ class AntiEntropy:
         answer(answers)
 
     # The verifier
+
+    @property
+    def _may_complete_sums(self) -> bool:
+        """Whether sums of an older version are left, and the node has started and can store new ones."""
+        roster = self.roster
+        is_left = bool(roster.own.abilities & _SHORT_SUMS)
+        return is_left and roster.has_served and not roster.store.is_behind
+
+    def _complete_sums(self) -> None:
+        """Recompute some sums of an older version. After the last one, peers use mixed digests."""
+        roster = self.roster
+        complete_sums(roster.store, _RECORDS_A_TICK)
+        if not roster.store.short_sums:
+            roster.own.abilities &= ~_SHORT_SUMS
+            roster.log("digest.upgraded")
 
     def _verify(self) -> None:
         """Recompute one slot's digest from its records, and correct it if it differs."""
@@ -257,7 +285,9 @@ class AntiEntropy:
             )
 
 
-def differing(roster: Roster, slot: int, theirs: dict[int, int], room: int) -> tuple[Flat, list[int], int]:
+def differing(
+    roster: Roster, slot: int, theirs: dict[int, int], room: int, *, is_mixed: bool
+) -> tuple[Flat, list[int], int]:
     """Return this node's records that differ from `theirs` (hash → digest), the hashes wanted, and the
     weight.
 
@@ -265,10 +295,11 @@ def differing(roster: Roster, slot: int, theirs: dict[int, int], room: int) -> t
     effects: Flat = []
     wanted: list[int] = []
     weight = 0
-    for key, record in roster.store.scan(slot):
+    for key, ours in key_digests(roster.store, slot, is_mixed=is_mixed).items():
         hashed = hash_of(key)
         remote = theirs.pop(hashed, None)
-        if remote != digest(record) & DIGEST_MASK:
+        if remote != ours:
+            record = roster.store.get(slot, key)
             effects += record_effect(slot, key, record)
             if remote is not None:
                 wanted.append(hashed)

@@ -7,20 +7,24 @@ connection.
 
 from __future__ import annotations
 
+import struct
 from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
+    AskMixedSlotDigests,
     AskSlotDigests,
     Branch,
     CompareBranches,
     CompareKeys,
+    CompareMixedBranches,
+    CompareMixedKeys,
     NodeCall,
     SlotDifference,
     SlotKeys,
@@ -39,10 +43,12 @@ if TYPE_CHECKING:
 SLOTS_A_BRANCH = 128
 
 
-def branch_digests(slot_digests: Sequence[int]) -> list[int]:
-    """Return one digest for each group of slots, in which each slot is weighted by its place."""
+def branch_digests(slot_digests: Sequence[int], *, is_mixed: bool = True) -> list[int]:
+    """Return one digest for each group of slots. That of an empty group is 0."""
     branches = [slot_digests[at : at + SLOTS_A_BRANCH] for at in range(0, len(slot_digests), SLOTS_A_BRANCH)]
-    return [sum([at * one for at, one in enumerate(branch, 1)]) & DIGEST_MASK for branch in branches]
+    if not is_mixed:
+        return [joint(branch, is_mixed=False) for branch in branches]
+    return [hash_of(struct.pack(f"<{len(branch)}Q", *branch)) if any(branch) else 0 for branch in branches]
 
 
 @define(eq=False)
@@ -55,21 +61,27 @@ class Branches:
     store: Store
     _mark: object = None
     """The store's mark when they were computed."""
-    _known: list[tuple[list[int], list[int]]] = field(factory=list)
-    """Lists of slots, with the digests of their groups."""
+    _known: list[tuple[list[int], bool, list[int]]] = field(factory=list)
+    """Lists of slots, whether the digests of their groups are mixed, and these digests."""
 
-    def of(self, slots: list[int]) -> list[int]:
+    def of(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return the digests of the groups in this list of slots. The list must not change afterwards."""
         mark = self.store.mark()
         if mark != self._mark:
             self._mark = mark
             self._known.clear()
-        for known, digests in self._known:
-            if known is slots:
+        for known, was_mixed, digests in self._known:
+            if known is slots and was_mixed is is_mixed:
                 return digests
-        digests = branch_digests(self.store.slot_digests(slots))
-        self._known.append((slots, digests))
+        digests = branch_digests(self.store.slot_digests(slots, is_mixed=is_mixed), is_mixed=is_mixed)
+        self._known.append((slots, is_mixed, digests))
         return digests
+
+
+def key_digests(store: Store, slot: int, *, is_mixed: bool) -> dict[bytes, int]:
+    """Return the digest of every key in a slot."""
+    sums = dict(store.digests(slot))
+    return dict(zip(sums, digests_of(sums.values(), is_mixed=is_mixed), strict=True))
 
 
 RECHECK_S = 1.0
@@ -107,14 +119,18 @@ class Comparison:
     """When the next step may be taken."""
     _is_waiting: bool = False
     """Whether an answer is awaited."""
+    _is_mixed: bool = False
+    """Whether the digests of slots are mixed. Those of keys are whenever the peer can."""
 
-    def start(self, branches: Sequence[int] = ()) -> None:
-        """Compare the digests of all groups, or those of some slots directly."""
-        if not self.is_whole:
+    def start(self, branches: Branches | None = None) -> None:
+        """Compare the digests of these groups, or those of the slots directly."""
+        self._is_mixed = self.whole.roster.replica.mixes_slots_with(self.peer)
+        if branches is None:
             self._suspects = self.slots
             self.go_on()
             return
-        self._ask(CompareBranches(list(branches)), self._branches)
+        form = CompareMixedBranches if self._is_mixed else CompareBranches
+        self._ask(form(branches.of(self.slots, is_mixed=self._is_mixed)), self._branches)
 
     @property
     def slots_left(self) -> int:
@@ -130,7 +146,8 @@ class Comparison:
             return
         if self._suspects:
             suspects, self._suspects = self._suspects, []
-            self._ask(AskSlotDigests(suspects), lambda answer: self._slots(suspects, answer))
+            form = AskMixedSlotDigests if self._is_mixed else AskSlotDigests
+            self._ask(form(suspects), lambda answer: self._slots(suspects, answer))
         elif self.left:
             self._compare_keys()
         else:
@@ -142,7 +159,7 @@ class Comparison:
         self.whole.ended(self)
 
     def _digests(self, slots: list[int]) -> list[int]:
-        return self.whole.roster.store.slot_digests(slots)
+        return self.whole.roster.store.slot_digests(slots, is_mixed=self._is_mixed)
 
     def _ask(self, call: NodeCall, then: Callable[[Any], None]) -> None:
         self._is_waiting = True
@@ -183,14 +200,17 @@ class Comparison:
         if self.is_over:
             return
         store, page, size = self.whole.roster.store, [], 0
+        form = CompareMixedKeys if self.peer.mixes_digests else CompareKeys
         for slot in reversed(slots):
-            known = self.whole.known(slot)
+            known: list[int] = []
+            for key, found in key_digests(store, slot, is_mixed=form.is_mixed).items():
+                known += (hash_of(key), found)
             page.append(SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known))
             size += len(known) // 2
             if size > _KEYS_A_PAGE:
                 break
         self._pace(size * _KEY_BYTES)
-        self._ask(CompareKeys(page), self._keys)
+        self._ask(form(page), self._keys)
 
     def _keys(self, answer: list[SlotDifference]) -> None:
         roster = self.whole.roster

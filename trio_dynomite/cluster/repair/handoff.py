@@ -57,10 +57,6 @@ class Handoff:
         """The node's tombstone collection."""
         return self.repair.tombstones
 
-    def known(self, slot: int) -> list[int]:
-        """Return the hashes and digests of a slot, for a comparison."""
-        return self.repair.known(slot)
-
     def ended(self, comparison: Comparison) -> None:
         """Go on after a comparison."""
         self._comparison = None

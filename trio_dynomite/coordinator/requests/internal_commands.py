@@ -14,8 +14,9 @@ from trio_dynomite.commands.databases import MOVE
 from trio_dynomite.commands.memcached.rows import MEMCACHED_ROWS
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.table import find
+from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import pack_record
-from trio_dynomite.data.record import DIGEST_MASK, digest, is_live, newest
+from trio_dynomite.data.record import digest, is_live, newest
 from trio_dynomite.protocol.replies import NULL_ARRAY, OK, array, bulk, error, integer
 
 _encode = msgspec.msgpack.Encoder().encode
@@ -25,15 +26,15 @@ _decode = msgspec.msgpack.Decoder().decode
 def version(ks: Any, key: bytes) -> int:
     """Return a number that changes with every write to `key`. It is odd while the key exists.
 
-    For an absent key it is the time of the deletion, so a key that was deleted and written again has changed.
-    It is 0 once the tombstone is gone."""
+    For an absent key it is made from the time of the deletion, so a key that was written and deleted again
+    has changed. It is 0 once the tombstone is gone."""
     store = ks.store
     slot = store.slot_of(key)
     record = store.get(slot, key)
     if is_live(record, ks.now_ms):
-        return int(digest(record) << 1 & DIGEST_MASK | 1)
+        return mixed(digest(record)) | 1
     stamp = newest(record)
-    return int(stamp << 1 & DIGEST_MASK) if stamp > store.absent_at[slot] else 0
+    return mixed(stamp) & ~1 if stamp > store.absent_at[slot] else 0
 
 
 def has_changed(ks: Any, key: bytes, seen: int) -> bool:

@@ -6,7 +6,8 @@ from typing import ClassVar
 
 from attrs import define, field
 
-from trio_dynomite.data.record import DIGEST_MASK, VALUE, Record
+from trio_dynomite.data.digests import digests_of
+from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS
@@ -135,9 +136,9 @@ class UnlistedStore(RemoteStore):
         if reply is not LOST and self.libraries:
             self.keep_libraries(self.libraries)
 
-    def slot_digests(self, slots: list[int]) -> list[int]:
+    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return digests of the last flush: nothing else is known of whole slots."""
-        return [self.floors[slot] * SLOTS & DIGEST_MASK for slot in slots]
+        return digests_of([self.floors[slot] * SLOTS for slot in slots], is_mixed=is_mixed)
 
     def key_count(self, first: int, last: int) -> int:
         """Return 0: the number is unknown."""

@@ -14,13 +14,12 @@ from typing import Protocol
 
 from rocksdict import WriteBatch
 
-from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.summaries import SUMMARIES, generation_of, packed, unpacked
 
 JOURNAL = b"J"
-_ENTRIES_MAX, _BYTES_MAX = SLOTS, 1 << 20
+_ENTRIES_MAX, _BYTES_MAX = SLOTS, 2 << 20
 """The most entries, so that the journal grows to about twice the size of the whole."""
 _WHOLE_FROM = 4096
 """From this many changed slots in a turn on, the whole is written."""
@@ -40,6 +39,8 @@ class Journal:
         self._disk, self._sums, self._dead, self._with_dead_cells = disk, sums, dead, with_dead_cells
         self.counted: Sequence[Counted] = ()
         """For each slot."""
+        self.short_sums: set[int] = set()
+        """As in `Store`."""
         self.newests = [0] * SLOTS
         """For each slot, at least the newest timestamp of a record."""
         self.touched: set[int] = set()
@@ -61,11 +62,16 @@ class Journal:
             self._load_entry(entry)
             self._entries += 1
             self._bytes += len(entry)
+        for slot in [slot for slot in self.short_sums if not self.counted[slot].size]:
+            self.short_sums.remove(slot)
+            self._sums[slot] = 0
 
     def _load_entry(self, data: bytes) -> int:
         columns = unpacked(data)
         for slot, total, newest in zip(columns.slots, columns.sums, columns.newests, strict=True):
             self._sums[slot], self.newests[slot] = total, max(newest, self.newests[slot])
+        self.short_sums.difference_update(columns.slots)
+        self.short_sums.update(columns.short)
         counts = (columns.recounted, columns.sizes, columns.dead, columns.volatile, columns.with_dead_cells)
         for slot, size, dead, volatile, has_dead_cells in zip(*counts, strict=True):
             self.counted[slot].size, self.counted[slot].volatile = size, volatile
@@ -99,10 +105,11 @@ class Journal:
         self._pending = (generation, 0, 0)
 
     def _pack(self, generation: int, slots: list[int], newests: list[int], recounted: list[int]) -> bytes:
-        sums = self._sums
-        totals = [sums[slot] & DIGEST_MASK for slot in slots]
+        sums, short_sums = self._sums, self.short_sums
+        totals = [sums[slot] for slot in slots]
+        short = [slot for slot in slots if slot in short_sums] if short_sums else []
         if not recounted:
-            return packed(generation, slots, totals, newests)
+            return packed(generation, slots, totals, newests, short=short)
         dead, with_dead_cells, counted = self._dead, self._with_dead_cells, self.counted
         counts = (
             [counted[slot].size for slot in recounted],
@@ -110,7 +117,7 @@ class Journal:
             [counted[slot].volatile for slot in recounted],
             [slot in with_dead_cells for slot in recounted],
         )
-        return packed(generation, slots, totals, newests, recounted, counts)
+        return packed(generation, slots, totals, newests, recounted, counts, short)
 
     def committed(self) -> None:
         """Note that the batch was written."""

@@ -71,6 +71,7 @@ class RocksStore(Store):
             self.gate = Gate(self.disk.commits, self.disk.commits)
         self.expiry_index = self._calendar = DiskExpiryIndex(self.disk)
         self._journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
+        self.short_sums = self._journal.short_sums
         self._book = Book(self.disk, self._calendar, self._journal)
         self._journal.counted = self.records = [Slot(self._book, slot) for slot in range(SLOTS)]
         self._floor_area = self.disk.area(_FLOORS)

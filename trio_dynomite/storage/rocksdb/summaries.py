@@ -3,22 +3,30 @@
 They are stored in columns, because a turn that writes a thousand keys changes about as many slots:
 
     generation (8 bytes), numbers of slots, of newest timestamps, and of slots with counts (4 each);
-    of all slots: number (2), digest sum (8), and newest timestamp (12; a single one is valid for all);
+    of all slots: number (2), lowest 8 bytes of the digest sum, and newest timestamp (12; a single one is
+    valid for all);
     of those with counts: number (2), records (4), tombstones (4), records in the calendar (4),
-    and 1 if a collection in the slot has tombstones of elements
+    and 1 if a collection in the slot has tombstones of elements;
+    of all slots: the other 16 bytes of the digest sum;
+    of those whose sums are short (`Store.short_sums`): number (2)
+
+Older versions neither write nor read the last two columns. So all sums that they have written are short.
 """
 
 from collections.abc import Iterable, Sequence
 from itertools import chain
-from struct import Struct, pack, unpack_from
+from struct import Struct, calcsize, pack, unpack_from
 
 from attrs import frozen
 
+from trio_dynomite.data.digests import SUM_BYTES, SUM_MASK
+from trio_dynomite.data.record import DIGEST_MASK
 from trio_dynomite.data.stamp import STAMP_BYTES
 
 SUMMARIES = b"S"
 _HEAD = Struct("<QIII")
-_SUM_BYTES = 2 + 8
+_LOW_BYTES = 8
+_HIGH_BYTES = SUM_BYTES - _LOW_BYTES
 ROW = Struct(">QQIIII?")
 """One slot's summary in the second format, under a key of its own."""
 
@@ -37,6 +45,8 @@ class Columns:
     dead: list[int]
     volatile: list[int]
     with_dead_cells: list[bool]
+    short: list[int]
+    """The slots whose sums are short."""
 
 
 def packed(
@@ -46,20 +56,24 @@ def packed(
     newests: list[int],
     recounted: Sequence[int] = (),
     counts: Iterable[Iterable[int]] = (),
+    short: Sequence[int] = (),
 ) -> bytes:
     """Encode columns. `counts` has those of `recounted`, in the order of `Columns`."""
     many, counted = len(slots), len(recounted)
     stamps = b"".join([newest.to_bytes(STAMP_BYTES) for newest in newests])
     head = (generation, many, len(newests), counted)
-    data = pack(f"<QIII{many}H{many}Q", *head, *slots, *sums) + stamps
-    return data + pack(_counts(counted), *recounted, *chain(*counts)) if counted else data
+    data = pack(f"<QIII{many}H{many}Q", *head, *slots, *[total & DIGEST_MASK for total in sums]) + stamps
+    if counted:
+        data += pack(_counts(counted), *recounted, *chain(*counts))
+    highs = b"".join([((total & SUM_MASK) >> 64).to_bytes(_HIGH_BYTES) for total in sums])
+    return data + highs + pack(f"<{len(short)}H", *short)
 
 
 def unpacked(data: bytes) -> Columns:
     """Decode columns."""
     generation, many, stamps, counted = _HEAD.unpack_from(data)
     fields = unpack_from(f"<{many}H{many}Q", data, _HEAD.size)
-    at = _HEAD.size + many * _SUM_BYTES
+    at = _HEAD.size + many * (2 + _LOW_BYTES)
     end = at + stamps * STAMP_BYTES
     newests = [int.from_bytes(data[first : first + STAMP_BYTES]) for first in range(at, end, STAMP_BYTES)]
     counts = unpack_from(_counts(counted), data, end)
@@ -67,8 +81,19 @@ def unpacked(data: bytes) -> Columns:
         list(counts[first * counted : (first + 1) * counted]) for first in range(5)
     ]
     newests = newests * many if stamps == 1 else newests
-    sums = (list(fields[:many]), list(fields[many:]), newests)
-    return Columns(generation, *sums, recounted, sizes, dead, volatile, with_dead_cells)
+    slots = list(fields[:many])
+    sums, short = _completed(slots, list(fields[many:]), data[end + calcsize(_counts(counted)) :])
+    return Columns(generation, slots, sums, newests, recounted, sizes, dead, volatile, with_dead_cells, short)
+
+
+def _completed(slots: list[int], lows: list[int], rest: bytes) -> tuple[list[int], list[int]]:
+    """Return the sums with their high bytes from the last columns, and the slots whose sums are short."""
+    if not rest:
+        return lows, slots
+    end = len(lows) * _HIGH_BYTES
+    highs = [int.from_bytes(rest[at : at + _HIGH_BYTES]) for at in range(0, end, _HIGH_BYTES)]
+    short = unpack_from(f"<{(len(rest) - end) // 2}H", rest, end)
+    return [high << 64 | low for high, low in zip(highs, lows, strict=True)], list(short)
 
 
 def _counts(many: int) -> str:
@@ -86,4 +111,4 @@ def packed_rows(rows: list[tuple[int, bytes]]) -> bytes:
     fields = [(slot, *ROW.unpack(data)) for slot, data in rows]
     slots, sums, upper, lower, *counts = [list(column) for column in zip(*fields, strict=True)] or [[]] * 8
     newests = [high << 32 | low for high, low in zip(upper, lower, strict=True)]
-    return packed(1, slots, sums, newests, slots, counts)
+    return packed(1, slots, sums, newests, slots, counts, short=slots)

@@ -1,0 +1,152 @@
+"""A write that a truncated digest cannot see is found by syncs, anti-entropy, quorum reads and WATCH."""
+
+from collections.abc import Callable
+
+import pytest
+
+from trio_dynomite.data.digests import SUM_MASK
+from trio_dynomite.data.effect import CELLS, PUT, WHOLE, Flat
+from trio_dynomite.data.record import DIGEST_MASK
+from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.arrays import elements
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.sim_node import SimNode
+from trio_dynomite.testing.simulation import Simulation
+
+KEY = b"k"
+BLIND = 1 << 16 + COUNTER_BITS
+"""65.536 seconds: truncated digests of writes at this distance are equal."""
+TYPES = {
+    "string": (PUT, lambda value: value, [b"GET", KEY]),
+    "list": (WHOLE, lambda value: ["list", [value]], [b"LINDEX", KEY, b"0"]),
+    "hash": (CELLS, lambda value: ["hash", b"f", value], [b"HGET", KEY, b"f"]),
+}
+OLD, NEW = b"$3\r\nold\r\n", b"$3\r\nnew\r\n"
+STALE, *OTHERS = "d1r1n1", "d1r2n1", "d1r3n1"
+
+
+def a_cluster(engine: str = "core") -> Simulation:
+    simulation = Simulation(layout([1, 1, 1]), seed=3)
+    for node in simulation.nodes.values():
+        node.has_core = engine == "core"
+    if engine == "server":
+        simulation.give_servers()
+    simulation.start()
+    return simulation
+
+
+def write(simulation: Simulation, names: list[str], type_: str, value: bytes, clock: int) -> None:
+    """Give some nodes a write without the others noticing."""
+    kind, payload, _ = TYPES[type_]
+
+    def apply(node: SimNode) -> None:
+        store = node.engine.store
+        effects: Flat = [kind, store.slot_of(KEY), KEY, clock, payload(value), 0]
+        if store.when_here([KEY], lambda: apply(node)):
+            store.apply(7, effects)
+
+    for name in names:
+        node = simulation.nodes[name]
+        node.turn(lambda node=node: apply(node))  # type: ignore[misc]
+    simulation.run_for(0.2)
+
+
+def a_while_ago(simulation: Simulation) -> int:
+    return (simulation.nodes[STALE].engine.keyspace.clock.last >> NODE_BITS) - 2 * BLIND
+
+
+def miss_a_write(simulation: Simulation, type_: str) -> None:
+    clock = a_while_ago(simulation)
+    write(simulation, [STALE, *OTHERS], type_, b"old", clock)
+    write(simulation, OTHERS, type_, b"new", clock + BLIND)
+    assert simulation.ask(STALE, Level.DC_ONE, *TYPES[type_][2]) == OLD
+
+
+def sync(simulation: Simulation, type_: str) -> None:
+    simulation.reset_connections(STALE, OTHERS[0])
+    simulation.run_for(2.0)
+
+
+def compare(simulation: Simulation, type_: str) -> None:
+    simulation.nodes[STALE].engine.repair.repair(None)
+    simulation.run_for(4.0)
+
+
+def read(simulation: Simulation, type_: str) -> None:
+    simulation.ask(STALE, Level.DC_QUORUM, *TYPES[type_][2])
+
+
+Way = Callable[[Simulation, str], None]
+
+
+@pytest.mark.parametrize("way", [sync, compare, read])
+@pytest.mark.parametrize(("engine", "type_"), [("core", "string"), ("python", "list"), ("server", "hash")])
+def test_the_missed_write_is_found(way: Way, engine: str, type_: str) -> None:
+    simulation = a_cluster(engine)
+    miss_a_write(simulation, type_)
+    way(simulation, type_)
+    assert simulation.ask(STALE, Level.DC_ONE, *TYPES[type_][2]) == NEW
+
+
+@pytest.mark.parametrize("way", [sync, compare, read])
+def test_nodes_of_older_versions_are_compared_by_truncated_digests(way: Way) -> None:
+    """They miss the write, which also shows that the test above needs mixed digests. They see any other."""
+    simulation = a_cluster()
+    for name in OTHERS:
+        simulation.nodes[name].engine.own.abilities = 0
+    simulation.run_for(1.0)
+    simulation.nodes[STALE].engine.own.abilities = 0
+    simulation.run_for(1.0)
+    miss_a_write(simulation, "string")
+    way(simulation, "string")
+    assert simulation.ask(STALE, Level.DC_ONE, b"GET", KEY) == OLD
+
+    write(simulation, OTHERS, "string", b"new", a_while_ago(simulation) + BLIND + 1)
+    way(simulation, "string")
+    assert simulation.ask(STALE, Level.DC_ONE, b"GET", KEY) == NEW
+
+
+@pytest.mark.parametrize("type_", TYPES)
+@pytest.mark.parametrize("distance", [BLIND // 2, BLIND])
+def test_watch_sees_the_write(type_: str, distance: int) -> None:
+    simulation, replies = a_cluster(), list[bytes]()
+    clock = a_while_ago(simulation)
+    write(simulation, [STALE, *OTHERS], type_, b"old", clock)
+    simulation.versions(STALE, Level.DC_QUORUM, [KEY], replies.append)
+    simulation.run_for(0.1)
+    watched = [(KEY, int(version[1:])) for version in elements(replies.pop())]
+    write(simulation, [STALE, *OTHERS], type_, b"new", clock + distance)
+
+    simulation.transact(STALE, Level.DC_QUORUM, [[b"DEL", KEY]], replies.append, watched)
+    simulation.run_for(0.1)
+
+    assert replies == [b"*-1\r\n"]
+
+
+def test_a_node_with_short_sums_serves_first_and_completes_them_then() -> None:
+    simulation = Simulation(layout([1, 1, 1]), seed=3)
+    simulation.give_disks()
+    simulation.start()
+    for number in range(50):
+        simulation.ask(STALE, Level.DC_QUORUM, b"SET", b"key:%d" % number, b"v")
+    miss_a_write(simulation, "string")
+    node, store = simulation.nodes[STALE], simulation.nodes[STALE].engine.store
+    simulation.crash(STALE)
+    store.short_sums.update(store.filled(range(len(store.sums))))
+    for slot in store.short_sums:
+        store.sums[slot] &= DIGEST_MASK
+
+    simulation.restart(STALE)
+    simulation.run_for(3.0)
+    compare(simulation, "string")
+
+    events = [note for note in simulation.notes if f" {STALE} " in note]
+    served = max(at for at, note in enumerate(events) if "node.state" in note and "NORMAL" in note)
+    assert [note for note in events[served:] if "digest.upgraded" in note]
+    assert not store.short_sums
+    assert not node.engine.repair.drifted
+    assert [total & SUM_MASK for total in store.sums] == [
+        total & SUM_MASK for total in simulation.nodes[OTHERS[0]].engine.store.sums
+    ]
+    assert simulation.ask(STALE, Level.DC_ONE, b"GET", KEY) == NEW
