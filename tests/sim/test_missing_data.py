@@ -31,8 +31,9 @@ def fill(simulation: Simulation, name: str) -> None:
 
 
 def stop_all(simulation: Simulation) -> None:
-    for name in simulation.nodes:
-        simulation.crash(name)
+    for name, node in simulation.nodes.items():
+        if node.is_up:
+            simulation.crash(name)
 
 
 def start(simulation: Simulation, *names: str) -> None:
@@ -322,6 +323,143 @@ def test_replica_without_its_disk_is_no_quorum_with_a_restarted_peer() -> None:
     wait_serving(simulation)
     simulation.run_for(1.0)  # the others connect to it, and read it
     assert simulation.ask(A, Level.DC_QUORUM, b"GET", b"lock") == VALUE
+
+
+def lock_without_the_third(simulation: Simulation) -> None:
+    simulation.crash(THIRD)
+    simulation.run_for(2.0)
+    assert simulation.ask(A, Level.DC_QUORUM, b"SET", b"lock", b"v", b"NX") == OK
+
+
+def assert_no_quorum_without_a(simulation: Simulation) -> None:
+    for name in (SECOND, THIRD):
+        reply = simulation.ask(name, Level.DC_QUORUM, b"SET", b"lock", b"again", b"NX")
+        assert reply.startswith(b"-NOREPLICAS")
+    start(simulation, A)
+    wait_serving(simulation)
+    simulation.run_for(1.0)
+    assert simulation.ask(SECOND, Level.DC_QUORUM, b"GET", b"lock") == VALUE
+
+
+@pytest.mark.parametrize("restarts", [1, 2])
+def test_replica_with_a_backup_is_no_quorum(restarts: int) -> None:
+    simulation = filled(1, 1, 1)
+    disk = simulation.nodes[SECOND].disk
+    backup = disk.back_up()
+    lock_without_the_third(simulation)
+    stop_all(simulation)
+    disk.restore(backup)
+
+    for _ in range(restarts):
+        stop_all(simulation)
+        start(simulation, SECOND, THIRD)
+        simulation.run_for(5.0)
+
+    assert_no_quorum_without_a(simulation)
+
+
+@pytest.mark.parametrize("has_copy", [True, False])
+def test_peer_notices_an_old_copy_of_a_disk_although_the_node_began_alone(has_copy: bool) -> None:
+    simulation = filled(1, 1, 1)
+    disk = simulation.nodes[SECOND].disk
+    simulation.crash(SECOND)
+    copy = disk.back_up(is_last=True) if has_copy else None
+    start(simulation, SECOND)
+    wait_serving(simulation)
+    lock_without_the_third(simulation)
+    stop_all(simulation)
+    disk.restore(copy)
+
+    for name in (SECOND, THIRD):
+        start(simulation, name)
+        simulation.run_for(5.0)
+
+    assert_no_quorum_without_a(simulation)
+
+
+@pytest.mark.parametrize("pause_s", [0.0, 5.0])
+def test_majority_with_backups_does_not_wait_for_a_stopped_replica(pause_s: float) -> None:
+    simulation = filled(1, 1, 1)
+    stop_all(simulation)
+    for name in (SECOND, THIRD):
+        disk = simulation.nodes[name].disk
+        disk.restore(disk.back_up())
+        start(simulation, name)
+        simulation.run_for(pause_s)
+    simulation.run_for(5.0)
+
+    assert values(simulation, SECOND, Level.DC_QUORUM) == {VALUE}
+
+
+@pytest.mark.parametrize("racks", [(1, 1), (1, 1, 1)])
+@pytest.mark.parametrize("pause_s", [0.0, 5.0])
+def test_request_waits_while_ready_nodes_with_backups_read_each_other(
+    racks: tuple[int, ...], pause_s: float
+) -> None:
+    simulation = filled(*racks)
+    stop_all(simulation)
+    for name, node in simulation.nodes.items():
+        simulation.run_for(pause_s)
+        node.disk.restore(node.disk.back_up())
+        start(simulation, name)
+    while any(reason(simulation, name) for name in simulation.nodes):
+        simulation.run_for(0.001)
+
+    fill(simulation, A)
+
+
+def test_added_node_waits_for_a_stopped_node_that_it_has_never_met() -> None:
+    simulation, added = Simulation(layout([3]), seed=1), "d1r1n3"
+    simulation.give_disks()
+    edit(simulation, simulation.settings.nodes[:2])
+    start(simulation, A, B)
+    simulation.run_for(2.0)
+    fill(simulation, A)
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes)
+    start(simulation, added, A)
+    simulation.run_for(5.0)
+    assert reason(simulation, added).endswith(f"must restart with this node in [[nodes]] ({B})")
+
+    start(simulation, B)
+    wait_serving(simulation)
+
+    assert values(simulation, added) == {VALUE}
+
+
+def test_joining_node_waits_for_the_stopped_owner_of_its_range() -> None:
+    simulation = nobody_yet()
+    for name, token in (("a", 10), ("b", 40)):
+        simulation.add(a_node(name, "one", (token,)), seeds=["a"])
+    simulation.give_disks()
+    start(simulation)
+    wait_serving(simulation)
+    fill(simulation, "a")
+    simulation.crash("b")
+    simulation.add(a_node("c", "one", (30,)), seeds=["a"])
+    simulation.give_disks()
+    start(simulation, "c")
+    simulation.run_for(6.0)
+    assert reason(simulation, "c").endswith("nodes that may have them do not answer (b)")
+
+    start(simulation, "b")
+    wait_serving(simulation)
+
+    assert values(simulation, "c") == {VALUE}
+
+
+def test_superseded_files_of_an_engine_wait_for_a_replica() -> None:
+    simulation = filled(1, 1)
+    stop_all(simulation)
+    store = simulation.nodes[A].engine.store
+    store.other_data, store.is_superseded = "data holds a RocksDB", True
+    start(simulation, A)
+    simulation.run_for(5.0)
+    assert reason(simulation, A).endswith("data holds a RocksDB, and no replica serves them")
+
+    start(simulation, SECOND)
+
+    assert values(simulation, A) == {VALUE}
 
 
 def test_new_cluster_has_a_quorum_without_a_silent_node() -> None:

@@ -22,6 +22,7 @@ NOT_PURE = {
     "cluster.hints.task": "the task that looks after them",
     "storage.files": "files that are written as a whole",
     "storage.folder": "looks at the files in a node's directory",
+    "storage.last_run": "the note on how a node's last run ended",
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
     "storage.rocksdb.tidying": "the task that compacts what was deleted, in a thread",
     "storage.rocksdb.syncing": "the task that syncs the database's log, in a thread",

@@ -68,9 +68,13 @@ async def run(
 
 async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]) -> None:
     """Run the node again and again, until `stop` is set."""
+    has_run = False
     while not stop.is_set():
         began_s = trio.current_time()
         process = begin()
+        # The server may have restarted from older files.
+        process.engine.store.may_lack_writes |= has_run
+        has_run = True
         await process.run(stop, status)
         if process.storage is not None and process.storage.lost and not stop.is_set():
             log.warning(

@@ -166,7 +166,9 @@ class NodeProcess:
     # Callbacks
 
     def _on_state(self, state: NodeState) -> None:
-        if state is NodeState.NORMAL:
+        if state is NodeState.NORMAL and not self.is_normal.is_set():
+            if self.engine.store.other_data:
+                store_factory.note_run(self.settings, self.name, has_stopped=False)
             self.is_normal.set()
 
     def _on_taken(self, reason: str) -> None:
@@ -201,6 +203,8 @@ class NodeProcess:
                 self.keeper.commit()
             self.engine.store.close()
             collector.forget(pauses)
+        if stop.is_set() and self.engine.roster.has_served and not self.engine.store.is_behind:
+            store_factory.note_run(self.settings, self.name, has_stopped=True)
 
     async def _start_services(self) -> None:
         """Start the whole tree of tasks."""
@@ -242,6 +246,8 @@ class NodeProcess:
         if self.storage is not None:
             self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.hub.turn(lambda: self.engine.set_state(NodeState.JOINING))
+        if not self.engine.store.other_data:  # which stays the newest until this node serves
+            store_factory.note_run(self.settings, self.name, has_stopped=False)
         self.raw.pulse.begin()
         await self.alarm.run(task_status=task_status)
 

@@ -22,6 +22,7 @@ from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
+from trio_dynomite.storage import last_run
 from trio_dynomite.storage.folder import has_data, other_data
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
@@ -51,17 +52,33 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     other = "" if is_cache or settings.storage.accept_loss else other_data(path, engine)
     is_single = len(settings.nodes) == 1 and settings.cluster.seeds is None
     is_external = engine == kinds.REDIS and settings.redis.address is not None
-    if other and is_single and not is_external and not has_data(path, engine):
+    last = last_run.read_last_run(path)
+    is_superseded = bool(other and last and last.engine != engine and has_data(path, last.engine))
+    if other and is_single and not is_external and (is_superseded or not has_data(path, engine)):
         problem = f"{other}: change the engine back, or move the directory away to start empty"
         raise ConfigError(str(path), (ConfigProblem("storage.engine", problem),))
     make = _engine_maker(settings, path)
 
     def make_store(partitioner: Partitioner) -> Store:
         store = make(partitioner)
-        store.other_data = other
+        store.other_data, store.is_superseded = other, is_superseded
+        if last is not None and not is_cache:
+            store.may_lack_writes |= last.may_lack_writes(engine, last_run.boot_id())
         return store
 
     return make_store
+
+
+def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
+    """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
+    engine, state = settings.storage.engine, last_run.BEHIND
+    if has_stopped:
+        state = last_run.COMPLETE
+    elif engine == kinds.ROCKSDB:
+        state = last_run.COMPLETE if settings.rocksdb.durability == "always" else last_run.WRITTEN
+    elif engine == kinds.REDIS:
+        state = last_run.COMPLETE if settings.redis.append_only == "always" else last_run.WRITTEN
+    last_run.update_last_run(folder_of(settings, name), engine, state)
 
 
 def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:

@@ -49,6 +49,7 @@ class Ability(enum.IntFlag):
     DATABASES = 2  # names that contain a database
     SHARDS = 4  # the node listens at its `shard_port`; no frame depends on it
     NO_QUORUM = 8  # the node may lack acknowledged writes, and must not count for quorums
+    CATCHING_UP = 16  # beside NO_QUORUM: it will count soon, so requests wait for it
     PASSES_OVER = 64  # in choosing primaries, the node passes over replicas with the following flags
     LOW_MEMORY = 128  # the node's storage server has room for deletes only
     NO_WRITES = 256  # the node's storage is full or failing: as a primary, it refuses writes

@@ -57,6 +57,21 @@ class Message(Fields):
 # Connections
 
 
+class History(Fields):
+    """What shows whether a node's data has all that the node once acknowledged (`peers/holdings.py`)."""
+
+    started_ms: int = 0
+    """When the sender's run began."""
+    previous_ms: int = 0
+    """When the last run began that its data knows of."""
+    is_behind: bool = False
+    """The sender may lack writes that it has acknowledged."""
+    saw_later_run: bool = False
+    """In a WELCOME: the sender has known a later run of the caller than the caller's data does."""
+    elders: tuple[str, ...] = ()
+    """In a WELCOME: the nodes of the sender's former ring, if the caller was not in it."""
+
+
 @frozen
 class Claim:
     """The identity that a node sends (`peers/identity.py`); the defaults mean an older version."""
@@ -64,19 +79,20 @@ class Claim:
     run: int = 0
     data: int = 0
     founders: frozenset[int] = frozenset()
-    saw_other_data: bool = False
-    """In a WELCOME: the sender has known the caller with another data id."""
+    history: History | None = None
 
     @classmethod
     def read(cls, identity: Any) -> Claim:
         """Read the field `identity` of a message. A value of another form is ignored."""
         if not isinstance(identity, list) or len(identity) < 3:
             return cls()
-        return cls(*checked(identity[:3], tuple[int, int, frozenset[int]]), identity[3:4] == [True])
+        history = checked(identity[3], History) if len(identity) > 3 else None
+        return cls(*checked(identity[:3], tuple[int, int, frozenset[int]]), history)
 
     def packed(self) -> list[Any]:
         """Return the field `identity` of a message."""
-        return [self.run, self.data, sorted(self.founders), *([True] if self.saw_other_data else [])]
+        history = [] if self.history is None else [self.history.sent_fields()]
+        return [self.run, self.data, sorted(self.founders), *history]
 
 
 class Report(Message):

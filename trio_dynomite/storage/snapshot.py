@@ -3,7 +3,7 @@
 A snapshot is a mark and frames behind it. A frame is a length (4 bytes), a checksum (CRC-32 of its body, 4
 bytes) and a body of MessagePack:
 
-    the first      {format, node, time_ms, partitioner, identity, members, libraries, …}
+    the first      {format, node, time_ms, partitioner, identity, members, libraries, is_last, …}
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
     the last       {records}
 
@@ -102,7 +102,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
         if isinstance(body, dict):
             if body["records"] != count or read(1):
                 raise SnapshotError("it has more or fewer records than it says")
-            store.is_restored = True
+            store.is_restored, store.may_lack_writes = True, not facts.get("is_last", True)
             store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
             store.libraries = facts.get("libraries", b"")
             return facts

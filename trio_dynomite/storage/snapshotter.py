@@ -45,7 +45,7 @@ class Snapshotter(Saver):
     folder: Path
     node: str
     partitioner: str
-    _slice_s: float = _SLICE_S
+    _is_last: bool = False
 
     def __attrs_post_init__(self) -> None:
         path = self.folder / SNAPSHOT
@@ -61,6 +61,7 @@ class Snapshotter(Saver):
             "identity": self.store.identity,
             "members": self.store.members,
             "libraries": self.store.libraries,
+            "is_last": self._is_last,
         }
         file = WholeFile(self.folder / SNAPSHOT)
         try:
@@ -74,7 +75,7 @@ class Snapshotter(Saver):
         """Make the last snapshot before the process ends. No client is served meanwhile.
 
         Raises SnapshotError if it cannot be written."""
-        self._slice_s = _LAST_SLICE_S
+        self._is_last = True
         try:
             await self.take()
         except trio.Cancelled:
@@ -92,7 +93,7 @@ class Snapshotter(Saver):
         began_s, made = time.perf_counter(), []
         for piece in pieces:
             made.append(piece)
-            if time.perf_counter() - began_s > self._slice_s:
+            if time.perf_counter() - began_s > (_LAST_SLICE_S if self._is_last else _SLICE_S):
                 break
         self.slice_ms_max = max(self.slice_ms_max, (time.perf_counter() - began_s) * 1000)
         return b"".join(made)

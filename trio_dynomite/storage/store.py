@@ -78,6 +78,10 @@ class Store(Listing):
     """Called with each key that did not exist before its write."""
     is_restored: bool = False
     """Whether it was opened with records of an earlier run."""
+    may_lack_writes: bool = False
+    """Whether these records may be older than the last write that the node acknowledged."""
+    is_superseded: bool = False
+    """Whether another engine has run since they were written, and has left newer ones in `other_data`."""
     identity: bytes = b""
     """Identifies the owner of the records (`peers/identity.py`)."""
     members: bytes = b""

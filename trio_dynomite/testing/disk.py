@@ -6,6 +6,7 @@ may be truncated, and deleted files may reappear.
 
 from __future__ import annotations
 
+import io
 import random
 from collections.abc import Callable, Iterable
 
@@ -14,6 +15,7 @@ from attrs import define, field
 from trio_dynomite.cluster.hints.keeper import HintKeeper
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.data.record import newest
+from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -67,6 +69,8 @@ class SimDisk:
     is_gentle: bool = False
     """Whether a crash leaves the logs undamaged."""
     _store: Store | None = None
+    _backup: bytes | None = None
+    """What the next run starts from."""
     _keeper: HintKeeper | None = None
     _work_s: float = 0.0
     """The time of the next background jobs."""
@@ -76,11 +80,26 @@ class SimDisk:
         store = self._store
         if store is None:
             self._store = store = make(partitioner)
+        store.may_lack_writes = False
+        if self._backup is not None:
+            snapshot.load(io.BytesIO(self._backup).read, store, "")
+            self._backup = None
         store.written = store.on_new = store.usage = None
         stamps = [newest(record) for records in store.records for record in records.values()]
         store.newest = max([*store.absent_at, *stamps])
         store.is_restored = bool(stamps)
         return store
+
+    def back_up(self, *, is_last: bool = False) -> bytes:
+        """Return a snapshot of the records. With `is_last`, nothing in it shows that later writes exist."""
+        assert self._store is not None
+        facts = {"identity": self._store.identity, "members": self._store.members, "is_last": is_last}
+        return b"".join(snapshot.pieces(self._store, {"partitioner": "", **facts}))
+
+    def restore(self, backup: bytes | None) -> None:
+        """Replace the content of a stopped node's disk by a backup, or by nothing."""
+        self._store, self._backup = None, backup
+        self.folders.clear()
 
     def attach(self, engine: Engine, log: Callable[..., None]) -> HintKeeper:
         """Attach the disk to a new run. Its hints continue those of the previous run."""

@@ -1,4 +1,4 @@
-"""A node notices the files of another storage engine in its directory."""
+"""A node notices files of another storage engine in its directory, and files that may lack writes."""
 
 from pathlib import Path
 
@@ -7,7 +7,8 @@ from attrs import evolve
 
 from trio_dynomite.config.settings import Settings, Storage
 from trio_dynomite.errors import ConfigError
-from trio_dynomite.node.store_factory import store_maker
+from trio_dynomite.node.store_factory import note_run, store_maker
+from trio_dynomite.storage import last_run
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.topology.partitioner import make
 
@@ -37,3 +38,52 @@ def test_store_names_a_rocksdb_unless_its_loss_is_accepted(
 
     assert not before.other_data
     assert ("holds a RocksDB" in store_maker(settings, NODE)(SLOTS).other_data) is not accept_loss
+
+
+def test_switch_back_to_an_engine_with_older_files_is_noticed(tmp_path: Path) -> None:
+    on_disk = Storage(engine="rocksdb", path=str(tmp_path))
+    store_maker(with_storage(3, on_disk), NODE)(SLOTS).close()
+    (tmp_path / NODE / "snapshot").touch()
+    note_run(with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0)), NODE, has_stopped=True)
+
+    with pytest.raises(ConfigError, match="holds a snapshot"):
+        store_maker(with_storage(1, on_disk), NODE)
+    store = store_maker(with_storage(3, on_disk), NODE)(SLOTS)
+    store.close()
+    assert store.is_superseded
+    assert store.may_lack_writes
+
+
+@pytest.mark.parametrize(
+    ("engine", "durability", "ending", "may_lack_writes"),
+    [
+        ("memory", "everysec", "stop", False),
+        ("memory", "everysec", "kill", True),
+        ("rocksdb", "everysec", "kill", False),
+        ("rocksdb", "everysec", "power cut", True),
+        ("rocksdb", "always", "power cut", False),
+        ("rocksdb", "always", "damaged note", True),
+    ],
+)
+def test_store_knows_whether_the_last_run_may_have_lost_writes(
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    engine: str,
+    durability: str,
+    ending: str,
+    may_lack_writes: bool,
+) -> None:
+    settings = with_storage(3, Storage(engine=engine, path=str(tmp_path), snapshot_every=engine == "memory"))
+    settings = evolve(settings, rocksdb=evolve(settings.rocksdb, durability=durability))
+    first = store_maker(settings, NODE)(SLOTS)
+    first.close()
+    note_run(settings, NODE, has_stopped=ending == "stop")
+    if ending == "damaged note":
+        (tmp_path / NODE / last_run.LAST_RUN).write_bytes(b"")
+    elif ending != "kill":
+        monkeypatch.setattr(last_run, "boot_id", lambda: "another")
+
+    second = store_maker(settings, NODE)(SLOTS)
+    second.close()
+
+    assert (first.may_lack_writes, second.may_lack_writes) == (False, may_lack_writes)

@@ -13,6 +13,7 @@ from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.node import store_factory
 from trio_dynomite.storage.files import sync_folder
+from trio_dynomite.storage.last_run import BEHIND, write_last_run
 
 _TABLE = ".sst"
 
@@ -32,6 +33,7 @@ def restore(settings: Settings, node: str, source: str | None) -> tuple[Path, Pa
     beside = target.with_name(target.name + ".restoring")
     shutil.rmtree(beside, ignore_errors=True)
     shutil.copytree(backup, beside, copy_function=_copy)
+    write_last_run(beside, engine, BEHIND)  # backups of older versions have no such note
     os.sync()
     beside.rename(target)
     sync_folder(target.parent)

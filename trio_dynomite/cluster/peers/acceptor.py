@@ -223,9 +223,8 @@ class Acceptor:
         self.peer, self.run = roster.peers[name], claim.run
         self.peer.called_from = self.caller
         roster.introduced(self)
-        roster.identity.join(claim.founders)
         self._reader.frame_max = FRAME_MAX
-        identity = roster.identity.claim(saw_other_data=self.peer.first_data not in (0, claim.data))
+        identity = roster.identity.welcome(self.peer, claim)
         welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report()))
         self.pipe.write(welcome.encoded())
         roster.peer_reported(self.peer, report_in(hello))

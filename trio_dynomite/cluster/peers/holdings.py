@@ -3,6 +3,10 @@
 They are stored with the data, as the last ring in which an initial sync was complete. So a node notices
 ranges that it lacks after `[[nodes]]` was edited, after it got another node's backup, or after it was
 stopped while it copied. It does not serve them before it has read a node that has them.
+
+Data can also have all ranges and be **behind**: a snapshot of a killed node, a backup, an old copy of a disk.
+The store knows some of these cases (`storage/last_run.py`). Peers see the others, and a node that has lost
+all its data, because they remember when its last run began.
 """
 
 from __future__ import annotations
@@ -44,8 +48,12 @@ class Holdings:
     """None: the data has no range completely."""
     read: set[str] = field(factory=set)
     """Peers that this node has copied from since its ring last changed."""
-    was_lost: bool = False
-    """The node has lost its data, and may still lack writes that it had acknowledged."""
+    former_nodes: tuple[str, ...] = ()
+    """The nodes of `ring` at the start."""
+    is_behind: bool = False
+    """The node may lack writes that it has acknowledged in an earlier run."""
+    has_caught_up: bool = False
+    """It was behind in this run, and has read enough replicas since."""
     waits_for: str = ""
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
     _missing: tuple[View, list[Missing]] | None = None
@@ -54,9 +62,13 @@ class Holdings:
         """Read the stored holdings. Data without any is of an older version.
 
         It is taken to be complete, unless all its records belong to other nodes."""
+        self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
+        if store.is_superseded:
+            return
         if stored:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
+            self.former_nodes = tuple(self.ring.nodes)
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
@@ -65,10 +77,10 @@ class Holdings:
 
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
-        if self.ring is None or self.was_lost:
+        if self.ring is None:
             return {}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
-        return {"owner": self.owner, "ring": ring}
+        return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind}
 
     def complete(self, view: View) -> None:
         """Note that the data has all of this node's ranges in `view`."""

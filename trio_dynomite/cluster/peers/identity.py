@@ -24,7 +24,7 @@ from attrs import define
 from trio_dynomite.cluster.peers.members import unknown_peer
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.messages import Claim, Refuse
+from trio_dynomite.protocol.messages import Claim, History, Refuse
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -57,6 +57,10 @@ class Identity:
     """Called when another node with this name is running."""
     is_taken: bool = False
     """`on_taken` was called."""
+    started_ms: int = 0
+    """When this run began. It is later than `_previous_ms`, whatever the clock says."""
+    _previous_ms: int = 0
+    """When the last run began that the data knows of."""
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
@@ -71,16 +75,20 @@ class Identity:
         is_copy = kept.get("cluster") != self._cluster_name  # to begin another cluster
         if self.run:
             self.founders = frozenset(() if is_copy else kept["founders"])
-            self.data = kept["data"] if kept.get("node") == roster.node.name else self.run
+            is_own = kept.get("node") == roster.node.name
+            self.data = kept["data"] if is_own else self.run
+            self._previous_ms = kept.get("started_ms", 0) if is_own else 0
+            self.started_ms = max(roster.turn.now_ms, self._previous_ms + 1)
         roster.members.begin()
-        for name, data in ({} if is_copy else kept.get("peers", {})).items():
+        peers_started_ms = {} if is_copy else kept.get("peers_started_ms", {})
+        for name, started_ms in peers_started_ms.items():
             if name in roster.peers:
-                roster.peers[name].first_data = data
+                roster.peers[name].started_ms = started_ms
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.own.view)
         self.keep()
 
     def keep(self) -> None:
-        """Store the identity, with the holdings, which describe the same data, and the peers' data ids."""
+        """Store the identity, with the holdings, which describe the same data, and the times of starts."""
         store = self.roster.store
         stored: dict[str, Any] = {
             "cluster": self._cluster_name,
@@ -90,8 +98,9 @@ class Identity:
         }
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
-            peers = self.roster.peers.values()
-            stored["peers"] = {peer.name: peer.first_data for peer in peers if peer.first_data}
+            peers = [peer for peer in self.roster.peers.values() if peer.started_ms]
+            stored["started_ms"] = self.started_ms
+            stored["peers_started_ms"] = {peer.name: peer.started_ms for peer in peers}
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
 
@@ -109,12 +118,31 @@ class Identity:
         is_like_us = self.roster.members.is_open and self.roster.node.name in self.durable_nodes
         return peer.name in self.durable_nodes or is_like_us
 
-    def claim(self, *, saw_other_data: bool = False) -> list[Any] | None:
+    def claim(self, **for_caller: Any) -> list[Any] | None:
         """The identity as the last field of a message; None if none is sent."""
-        is_sent = self.run and self.roster.own.abilities
-        return Claim(self.run, self.data, self.founders, saw_other_data).packed() if is_sent else None
+        if not (self.run and self.roster.own.abilities):
+            return None
+        history = History(self.started_ms, self._previous_ms, self.roster.holdings.is_behind, **for_caller)
+        return Claim(self.run, self.data, self.founders, history).packed()
+
+    def _note_history(self, peer: Peer, history: History | None) -> None:
+        """Note whether a peer has started with older data than it had."""
+        if history is None or not self._has_begun:
+            return
+        if history.started_ms != peer.started_ms:
+            peer.has_gone_back = history.previous_ms < peer.started_ms
+            peer.started_ms = history.started_ms
+            self.keep()
+        peer.was_behind |= history.is_behind or peer.has_gone_back
 
     # Incoming connections
+
+    def welcome(self, peer: Peer, claim: Claim) -> list[Any] | None:
+        """Accept the identity of a caller, and return the one for the answer."""
+        self.join(claim.founders)
+        self._note_history(peer, claim.history)
+        former = self.roster.holdings.former_nodes
+        return self.claim(saw_later_run=peer.has_gone_back, elders=() if peer.name in former else former)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""
@@ -172,15 +200,22 @@ class Identity:
         """Note the identity of a peer that accepted this node; drop connections of other processes with its
         name."""
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
-        if claim.data and not peer.first_data:
-            peer.first_data = claim.data
-            if self._has_begun:  # or the stored identity would be overwritten before it is read
-                self.keep()
-        self.roster.holdings.was_lost |= claim.saw_other_data and self.roster.holdings.ring is None
+        self._note_history(peer, claim.history)
+        if claim.history is not None:
+            self._learn_own_history(claim.history)
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
         self.join(claim.founders)
+
+    def _learn_own_history(self, history: History) -> None:
+        holdings = self.roster.holdings
+        if history.saw_later_run and not (holdings.is_behind or holdings.has_caught_up):
+            holdings.is_behind = True
+            self.keep()
+        for name in history.elders:
+            if name in self.roster.peers:
+                self.roster.peers[name].ran_without_us = True
 
     def refused(self, peer: Peer | None, refusal: Refuse) -> None:
         """Handle a refusal by a peer or a seed."""

@@ -54,34 +54,41 @@ def _finish(roster: Roster) -> None:
 
 def check_quorums(roster: Roster) -> None:
     """Decide whether this node counts for quorums, and report a change to its peers."""
-    holdings, reason = roster.holdings, roster.members.no_quorum
-    if holdings.was_lost and holdings.ring is not None:
-        if awaited := _may_have_lost_writes(roster):
-            reason = f"needs {awaited}: {roster.node.name} has lost its data, and has not copied from there"
+    own, holdings = roster.own, roster.holdings
+    reason, is_catching_up = roster.members.no_quorum, False
+    if holdings.is_behind and (own.has_all_data or roster.has_served):
+        read = holdings.read | {peer.name for peer in roster.peers.values() if peer.was_learned}
+        if awaited := _may_have_lost_writes(roster, read):
+            reason = f"needs {awaited}: {roster.node.name} may have lost writes, and has not read there"
+            connected = {peer.name for peer in roster.peers.values() if peer.is_open}
+            is_catching_up = not _may_have_lost_writes(roster, read | connected)
         else:
-            holdings.was_lost = False
+            holdings.is_behind, holdings.has_caught_up = False, True
             roster.identity.keep()
-    if reason != roster.own.no_quorum:
-        roster.own.no_quorum = reason
-        if reason:
+    if (reason, is_catching_up) != (own.no_quorum, own.is_catching_up):
+        own.no_quorum, own.is_catching_up = reason, is_catching_up
+        if reason and not is_catching_up:
             roster.log("quorum.refused", reason=f"a quorum {reason}")
         roster.coordinator.routes_changed()
         roster.report_state()
 
 
-def _may_have_lost_writes(roster: Roster) -> str:
+def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
     """The replicas that may have the only copy of a write that this node acknowledged in an earlier run.
 
-    They do if, together with this node, the replicas that were not read are a majority."""
+    They do if, together with this node, the replicas that were not read are a majority. If a majority
+    was behind, as after a power cut, writes are lost anyway; then only replicas that may run are awaited."""
     if roster.settings.accepts_loss or not roster.store.capabilities.can_list:
         return ""
     awaited: set[str] = set()
     for part in roster.own.view.ranges:
         names = part.placement.in_datacenter(roster.node.datacenter)
         others = [roster.peers[name] for name in names if name != roster.node.name]
-        unread = [peer for peer in others if not peer.was_learned and peer.name not in roster.holdings.read]
+        unread = [peer for peer in others if peer.name not in read]
         if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
-            awaited.update([peer.name for peer in unread if _may_have_data(roster, peer)])
+            are_most_behind = 2 * (sum([peer.was_behind for peer in others]) + 1) > len(names)
+            is_awaited = _is_silent if are_most_behind else _may_have_data
+            awaited.update([peer.name for peer in unread if is_awaited(roster, peer)])
     return ", ".join(sorted(awaited))
 
 
@@ -111,12 +118,26 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return "" if formers & read else _why_moved(roster, sorted(formers))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
-    earlier = [peer for peer in roster.peers.values() if peer.ran_without_us and peer.name not in read]
-    awaited = [peer.name for peer in earlier if _may_have_data(roster, peer)]
-    if awaited and not roster.members.is_open:
-        return f"nodes that may have them must restart with this node in [[nodes]] ({', '.join(awaited)})"
+    if awaited := _elders(roster, part):
+        if roster.members.is_open:
+            return f"nodes that may have them do not answer ({awaited})"
+        return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
     silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
+
+
+def _elders(roster: Roster, part: Missing) -> str:
+    """The unread nodes that may have had a range before this node was added: its replicas, and this rack."""
+    peers, here = roster.peers.values(), (roster.node.datacenter, roster.node.rack)
+    has_joined = roster.members.is_open and any(peer.is_serving for peer in peers)
+    return ", ".join(
+        peer.name
+        for peer in peers
+        if (peer.ran_without_us or has_joined)
+        and (peer.name in part.replicas or (peer.node.datacenter, peer.node.rack) == here)
+        and peer.name not in roster.holdings.read
+        and _may_have_data(roster, peer)
+    )
 
 
 def _was_swapped(roster: Roster) -> bool:

@@ -26,6 +26,8 @@ class OwnState:
     """Why this node does not count for quorums, and refuses these levels for its ranges."""
     handicap: int = 0
     """The `HANDICAPS` that this node reports, so that another replica is primary."""
+    is_catching_up: bool = False
+    """It will count when it has read the peers that are connected now."""
     view_number: int = 1
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
@@ -40,4 +42,6 @@ class OwnState:
             report.abilities, report.steady_ms = self.abilities | self.handicap, int(turn.steady_ms)
             if self.no_quorum:
                 report.abilities |= int(Ability.NO_QUORUM)
+            if self.is_catching_up:
+                report.abilities |= int(Ability.CATCHING_UP)
         return report

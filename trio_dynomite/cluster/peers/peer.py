@@ -87,8 +87,12 @@ class Peer:
     """The id of its process run (`identity.py`); 0: an older version has none."""
     data: int = 0
     """The id of its data."""
-    first_data: int = 0
-    """The first data id that this node has seen of it, also in earlier runs."""
+    started_ms: int = 0
+    """When its last run began that this node has met, also in earlier runs."""
+    has_gone_back: bool = False
+    """That run began with data that did not know the run before."""
+    was_behind: bool = False
+    """At some time in this node's run, it may have lacked writes that it had acknowledged."""
     rival: int = 0
     """The run id of another process that has connected under the same name."""
     rival_s: float = 0.0
@@ -96,7 +100,7 @@ class Peer:
     refusal: str = ""
     """Its reason for refusing this node's last connection."""
     ran_without_us: bool = False
-    """It has refused this node as unknown, so it may have data of this node's ranges."""
+    """It was a member before this node, so it may have data of this node's ranges."""
     called_from: str = ""
     """The address from which it last connected."""
 
@@ -146,6 +150,11 @@ class Peer:
     def acknowledges(self) -> bool:
         """Whether it is connected, and stores the writes that it gets."""
         return self.is_open and not self.abilities & Ability.NO_ACKS
+
+    @property
+    def is_catching_up(self) -> bool:
+        """Whether it is connected, and will soon count for quorums."""
+        return self.is_open and bool(self.abilities & Ability.CATCHING_UP)
 
     @property
     def is_outdated(self) -> bool:

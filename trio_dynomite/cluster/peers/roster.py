@@ -164,6 +164,7 @@ class Roster:
         self.coordinator.peer_back(peer)
         self.members.exchange(peer)
         self.delivery.peer_back(peer)
+        initial_sync.check_quorums(self)
 
     def link_lost(self, peer: Peer, link: Link, reason: str) -> None:
         """Put the peer in limbo when its current link has ended."""

@@ -71,6 +71,8 @@ class Route:
     """The replicas before the ring changed, until all have moved."""
     unsynced: frozenset[str] = frozenset()
     """The replicas that are new here and have not finished their initial sync."""
+    is_catching_up: bool = False
+    """Whether this node has a copy, and will soon count for quorums."""
     is_retired: bool = False
     """Whether the ring has changed: the keys have other routes now."""
     sent: Batch = field(factory=Batch)
@@ -124,6 +126,7 @@ class Route:
     def refresh(self, me: str, own: OwnState) -> None:
         """Update the route. `me` and `own` are this node's name and state."""
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
+        self.is_catching_up = self.is_replica and own.is_catching_up
         self._choose_primary(own)
         if self.formers or self.unsynced:
             self._look_back(me, has_all_data)
@@ -215,7 +218,9 @@ class Route:
 
     @property
     def is_changing(self) -> bool:
-        """Whether the ring has just changed, so that a level may soon be reached."""
+        """Whether the ring has just changed or a replica catches up, so that a level may soon be reached."""
+        if self.is_catching_up or any([peer.is_catching_up for peer in self.everywhere()]):
+            return True
         return not self.has_left or not all([peer.has_same_ring or not peer.is_open for peer in self.copies])
 
     def knows(self, peer: Peer) -> bool:

@@ -25,6 +25,7 @@ from attrs import define
 from rocksdict import Checkpoint
 
 from trio_dynomite.storage.files import sync_folder
+from trio_dynomite.storage.last_run import BEHIND, write_last_run
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.saving import Saver
 
@@ -69,6 +70,7 @@ class Backups(Saver):
             shutil.rmtree(left, ignore_errors=True)
         database.flush()
         Checkpoint(database).create_checkpoint(str(beside))
+        write_last_run(beside, "rocksdb", BEHIND)
         _move(beside, path)
         for old in backups_in(self.folder)[: -self.kept]:
             shutil.rmtree(old)

@@ -147,6 +147,7 @@ class RestartingStorm(GrowingStorm):
 
     def _strike(self) -> None:
         if self.rng.random() < 0.6:
-            self._blackout((0.0, 0.3, 5.0, 5.0))  # long enough to give up waiting for the seeds
+            # Long enough to give up waiting for the seeds, and to write without a node that has stopped.
+            self._blackout((0.0, 0.3, 5.0, 5.0), gaps_s=(0.0, 0.3, 2.5))
         else:
             GrowingStorm._strike(self)

@@ -5,6 +5,7 @@ from types import MappingProxyType
 
 from trio_dynomite.testing.storms.calling import CallingStorm
 from trio_dynomite.testing.storms.collecting import CollectingStorm, ServedStorm
+from trio_dynomite.testing.storms.forgetting import ForgettingStorm
 from trio_dynomite.testing.storms.growing import GrowingStorm, RestartingStorm
 from trio_dynomite.testing.storms.pipelining import PipelinedStorm
 from trio_dynomite.testing.storms.storm import (
@@ -27,6 +28,7 @@ _KINDS = (
     ServedStorm,
     RestartingStorm,
     PipelinedStorm,
+    ForgettingStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

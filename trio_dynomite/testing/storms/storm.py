@@ -148,13 +148,13 @@ class Storm:
         self._note(f"restart {victim}")
         self.simulation.restart(victim)
 
-    def _blackout(self, pauses_s: tuple[float, ...]) -> None:
-        """Crash all nodes, and start them in random order, with one of these pauses after each."""
+    def _blackout(self, pauses_s: tuple[float, ...], gaps_s: tuple[float, ...] = (0.0, 0.01, 0.3)) -> None:
+        """Crash all nodes, with one of the gaps after each. Start them in random order, with the pauses."""
         names = sorted(self.simulation.nodes)
         self._note("crash all")
         for name in names:
             self.simulation.crash(name, power=True)
-            self.simulation.run_for(self.rng.choice((0.0, 0.01, 0.3)))
+            self.simulation.run_for(self.rng.choice(gaps_s))
         self.rng.shuffle(names)
         for name in names:
             self.simulation.restart(name)

@@ -40,7 +40,7 @@ def test_the_newest_whole_backup_takes_the_place_of_the_data(backup: Path, tmp_p
     backup.with_name("20261125T000000.000Z.tmp").mkdir()
     assert restore(tmp_path, "--node", "node1") == exits.CLEAN
     data = tmp_path / "data" / "node1"
-    assert {file.name for file in data.iterdir()} == {"CURRENT", "000004.sst"}
+    assert {file.name for file in data.iterdir()} == {"CURRENT", "000004.sst", "last-run"}
     assert (backup / "000004.sst").read_bytes() == b"a table"
     assert [path.name for path in data.parent.iterdir()] == ["node1"]
 

@@ -1,0 +1,32 @@
+"""Storms find nodes that forget their cluster, or that they have lost writes. Each test plants one fault."""
+
+from collections.abc import Callable
+
+import pytest
+
+from tests.sim.planting import find
+from trio_dynomite.cluster.peers import initial_sync
+from trio_dynomite.cluster.peers.members import Members
+from trio_dynomite.storage.store import Store
+
+
+def store_no_members(patch: pytest.MonkeyPatch) -> None:
+    """After a full stop, the first node takes itself for the cluster."""
+    patch.setattr(Store, "keep_members", lambda self, members: None)
+    patch.setattr(Members, "no_quorum", None)
+
+
+def count_for_quorums_at_once(patch: pytest.MonkeyPatch) -> None:
+    """A replica that has lost writes makes a quorum with one that has missed them."""
+    patch.setattr(initial_sync, "_may_have_lost_writes", lambda roster, read: "")
+
+
+@pytest.mark.parametrize(
+    ("plant", "kind", "known"),
+    [(store_no_members, "restarting", 8), (count_for_quorums_at_once, "forgetting", 0)],
+)
+def test_planted_fault_is_found(
+    plant: Callable[[pytest.MonkeyPatch], None], kind: str, known: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    plant(monkeypatch)
+    find(plant.__name__, kind, known)

@@ -1,0 +1,70 @@
+"""A note in a node's directory on how its last run ended, so that the next knows whether writes are missing.
+
+The file has one line: the engine, the state, and for a running node the id of the machine's boot.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from pathlib import Path
+
+from attrs import frozen
+
+from trio_dynomite.storage.files import write_whole
+
+LAST_RUN = "last-run"
+COMPLETE = "complete"
+"""The files have every write."""
+WRITTEN = "written"
+"""The operating system has every write, so they are lost only with the machine."""
+BEHIND = "behind"
+"""The files may lack writes: they are a snapshot of a running node, or a backup."""
+_BOOT_ID = Path("/proc/sys/kernel/random/boot_id")
+
+
+@frozen
+class LastRun:
+    """The content of the note."""
+
+    engine: str
+    state: str
+    boot: str = ""
+
+    def may_lack_writes(self, engine: str, boot: str) -> bool:
+        """Whether the files of `engine` may lack writes of this run, now that the machine is in `boot`."""
+        is_whole = self.state == COMPLETE or (self.state == WRITTEN and self.boot == boot)
+        return engine != self.engine or not is_whole
+
+
+def boot_id() -> str:
+    """Return an id that changes when the machine restarts; "" if the system has none."""
+    try:
+        return _BOOT_ID.read_text().strip()
+    except OSError:
+        return ""
+
+
+def read_last_run(folder: Path) -> LastRun | None:
+    """Read the note. Return None if there is none, as in the directories of older versions."""
+    try:
+        return LastRun(*(folder / LAST_RUN).read_text().split())
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except (OSError, TypeError, ValueError):
+        return LastRun("", BEHIND)
+
+
+def write_last_run(folder: Path, engine: str, state: str) -> None:
+    """Write the note. Raises OSError."""
+    boot = boot_id() if state == WRITTEN else ""
+    write_whole(folder / LAST_RUN, [f"{engine} {state} {boot}".strip().encode() + b"\n"])
+
+
+def update_last_run(folder: Path, engine: str, state: str) -> None:
+    """Write the note if the directory exists. On a full disk, empty it: that needs no room, and means
+    BEHIND."""
+    try:
+        write_last_run(folder, engine, state)
+    except OSError:
+        with suppress(OSError):
+            (folder / LAST_RUN).write_bytes(b"")
