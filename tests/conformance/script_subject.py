@@ -15,6 +15,7 @@ from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK, ZERO, error
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.undo import Undo
 
 
 def beyond(row: Row, args: list[bytes]) -> bytes:
@@ -29,7 +30,7 @@ def beyond(row: Row, args: list[bytes]) -> bytes:
 def make_host(**more: Any) -> ScriptHost:
     """A host that is no part of a cluster, as the server that it is compared with."""
     calls = Calls(lookup, beyond=beyond)
-    return ScriptHost(calls=calls, clock=time.monotonic, in_cluster=False, **more)
+    return ScriptHost(calls=calls, clock=time.monotonic, begin_undo=Undo, in_cluster=False, **more)
 
 
 @define

@@ -12,6 +12,7 @@ from trio_dynomite.commands.scripting.calls import Calls
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.execute import Executor
+from trio_dynomite.storage.undo import Undo
 
 DECODERS = b"""\
 local data, told = ARGV[1], {}
@@ -43,7 +44,7 @@ WORDS = [
 
 
 def test_a_script_gets_a_value_or_an_error() -> None:
-    host = ScriptHost(calls=Calls(lookup), clock=lambda: 0.0)
+    host = ScriptHost(calls=Calls(lookup), clock=lambda: 0.0, begin_undo=Undo)
     keyspace = Executor(memory_keyspace(scripts=host)).keyspace
 
     def read(data: bytes) -> None:

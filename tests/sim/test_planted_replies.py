@@ -40,7 +40,7 @@ def tell_what_nobody_acknowledged(patch: pytest.MonkeyPatch) -> None:
 
 def leave_half_of_a_script(patch: pytest.MonkeyPatch) -> None:
     """What a stopped script has written stays."""
-    patch.setattr(Undo, "roll_back", lambda self: None)
+    patch.setattr(Undo, "roll_back", Undo.commit)
 
 
 def follow_nobody(patch: pytest.MonkeyPatch) -> None:

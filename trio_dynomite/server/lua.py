@@ -12,6 +12,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -20,7 +21,7 @@ from trio_dynomite.access import gate
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls
+from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, OutOfReachError
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.shared import Change
 from trio_dynomite.commands.table import lookup
@@ -37,6 +38,7 @@ from trio_dynomite.topology.partitioner import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
+    from trio_dynomite.storage.store import Store
 
 SCRIPTS = b"scripts"
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
@@ -56,12 +58,16 @@ def host_scripts(server: Server) -> ScriptHost:
         return None if refusal is None else refusal.reply
 
     def touch(row: Row, args: list[bytes]) -> str | None:
-        refusal = may_touch(engine, row, args)
-        if engine.eviction.is_full and not host.allows_oom and "denyoom" in row.flags:
-            refusal = OOM
-        if refusal is None and row.write:
-            host.will_write(row.keys(args))
-        return refusal
+        if (refusal := may_touch(engine, row, args) or _why_not_fetched(engine.store, row, args)) is not None:
+            raise OutOfReachError(refusal)
+        # As in Redis, a script that has begun to write may finish.
+        if (
+            engine.eviction.is_full
+            and "denyoom" in row.flags
+            and not (host.allows_oom or host.undo.has_written)
+        ):
+            return OOM
+        return None
 
     host = ScriptHost(
         calls=Calls(
@@ -73,7 +79,7 @@ def host_scripts(server: Server) -> ScriptHost:
             server.databases.number_of,
         ),
         clock=time.thread_time,  # a machine that stands still for a moment ends no script
-        begin_undo=lambda: Undo(engine.keyspace),
+        begin_undo=Undo,
         sources_max=server.settings.limits.scripts,
         time_max_s=server.settings.timeouts.script,
         seed=engine.keyspace.rng.randrange(1 << 31),
@@ -99,6 +105,16 @@ def _keep_libraries(server: Server) -> None:
     libraries = msgspec.msgpack.encode(_packed(server.scripts.shared.of_libraries()))
     if libraries != server.engine.store.libraries:
         server.engine.store.keep_libraries(libraries)
+
+
+def _why_not_fetched(store: Store, row: Row, args: list[bytes]) -> str | None:
+    """Return the error for a key that a storage server has, and that the script has not declared."""
+    try:
+        for key in row.keys(args) if store.capabilities.is_remote else ():
+            store.get(store.slot_of(key), key)
+    except CommandError as refusal:
+        return str(refusal)
+    return None
 
 
 def share(server: Server, change: Change, then: Callable[[], None]) -> None:
@@ -134,6 +150,7 @@ def _merge(host: ScriptHost, received: Entries) -> int:
 
 def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
     """Return the commands without keys that scripts may run. Commands on all keys would not be atomic."""
+    broadcasts, pubsub = server.engine.broadcasts, server.pubsub
     match row.name:
         case "time":
             now_ms = server.engine.turn.now_ms
@@ -146,9 +163,11 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK
         case "publish":
-            server.engine.broadcasts.send_all(Publish(args[1], args[2]))
-            return integer(server.pubsub.publish(args[1], args[2]))
+            server.scripts.undo.hold(partial(broadcasts.send_all, Publish(args[1], args[2])))
+            server.scripts.undo.hold(partial(pubsub.publish, args[1], args[2]))
+            return integer(pubsub.receivers_of(args[1]))
         case "spublish":
-            server.engine.broadcasts.send_all(PublishToShard(args[1], args[2]))
-            return integer(server.pubsub.publish_to_shard(args[1], args[2]))
+            server.scripts.undo.hold(partial(broadcasts.send_all, PublishToShard(args[1], args[2])))
+            server.scripts.undo.hold(partial(pubsub.publish_to_shard, args[1], args[2]))
+            return integer(len(pubsub.shards.get(args[1], ())))
     raise CommandError(NOT_ALLOWED)

@@ -132,6 +132,11 @@ class PubSub:
                 receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message), database)
         return receivers
 
+    def receivers_of(self, channel: bytes) -> int:
+        """Return how many subscribers on this node would get a message."""
+        patterns = [pattern for pattern, glob in self._globs.items() if glob.fullmatch(channel) is not None]
+        return len(self.channels.get(channel, ())) + sum([len(self.patterns[one]) for one in patterns])
+
     def publish_to_shard(self, channel: bytes, message: bytes) -> int:
         """Deliver a message to this node's subscribers of a shard channel, and return their number."""
         listeners = self.shards.get(channel)

@@ -54,6 +54,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.accesses import Accesses
 from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import expire_key, sweep
+from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView
 from trio_dynomite.storage.sizes import size_of
@@ -85,6 +86,8 @@ class StoreKeyspace(Reads):
     """Runs a command within the running one; set by `coordinator/execute.py`."""
     scripts: Any = None
     """The node's script host."""
+    replaced: dict[bytes, Replaced] | None = None
+    """The keys that the running script writes, which must hear of every change of a body in place."""
     on_event: Callable[[str, bytes], None] | None = None
     """Called with keyspace events, if anybody listens."""
     wants_events: bool = False

@@ -34,6 +34,8 @@ def _make(ks: StoreKeyspace, slot: int, key: bytes, body: Any) -> Any:
 def _patch(ks: StoreKeyspace, slot: int, key: bytes, body: Any, operation: Sequence[Any]) -> Any:
     """Run `operation` on the body of the record at `key`. Return its result."""
     record = ks.store.records[slot][key]
+    if ks.replaced is not None:
+        ks.replaced[key].before_operation(body, operation)
     result = body.apply(operation)
     clock, expires_ms = ks.clock, record[EXPIRES]
     clock.last = stamp = clock.last + TICK

@@ -277,6 +277,16 @@ class Store(Listing):
         self.set(slot, key, new, before)
         return True
 
+    def keep_bodies(self) -> None:
+        """Until `release_bodies`, let the bodies of replaced records stay usable, for `restore`."""
+
+    def release_bodies(self) -> None:
+        """Delete the bodies that were replaced since `keep_bodies`, and not restored."""
+
+    def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
+        """Like `set`, with a record that was at `key` earlier in this turn."""
+        self.set(slot, key, record, before)
+
     def lend(self, slot: int, key: bytes, record: Record) -> Record | None:
         """Put another node's record at `key` for one command that reads it. Return the own record."""
         own = self.records[slot].get(key)

@@ -1,56 +1,97 @@
-"""Undo the writes of a script that is stopped.
+"""Undo the writes of a script that the node stops.
 
-Nobody has seen them: a script runs in one turn, and its effects are sent at the end.
+Nobody has seen them: a script runs in one turn, its effects are sent at the end of the turn, and its events
+wait here. The undo keeps each key's record as it was, and notes what each change of its body has replaced. So
+it costs as much as the writes do, whatever the size of the collections.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.data.effect import cut, pack_record, unpack_record
-from trio_dynomite.data.record import Record, has_body
+from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.effect import cut
+from trio_dynomite.data.merge import refresh_value
+from trio_dynomite.data.record import COUNTS
+from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.sizes import weight_of_any
-
-_COPY_MAX = 1 << 16
-"""Collections larger than about this many bytes are not copied, since that would take too long."""
 
 
 @define(eq=False)
 class Undo:
-    """The earlier records of the keys that one script writes."""
+    """The writes and events of one script, from its start until `commit` or `roll_back`."""
 
     keyspace: StoreKeyspace
-    is_possible: bool = True
-    """Whether all changed records could be copied."""
-    _before: dict[bytes, tuple[int, Record | None]] = field(factory=dict)
+    _replaced: dict[bytes, Replaced] = field(factory=dict)
+    _held: list[tuple[Callable[[], object], bool]] = field(factory=list)
+    """Events and messages in order, and whether each is published even after a rollback."""
     _effects: int = field(init=False)
+    _listeners: tuple[Any, Any, Any] = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self._effects = len(self.keyspace.effects or ())
+        keyspace, store = self.keyspace, self.keyspace.store
+        self._effects, keyspace.replaced = len(keyspace.effects or ()), self._replaced
+        on_event, on_new, on_expired = self._listeners = keyspace.on_event, store.on_new, store.on_expired
+        if on_event is not None:
+            keyspace.on_event = lambda name, key: self.hold(partial(on_event, name, key))
+            # Expired fields stay removed. An expired key is restored, and expires again.
+            store.on_expired = lambda name, key: self._held.append(
+                (partial(on_expired, name, key), name != "expired" or key not in self._replaced)
+            )
+        if on_new is not None:
+            store.on_new = lambda key: self.hold(partial(on_new, key))
+
+    @property
+    def has_written(self) -> bool:
+        """Whether the script has called a command that writes."""
+        return bool(self._replaced)
+
+    def hold(self, publish: Callable[[], object]) -> None:
+        """Call `publish` when the script has ended, unless it is stopped."""
+        self._held.append((publish, False))
 
     def keep(self, keys: Iterable[bytes]) -> None:
-        """Copy the records of these keys before they are written."""
+        """Keep the records of these keys, which are written next."""
         store = self.keyspace.store
+        if not self._replaced:
+            store.keep_bodies()
         for key in keys:
-            if key in self._before or not self.is_possible:
-                continue
-            slot = store.slot_of(key)
-            record = store.records[slot].get(key)
-            if record is not None and has_body(record):
-                if weight_of_any(key, record) > _COPY_MAX:
-                    self.is_possible = False
-                    return
-                record = unpack_record(pack_record(record))
-            self._before[key] = slot, record
+            if key not in self._replaced:
+                slot = store.slot_of(key)
+                self._replaced[key] = Replaced(slot, store.records[slot].get(key))
+
+    def commit(self) -> None:
+        """Keep the writes, and publish the events."""
+        self._end()
+        for publish, _ in self._held:
+            publish()
 
     def roll_back(self) -> None:
-        """Restore the copied records."""
-        store = self.keyspace.store
-        for key, (slot, record) in self._before.items():
-            if record is not None:
-                store.set(slot, key, record)
-            elif key in store.records[slot]:
-                store.forget(slot, key)
+        """Restore all records, and drop the effects and events."""
+        for key, replaced in self._replaced.items():
+            self._restore(key, replaced)
         if self.keyspace.effects is not None:
             cut(self.keyspace.effects, self._effects)
+        self._end()
+        for publish, is_certain in self._held:
+            if is_certain:
+                publish()
+
+    def _restore(self, key: bytes, replaced: Replaced) -> None:
+        store, slot, record = self.keyspace.store, replaced.slot, replaced.record
+        if record is None:
+            if key in store.records[slot]:
+                store.forget(slot, key)
+            return
+        before = store.digest_here(slot, key)
+        for inverse in reversed(replaced.inverses):
+            inverse()
+        store.restore(slot, key, refresh_value(record) if type(record[COUNTS]) is Cells else record, before)
+
+    def _end(self) -> None:
+        keyspace, store = self.keyspace, self.keyspace.store
+        keyspace.replaced = None
+        keyspace.on_event, store.on_new, store.on_expired = self._listeners
+        store.release_bodies()

@@ -51,6 +51,8 @@ class CellsView:
         ks, slot, key = self._ks, self._slot, self._key
         record = ks.opened(slot, key)
         before = ks.store.digest_here(slot, key)
+        if ks.replaced is not None:
+            ks.replaced[key].before_cells(record[COUNTS], elements.elements_of(kind, payload))
         stamp = ks.clock.next()
         new = elements.apply(record, kind, stamp, payload, expires_ms, ks.store.cutoffs[slot])
         assert new is not None
@@ -65,6 +67,8 @@ class CellsView:
         if record is None or record[COUNTS] is not body or not body.live:
             self._write(CELLS, payload)
             return
+        if ks.replaced is not None:
+            ks.replaced[key].before_cells(body, (element,))
         before, clock = body.digest, ks.clock
         clock.last = body.made = stamp = clock.last + TICK
         body.replace(element, body.cells.get(element), (stamp, value, 0, 0, None))

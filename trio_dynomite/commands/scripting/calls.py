@@ -12,11 +12,14 @@ from trio_dynomite.commands.databases import NumberOf, named
 from trio_dynomite.commands.keys.keys import only_database
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.scripting.machine import stop
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 
 Lookup = Callable[[list[bytes]], Row]
 """Finds the row of a request, like `commands.table.lookup`. Raises CommandError if there is none."""
+WillWrite = Callable[[list[bytes]], None]
+"""Called with the keys of a command that writes, before it runs."""
 
 NOT_ALLOWED = "ERR This Valkey command is not allowed from script"
 
@@ -25,6 +28,10 @@ _ARITY = "ERR Wrong number of args calling command from script"
 _WRITES = "ERR Write commands are not allowed from read-only scripts."
 _MAY_REPLICATE = frozenset(["publish", "spublish", "pfcount"])
 """Commands without the write flag that may still affect replicas."""
+
+
+class OutOfReachError(Exception):
+    """A script uses a key that this node cannot give it, and is stopped. The text is the error reply."""
 
 
 def not_from_scripts(row: Row, args: list[bytes]) -> bytes:
@@ -44,7 +51,7 @@ class Calls:
     lookup: Lookup
     may_touch: Callable[[Row, list[bytes]], str | None] = any_key
     """Returns why this node cannot run a command on these keys now, or None. The keys contain their
-    database."""
+    database. May raise OutOfReachError."""
     may_run: Callable[[list[bytes]], str | None] = lambda _: None
     """Returns why the user of the script may not run a command ("NOPERM …"), or None."""
     beyond: Callable[[Row, list[bytes]], bytes] = not_from_scripts
@@ -64,13 +71,19 @@ class Calls:
         finally:
             self.database = before
 
-    def run(self, ks: Keyspace, args: list[bytes], resp: int, *, readonly: bool) -> bytes:
-        """Return the encoded reply to a command of a script, including errors."""
+    def run(self, ks: Keyspace, args: list[bytes], resp: int, will_write: WillWrite | None) -> bytes:
+        """Return the encoded reply to a command of a script, including errors.
+
+        `will_write` is None for a script that may only read."""
         try:
-            row, args = self._allowed(args, readonly)
+            row, args = self._allowed(args, readonly=will_write is None)
+            if row.write and will_write is not None:
+                will_write(row.keys(args))
             return ks.call(row, args, resp) if row.handler is not None else self.beyond(row, args)
         except CommandError as refusal:
             return error(str(refusal))
+        except OutOfReachError as reason:
+            return stop(str(reason))
 
     def _allowed(self, args: list[bytes], readonly: bool) -> tuple[Row, list[bytes]]:
         row = self._row(args)

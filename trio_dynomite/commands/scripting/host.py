@@ -5,7 +5,7 @@ commands' handlers on the same keyspace, so its writes get timestamps and are re
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
-from typing import Protocol
+from typing import Any, Protocol
 
 from attrs import define, field
 
@@ -25,7 +25,6 @@ from trio_dynomite.commands.scripting.shared import (
     is_of_libraries,
 )
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import error
 
 VERSIONS: Mapping[str, str | int] = {
     "REDIS_VERSION": "7.2.4",
@@ -50,11 +49,6 @@ _SOURCE_BYTES = 1000
 """The approximate memory of a script or library besides its source."""
 
 
-_STOPPED = b"-ERR Script ran for too long"
-_EXTRA_FACTOR = 10
-"""A script whose writes cannot be undone may run this many times longer."""
-
-
 def _nothing(*_: object) -> None:
     """Ignore the arguments."""
 
@@ -62,25 +56,21 @@ def _nothing(*_: object) -> None:
 class Undo(Protocol):
     """Undoes the writes of a script (`storage/undo.py`)."""
 
-    is_possible: bool
+    @property
+    def has_written(self) -> bool:
+        """Whether the script has called a command that writes."""
 
     def keep(self, keys: Iterable[bytes]) -> None:
         """Save the records of these keys, which will be written next."""
 
+    def hold(self, publish: Callable[[], object]) -> None:
+        """Call `publish` when the script has ended, unless it is stopped."""
+
+    def commit(self) -> None:
+        """Keep all writes."""
+
     def roll_back(self) -> None:
         """Undo all writes."""
-
-
-class NoUndo:
-    """Keeps the writes of a stopped script."""
-
-    is_possible = True
-
-    def keep(self, keys: Iterable[bytes]) -> None:
-        """Do nothing."""
-
-    def roll_back(self) -> None:
-        """Do nothing."""
 
 
 @define(kw_only=True)
@@ -110,14 +100,13 @@ class ScriptHost:
     """Called with scripts that EVAL added."""
     on_libraries: Callable[[], None] = _nothing
     """Called after libraries were added or removed."""
-    begin_undo: Callable[[], Undo] = NoUndo
-    """Called before a script runs; returns what can undo its writes."""
+    begin_undo: Callable[[Any], Undo]
+    """Called with the keyspace before a script runs; returns what can undo its writes."""
     shared: Shared = field(init=False, factory=Shared)
     scripts: Scripts = field(init=False)
     libraries: Libraries = field(init=False)
-    _undo: Undo = field(init=False, factory=NoUndo)
-    _extra_s: float = field(init=False, default=0.0)
-    """Time that does not count for the running script."""
+    undo: Undo = field(init=False, repr=False, eq=False)
+    """That of the running script."""
 
     def __attrs_post_init__(self) -> None:
         self.scripts = Scripts(lambda: self._machine(is_eval=True))
@@ -204,7 +193,7 @@ class ScriptHost:
         return Machine(
             is_eval=is_eval,
             memory_max=self.memory_max,
-            clock=lambda: self.clock() - self._extra_s,
+            clock=self.clock,
             log=self.log,
             versions=dict(VERSIONS),
             seed=self.seed,
@@ -232,30 +221,25 @@ class ScriptHost:
         if flags is not None:
             self._check_flags(flags, readonly)
             readonly = readonly or "no-writes" in flags
-        run = self.calls.run
+        self.allows_oom = flags is not None
+        self.undo = undo = self.begin_undo(ks)
+        run, will_write = self.calls.run, None if readonly else undo.keep
 
         def call(command: list[bytes], resp: int) -> bytes:
-            return run(ks, command, resp, readonly=readonly)
+            return run(ks, command, resp, will_write)
 
-        self.allows_oom = flags is not None
-        self._undo = undo = self.begin_undo()
+        is_stopped = True
         try:
             with self.calls.within(self.calls.database):
                 reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
+            is_stopped = machine.was_stopped
+            return reply
         finally:
-            self._extra_s = 0.0
-        if not (reply.startswith(_STOPPED) and machine.was_stopped):
-            return reply
-        if undo.is_possible:
-            undo.roll_back()
-            return reply
-        return error(f"{reply[1:-2].decode('utf-8', 'replace')} What it had written before that stays.")
-
-    def will_write(self, keys: Iterable[bytes]) -> None:
-        """Called before the running script writes these keys."""
-        self._undo.keep(keys)
-        if not self._undo.is_possible:
-            self._extra_s = (_EXTRA_FACTOR - 1) * self.time_max_s
+            del self.undo
+            if is_stopped:
+                undo.roll_back()
+            else:
+                undo.commit()
 
     def _check_flags(self, flags: frozenset[str], readonly: bool) -> None:
         if self.in_cluster and "no-cluster" in flags:

@@ -30,14 +30,19 @@ _FEW = 100
 """Up to this number, arguments are passed one by one; more are passed in a table."""
 _OVERHEAD = 64
 """An upper bound for the memory of an argument besides its own bytes."""
-_BULK, _INTEGER, _NULL, _ARRAY = b"$:_*"
+_BULK, _INTEGER, _NULL, _ARRAY, _ERROR = b"$:_*-"
 _SHORT = 4096
 """Arrays up to this size in bytes are passed item by item."""
 _FLAT = frozenset([bytes, int, type(None)])
 
 Call = Callable[[list[bytes], int], bytes]
 """Runs one command of a script in the given version of RESP. Returns the encoded reply, which may be an
-error."""
+error, or the result of `stop`."""
+
+
+def stop(reason: str) -> bytes:
+    """Return the reply with which a call stops its script. `pcall` does not catch that."""
+    return b"\0" + reason.encode()
 
 
 class ScriptError(Exception):
@@ -70,6 +75,8 @@ class Machine:
     """The seed of math.random."""
     may_run: Callable[[list[bytes]], bool | None] = lambda _: True
     """Whether the user of the script may run this command; None for an unknown command."""
+    was_stopped: bool = field(init=False, default=False)
+    """Whether the last run was stopped: by its time, by its memory, or by a call."""
     _lua: Any = field(init=False)
     _box: Any = field(init=False)
     _run_few: Any = field(init=False)
@@ -134,8 +141,12 @@ class Machine:
             else:
                 self._lift()
                 reply = self._box.run_many(name, client, seconds, count, self._lua.table_from(args))
+            self.was_stopped = reply[0] == _ERROR and self._is_stopped()
         except lupa.LuaMemoryError:
-            reply = b"-ERR Error running script, not enough memory\r\n"
+            # A stop that had no memory to end in would interrupt all later calls. Only `watched` ends it.
+            self._lift()
+            self._box.watched(None, None, seconds, None)
+            reply, self.was_stopped = b"-ERR Error running script, not enough memory\r\n", True
         finally:
             self._limit()
             self._call = _no_call
@@ -144,9 +155,8 @@ class Machine:
             raise failure
         return reply
 
-    @property
-    def was_stopped(self) -> bool:
-        """Whether the last run was stopped."""
+    def _is_stopped(self) -> bool:
+        self._lift()
         return bool(self._box.was_stopped)
 
     @property
@@ -241,7 +251,7 @@ class Machine:
             # The script would see an exception as an object of Python, so it is raised after Lua has
             # returned.
             self._failure = failure
-            reply = b"\0ERR internal error"
+            reply = stop("ERR internal error")
         value, raw = _plain(reply)
         room = self._lua.get_memory_used() + 2 * len(reply) <= self._tight
         if not room:

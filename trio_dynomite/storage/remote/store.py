@@ -16,7 +16,9 @@ from typing import Any, TypeVar
 from attrs import define, field
 
 from trio_dynomite.data.merge import merge
-from trio_dynomite.data.record import STAMP, Record, newest, tombstone
+from trio_dynomite.data.record import COUNTS, STAMP, Record, newest, tombstone
+from trio_dynomite.data.shelf import MEMORY
+from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
@@ -365,6 +367,12 @@ class RemoteStore(Store):
                 if entry.record is not before and key in self.cache.busy:
                     self.cache.changed(key, entry)
         super().flush(first, last, stamp)
+
+    def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
+        """As in `Store`. A stream is written whole, because the server adds entries only at its end."""
+        if type(record[COUNTS]) is StreamBody:
+            record[COUNTS].shelf = MEMORY
+        self.set(slot, key, record, before)
 
     def lend(self, slot: int, key: bytes, record: Record) -> Any:
         """As in `Store`."""

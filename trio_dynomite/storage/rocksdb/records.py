@@ -71,6 +71,8 @@ class Book:
         """Changed records that are just a value with a timestamp."""
         self._others: dict[bytes, Record] = {}
         """All other changed records."""
+        self.replaced: dict[int, Any] | None = None
+        """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
         reserved = self._numbers.get(NUMBERS)
         self.next_number = self._reserved = 1 if reserved is None else int.from_bytes(reserved)
 
@@ -109,6 +111,19 @@ class Book:
         if type(shelf) is DiskShelf and shelf.owner == name:
             return body
         return body.on(DiskShelf(self._disk, key_in(name)[0], self._number(), name, {}))
+
+    def drop(self, body: Any) -> None:
+        """Delete the body of a record that was replaced."""
+        if self.replaced is None:
+            bodies.drop(body)
+        else:
+            self.replaced[id(body)] = body
+
+    def release_bodies(self) -> None:
+        """Delete the bodies that were kept, and keep no more."""
+        replaced, self.replaced = self.replaced or {}, None
+        for body in replaced.values():
+            bodies.drop(body)
 
     def _number(self) -> int:
         number = self.next_number
@@ -243,7 +258,7 @@ class Slot:
         if old is None:
             self.size += 1
         elif not is_there and has_body(old):
-            bodies.drop(old[COUNTS])
+            self._book.drop(old[COUNTS])
         self.summarize(old, record)
         if not is_there or _calendar_ms(old) != due(record):
             self.schedule(key, old, record)
@@ -279,7 +294,7 @@ class Slot:
     def __delitem__(self, key: bytes) -> None:
         old = self[key]
         if has_body(old):
-            bodies.drop(old[COUNTS])
+            self._book.drop(old[COUNTS])
         self.size -= 1
         self.schedule(key, old, None)
         self._journal.touch((self._slot,))

@@ -19,7 +19,7 @@ from typing import ClassVar
 
 from attrs import define, field
 
-from trio_dynomite.data.record import Record
+from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError
 from trio_dynomite.model import ENGINES, Capabilities
@@ -178,6 +178,20 @@ class RocksStore(Store):
         """As in `Store`. The turn's commit writes it."""
         super().set_counted(slot, counted)
         self._journal.touch((slot,))
+
+    def keep_bodies(self) -> None:
+        """As in `Store`."""
+        self._book.replaced = {}
+
+    def release_bodies(self) -> None:
+        """As in `Store`."""
+        self._book.release_bodies()
+
+    def restore(self, slot: int, key: bytes, record: Record, before: int) -> None:
+        """As in `Store`."""
+        self.set(slot, key, record, before)
+        if self._book.replaced:
+            self._book.replaced.pop(id(record[COUNTS]), None)
 
     def lend(self, slot: int, key: bytes, record: Record) -> Record | None:
         """As in `Store`. Nothing is written."""

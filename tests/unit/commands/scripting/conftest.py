@@ -14,6 +14,7 @@ from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.undo import Undo
 
 
 @define
@@ -58,7 +59,7 @@ def clock() -> Clock:
 @pytest.fixture
 def make_node(few_slots: None, clock: Clock) -> Callable[..., Node]:
     def make_node(calls: dict[str, Any] | None = None, **more: Any) -> Node:
-        host = ScriptHost(calls=Calls(lookup, **(calls or {})), clock=clock, **more)
+        host = ScriptHost(calls=Calls(lookup, **(calls or {})), clock=clock, begin_undo=Undo, **more)
         return Node(host, Executor(memory_keyspace(scripts=host)).keyspace)
 
     return make_node

@@ -68,11 +68,11 @@ def test_each_run_has_its_own_time(make_node: Callable[..., Node], clock: Clock)
         assert node.eval("for i = 1, 5000 do end return 'done'") == b"$4\r\ndone\r\n"
 
 
-def test_what_it_wrote_before_it_was_stopped_stays(make_node: Callable[..., Node], clock: Clock) -> None:
+def test_what_it_wrote_before_it_was_stopped_is_undone(make_node: Callable[..., Node], clock: Clock) -> None:
     clock.step_s = 0.1
     node = make_node(time_max_s=2.0)
     node.eval("redis.call('set', 'k', 'v') while true do end")
-    assert node.ks.get(b"k") == b"v"
+    assert node.ks.get(b"k") is None
 
 
 def test_loading_a_library_has_a_time(node: Node, clock: Clock) -> None:
@@ -82,6 +82,7 @@ def test_loading_a_library_has_a_time(node: Node, clock: Clock) -> None:
 
 
 GREEDY = [
+    "coroutine.wrap(function() local s = 'x' while true do s = s .. s end end)()",
     "return string.rep('x', 1e9)",
     "local s = 'x' while true do s = s .. s end",
     "local t = {} while true do t[#t + 1] = 1 end",
@@ -102,7 +103,8 @@ GREEDY = [
 def test_a_greedy_script_gets_no_memory(make_node: Callable[..., Node], script: str) -> None:
     node = make_node(memory_max=4 << 20)
     node.ks.put(b"big", b"x" * 100_000)
-    assert b"not enough memory" in node.eval(script)
+    assert b"not enough memory" in node.eval("redis.call('SET', 'k', 1) " + script)
+    assert node.ks.get(b"k") is None
     assert node.eval("return ('x'):rep(1e6):sub(1, 3)") == b"$3\r\nxxx\r\n"
 
 

@@ -1,14 +1,16 @@
-"""A script that is stopped has done nothing; or, where that would cost too much, says that it has."""
+"""A script that is stopped has done nothing. `tests/conformance/test_undo.py` tries all commands."""
 
+import re
 import socket
 from collections.abc import Iterator
 
 import pytest
 
-from tests.conformance.native_subject import NativeSubject
+from tests.conformance.native_subject import NativeSubject, heard
 from trio_dynomite.native import why_missing
 
 FOR_EVER = "while true do redis.call('INCR', KEYS[1]) end"
+NO_MEMORY = "return string.rep('x', 1e7)"
 WRITES = """
 redis.call('SET', KEYS[1], 1) redis.call('APPEND', KEYS[2], 'more') redis.call('DEL', KEYS[3])
 redis.call('HSET', KEYS[4], 'field', 'new') redis.call('RPUSH', KEYS[5], 'new')
@@ -56,13 +58,40 @@ def test_a_stopped_script_has_done_nothing(subject: NativeSubject) -> None:
     assert len(subject.effects) == effects
 
 
-def test_one_that_has_changed_much_tells_that_it_stays(subject: NativeSubject) -> None:
-    wire = subject.connect()
-    ask(subject, wire, "RPUSH", "{k}1", *["x" * 1000] * 100)
-    reply = ask(subject, wire, "EVAL", "while true do redis.call('RPUSH', KEYS[1], '') end", "1", "{k}1")
-    assert reply.startswith(b"-ERR Script ran for too long")
-    assert reply.endswith(b"had written before that stays.\r\n")
-    assert int(ask(subject, wire, "LLEN", "{k}1")[1:-2]) > 100
+@pytest.mark.parametrize("end", [FOR_EVER, NO_MEMORY], ids=["time", "memory"])
+def test_a_stopped_script_leaves_large_keys_and_subscribers_alone(subject: NativeSubject, end: str) -> None:
+    subject.server.scripts.scripts.machine.memory_max = 4 << 20
+    wire, subscriber = subject.connect(), subject.connect()
+    for _ in range(3):
+        ask(subject, wire, "RPUSH", "{k}2", *["x" * 1000] * 50)
+    ask(subject, wire, "CONFIG", "SET", "notify-keyspace-events", "KEAn")
+    ask(subject, subscriber, "PSUBSCRIBE", "*")
+    script = "redis.call('LPOP', KEYS[2]) redis.call('SET', KEYS[1], 1) redis.call('PUBLISH', 'news', 1) "
+
+    assert ask(subject, wire, "EVAL", script + end, "2", "{k}1", "{k}2").startswith(b"-ERR")
+    assert ask(subject, wire, "LLEN", "{k}2") + ask(subject, wire, "EXISTS", "{k}1") == b":150\r\n:0\r\n"
+    assert heard(subscriber) == b""
+
+
+def test_a_script_that_fails_by_itself_keeps_its_writes_and_events(subject: NativeSubject) -> None:
+    wire, subscriber = subject.connect(), subject.connect()
+    ask(subject, wire, "CONFIG", "SET", "notify-keyspace-events", "E$n")
+    ask(subject, subscriber, "PSUBSCRIBE", "*")
+    script = "redis.call('SET', KEYS[1], redis.call('PUBLISH', 'news', 1)) error('not enough memory', 0)"
+
+    assert ask(subject, wire, "EVAL", script, "1", "{k}1").startswith(b"-ERR")
+    assert ask(subject, wire, "GET", "{k}1") == b"$1\r\n1\r\n"
+    assert re.findall(rb"news|:new|:set", heard(subscriber)) == [b"news", b":new", b":set"]
+
+
+@pytest.mark.parametrize("call", ["redis.call(", "redis.pcall(", "return pcall(redis.call, "])
+def test_a_key_of_another_primary_stops_a_script(subject: NativeSubject, call: str) -> None:
+    wire, table = subject.connect(), subject.server.engine.table
+    other = next(key for key in "abcdefgh" if table.of_key(key.encode()) is not table.of_key(b"k"))
+
+    reply = ask(subject, wire, "EVAL", f"redis.call('SET', KEYS[1], 1) {call}'GET', '{other}')", "1", "k")
+    assert reply.startswith(b"-ERR Attempted to access a non local key")
+    assert ask(subject, wire, "EXISTS", "k") == b":0\r\n"
 
 
 def test_one_that_replies_with_the_same_words_keeps_its_writes(subject: NativeSubject) -> None:

@@ -109,6 +109,7 @@ local function resumed(ok, ...)
   if ok then
     return ...
   end
+  box.check_memory((...))
   error((...), 3)
 end
 

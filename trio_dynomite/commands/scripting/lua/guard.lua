@@ -34,9 +34,17 @@ function box.locked(t, metatable)
   return stand_in
 end
 
+-- Stops the script if a pcall of ours has caught the end of its memory.
+function box.check_memory(problem)
+  if problem == 'not enough memory' then
+    box.stop('ERR Error running script, not enough memory')
+  end
+end
+
 -- Raises an error that pcall caught. C functions do not know their name in the script, nor the line of the
 -- caller. Both are added here; the line is that of the function at `level`.
 local function raise_again(name, level, problem)
+  box.check_memory(problem)
   if type(problem) ~= 'string' or find(problem, '^[%w_]+:%d+: ') or find(problem, '^table index is ') then
     error(problem, 0)
   end

@@ -70,6 +70,8 @@ end
 
 sethook(look, '', WATCH_EVERY)
 
+box.was_stopped = false  -- made now: there may be no memory for a new field when a run ends
+
 -- Calls a function with xpcall and a time limit.
 function watched(f, handler, seconds, text)
   started, time_max, too_slow = nil, seconds, text
@@ -77,6 +79,9 @@ function watched(f, handler, seconds, text)
   box.was_stopped = stopped ~= nil
   if stopped then
     sethook(look, '', WATCH_EVERY)
+    if ok then  -- it has caught the error, and had no instruction left
+      ok, value = false, stopped
+    end
     stopped = nil
   end
   time_max = huge
@@ -108,6 +113,7 @@ end
 -- Encodes an error as a reply.
 local function told(problem, seconds)
   if problem == 'not enough memory' then
+    box.was_stopped = true
     return NO_MEMORY
   elseif type(problem) ~= 'table' then
     return error_reply('ERR Error running script, ' .. sub(tostring(problem), 1, 100))
