@@ -1,6 +1,7 @@
 """Two ways, one behaviour: a node with the native core and one without are sent the same bytes, cut
 anywhere."""
 
+import re
 from itertools import accumulate, pairwise
 
 import pytest
@@ -52,6 +53,7 @@ FEATURES = {
     "some events": (["CONFIG SET notify-keyspace-events Eg", "PSUBSCRIBE *"], []),
     "tracking": (["HELLO 3", "CLIENT TRACKING on", "MGET a b"], []),
     "tracking of a prefix": (["HELLO 3", "CLIENT TRACKING on BCAST PREFIX a"], []),
+    "a monitor": (["MONITOR"], []),
     "a blocked client": (["BLPOP b 0"], []),
     "a user with prefixes": (["ACL SETUSER u on >pw +@all -getdel ~a* %R~b*"], ["AUTH u pw"]),
     "a user with selectors": (["ACL SETUSER u on >pw +@all ~a* (~b* +@all db=7)"], ["AUTH u pw"]),
@@ -79,7 +81,7 @@ def outcome(
             said.append(replies(subject, wire, [piece]))
             subject.passed_ms += 300
         found = subject.records(), subject.numbers(), subject.joint_digest(), subject.effects
-        return [said, heard(other), *found, subject.counts()]
+        return [said, re.sub(rb"\+\d+\.\d{6} \[", b"+[", heard(other)), *found, subject.counts()]
     finally:
         subject.close()
 
@@ -174,14 +176,29 @@ def test_slow_request_is_logged_without_the_bytes_behind_it() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
+def test_pause_of_writes_leaves_reads_to_the_core() -> None:
+    subject = NativeSubject(True)
+    admin, wire = subject.connect(), subject.connect()
+    asked(subject, admin, "SET a 1", "CLIENT PAUSE 100000 WRITE")
+    before = in_core(subject)
+
+    assert asked(subject, wire, "GET a", "INCR a", "GET a") == b"$1\r\n1\r\n"
+    assert in_core(subject) == before + 1
+    asked(subject, admin, "CLIENT UNPAUSE")
+    assert heard(wire) == b":2\r\n$1\r\n2\r\n"
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("is_native", [True, False])
-def test_key_that_is_written_just_after_its_expiry_has_its_event(is_native: bool) -> None:
+@pytest.mark.parametrize("write", ["SET lock 2 NX", "MSET lock 2", "MSET a 1 lock 2", "RENAME {lock}b lock"])
+def test_key_that_is_written_just_after_its_expiry_has_its_event(write: str, is_native: bool) -> None:
     subject = NativeSubject(is_native)
     other, wire = subject.connect(), subject.connect()
     asked(subject, other, "CONFIG SET notify-keyspace-events Ex", "SUBSCRIBE __keyevent@0__:expired")
-    asked(subject, wire, "SET lock 1 PX 2")
+    asked(subject, wire, "SET {lock}b 1", "SET lock 1 PX 2")
     subject.passed_ms += 5
 
-    assert asked(subject, wire, "SET lock 2 NX") == b"+OK\r\n"
+    assert asked(subject, wire, write) == b"+OK\r\n"
     assert heard(other).count(b"lock") == 1
     subject.close()

@@ -102,6 +102,15 @@ class Row:
         stop = len(args) + self.last if self.last < 0 else self.last
         return args[self.first : stop + 1 : self.step]
 
+    def own_keys(self, args: list[bytes]) -> list[bytes]:
+        """The keys that must live where the command runs. Its other keys may be copies from other nodes."""
+        keys = self.keys(args)
+        if self.gather is Gather.ALL_BUT_FIRST:
+            return keys[:1]
+        if self.gather is Gather.ALL_BUT_LAST:
+            return keys[-1:]
+        return keys if self.gather is Gather.NO else []
+
 
 ONE_KEY = (1, 1, 1)
 NO_KEYS = (0, 0, 0)

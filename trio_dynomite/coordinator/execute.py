@@ -62,8 +62,9 @@ class Executor:
         elif batch is not None:
             self.collect(route, batch)
         try:
-            if keyspace.wants_events and row.write and row.has_one_key:
-                keyspace.expire_if_due(args[row.first])
+            if keyspace.wants_events and row.write and not row.is_module:
+                for key in row.own_keys(args):
+                    keyspace.expire_if_due(key)
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
             return self._failed(row, error)

@@ -14,6 +14,9 @@ cdef class Core:
     cdef readonly Keyspace keyspace
     cdef readonly Tallies tallies
     cdef public bint is_on  # whether it may run the requests of clients
+    cdef public bint pauses_writes  # CLIENT PAUSE WRITE
+    cdef public object show  # for MONITOR: called with a session and the requests that the core has taken; or None
+    cdef list unshown  # the arguments for those calls
     cdef object host  # the keyspace of the Python code
     cdef object turn, sender
     cdef object event_letters  # those from which the keyspace has its classes of events
@@ -35,6 +38,7 @@ cdef class Core:
     cdef int leave(self) except -1
     cdef bint advance(self, int64_t now_ms, int64_t now_ns) noexcept
     cdef bint needs_python(self) noexcept
+    cpdef bint may_serve(self, Client client) noexcept
     cdef Py_ssize_t run(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int _run_request(self, Client client, Command* command, Request* request) except -1
     cdef bint _is_within_limits(self, Request* request) noexcept
@@ -42,6 +46,7 @@ cdef class Core:
     cdef int _run_on(
         self, Route route, Command* command, int slot, Request* request, Buffer* out, int resp
     ) except -1
+    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1
     cdef int _run_for_many(self, Client client, Command* command, Request* request) except -1
     cdef int _divide(self, Client client, Command* command, Route route, int slot, Request* request) except -1
     cdef Bundle _bundle(self, Route route, int need, Client client, int part)

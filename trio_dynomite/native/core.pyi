@@ -1,6 +1,7 @@
 """The class of `core.pyx` that Python code uses."""
 
 from collections.abc import Callable
+from typing import Any
 
 from trio_dynomite.native.clients import Bundle, Client, Route
 from trio_dynomite.native.keyspace import Keyspace
@@ -14,12 +15,15 @@ class Core:
     keyspace: Keyspace
     tallies: Tallies
     is_on: bool
+    pauses_writes: bool
+    show: Callable[[Any, bytes], None] | None
     resumed: list[Client]
 
     def __init__(
         self, keyspace: Keyspace, host: object, turn: Turn, sender: object, limits: Limits
     ) -> None: ...
     def set_ring(self, ring: Ring, routes: list[Route]) -> None: ...
+    def may_serve(self, client: Client) -> bool: ...
     def serve(
         self, client: Client, data: bytes, now_ms: int, mono_s: float, timer: Callable[[], int]
     ) -> bool: ...

@@ -43,7 +43,7 @@ cdef class Core:
         self.keyspace, self.tallies = keyspace, Tallies()
         self.host, self.turn, self.sender = host, turn, sender
         self.bulk_max, self.multibulk_max = limits.bulk, min(limits.multibulk, ARGUMENTS_MAX)
-        self.routes, self.answered, self.resumed, self.bundles = [], [], [], []
+        self.routes, self.answered, self.resumed, self.bundles, self.unshown = [], [], [], [], []
 
     def __dealloc__(self) -> None:
         release(&self.names)
@@ -78,11 +78,15 @@ cdef class Core:
         return 0
 
     cdef int leave(self) except -1:
-        """Write the last timestamp back to Python's clock, and publish the events."""
+        """Write the last timestamp back to Python's clock, and publish the requests and their events."""
         cdef Keyspace keyspace = self.keyspace
         cdef list events = keyspace.events
         cdef Py_ssize_t at
         self.host.clock.last = stamp_as_int(keyspace.clock, keyspace.node)
+        if self.unshown:
+            unshown, self.unshown = self.unshown, []
+            for session, data in unshown:
+                self.show(session, data)
         if events:
             keyspace.events = []
             for at in range(0, len(events), 2):
@@ -103,7 +107,13 @@ cdef class Core:
     cdef bint needs_python(self) noexcept:
         """Whether the turn has left work for Python, which is to be done before the replies leave."""
         cdef Keyspace keyspace = self.keyspace
-        return self.has_effects or self.bundles or self.resumed or keyspace.written or keyspace.events
+        return (
+            self.has_effects or self.bundles or self.resumed or self.unshown or keyspace.written or keyspace.events
+        )
+
+    cpdef bint may_serve(self, Client client) noexcept:
+        """Whether a client's next bytes may be served before Python's turn begins."""
+        return self.is_on and client.is_free and not client.has_work()
 
     def serve(self, Client client not None, bytes data not None, int64_t now_ms, double mono_s, timer) -> bool:
         """Do for bytes from any connection what the loop does for those of a socket. Return False if nothing
@@ -146,7 +156,7 @@ cdef class Core:
         client.asked_ns = self.now_ns
         while at < end and _reply_bytes(client) <= LONG_BYTES and read_request(at, end, &request):
             command = _command_of(&request)
-            if command == NULL:
+            if command == NULL or (command.writes and self.pauses_writes):
                 break
             before, hits, misses = client.out.size, keyspace.hits, keyspace.misses
             if not self._run_request(client, command, &request):
@@ -156,6 +166,8 @@ cdef class Core:
             self.tallies.counts[client.last] += 1
             self.tallies.number += 1
             at = request.end
+        if self.show is not None and at > data:
+            self.unshown.append((client.session, data[:at - data]))
         if client.out.size:
             self.answered.append(client)
         if client.division is not None and not client.division.missing:
@@ -235,9 +247,7 @@ cdef class Core:
             return command.run(keyspace, slot, request, out, resp)
         if keyspace.is_awaited(request.args[1], request.sizes[1]):
             return 0  # the blocked command must run before the next request does
-        if keyspace.event_classes & (EXPIRED | NEW) and not command.many and keyspace.is_due(
-            slot, request.args[1], request.sizes[1]
-        ):
+        if self._has_expiry_event(slot, request.args[1], request.sizes[1]):
             return 0  # Python lets it expire first, with its event
         if route.effects is None and not route.is_alone:
             route.effects = route.owner.batch.effects
@@ -248,6 +258,10 @@ cdef class Core:
             route.is_dirty = self.has_effects = True
             self.sender.dirty.append(route.owner)
         return is_done
+
+    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1:
+        """Whether a key has expired unnoticed, and somebody wants to hear of that."""
+        return self.keyspace.event_classes & (EXPIRED | NEW) and self.keyspace.is_due(slot, key, size)
 
     cdef int _run_for_many(self, Client client, Command* command, Request* request) except -1:
         """Run a command for each of its keys. Return 0 if that is not possible for all of them."""
@@ -266,7 +280,10 @@ cdef class Core:
                 return 0
             if entry != NULL and entry.form & IS_OBJECT:
                 return 0
-            if command.writes and self.keyspace.is_awaited(request.args[at], request.sizes[at]):
+            if command.writes and (
+                self.keyspace.is_awaited(request.args[at], request.sizes[at])
+                or self._has_expiry_event(places[at].slot, request.args[at], request.sizes[at])
+            ):
                 return 0
             at += step
         if command.many == ARRAY:

@@ -144,7 +144,7 @@ cdef class Loop:
         cdef Client client = socket.client
         cdef const uint8_t* data = _input
         cdef int64_t started_ns
-        if not (self.core.is_on and client.is_free) or client.has_work():
+        if not self.core.may_serve(client):
             return False
         cdef ssize_t size = recv(socket.fd, _input, READ_BYTES, 0)
         if size <= 0:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from typing import TYPE_CHECKING, cast
 
@@ -29,7 +28,7 @@ def make_hub(
     hub.on_turn, hub.after, hub.on_wait = raw.server.statistics.durations.ended, raw.flushed, raw.pulse.look
 
     def look_at_clock() -> None:
-        if time.monotonic() - engine.turn.mono_s > LAPSE_S:
+        if read_clocks()[1] - engine.turn.mono_s > LAPSE_S:
             hub.begin()
 
     engine.look_at_clock = look_at_clock

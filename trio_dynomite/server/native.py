@@ -17,13 +17,13 @@ from weakref import WeakKeyDictionary
 from attrs import define, field
 
 from trio_dynomite.access.grants import grants
-from trio_dynomite.commands.table import ROWS
+from trio_dynomite.commands.table import ROWS, lookup
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding import bundles
 from trio_dynomite.data.databases import prefix_of
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server.modes import LOOKING
+from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import TURN_BYTES
 from trio_dynomite.server.statistics.tallies import FAILURES
 from trio_dynomite.storage.memory import NativeStore
@@ -76,7 +76,7 @@ class NativeServer:
             return
         client.is_free = False
         # Python delays the requests of a client that does not read its replies.
-        if session.is_plain and self._may_serve_clients() and session.pipe.unsent < TURN_BYTES:
+        if session.is_plain and session.pipe.unsent < TURN_BYTES and self._learn_modes():
             turn = self.server.engine.turn
             self._describe(session, client)
             self._learn_ring()
@@ -129,9 +129,17 @@ class NativeServer:
         self._learn_ring()
         return self.core.run_group(route, requests, replies, resp)
 
-    def _may_serve_clients(self) -> bool:
-        """False while something concerns every command: MONITOR, CLIENT PAUSE, timing each, `maxmemory`."""
-        return not (self.server.modes & ~LOOKING or self._counts_memory())
+    def _learn_modes(self) -> bool:
+        """Tell the core what concerns all clients. Return whether it may serve any."""
+        core, modes, pause = self.core, self.server.modes, self.server.pause
+        core.show = self._show if modes & MONITORED else None
+        core.pauses_writes = pause.is_on
+        core.is_on = not (modes & TIMED or (pause.is_on and pause.is_for_all) or self._counts_memory())
+        return core.is_on
+
+    def _show(self, session: Session, data: bytes) -> None:
+        for args in RequestReader(Limits()).feed(data):
+            self.server.monitors.show(session, lookup(args), args, session.database)
 
     def _counts_memory(self) -> bool:
         engine = self.server.engine
@@ -160,7 +168,7 @@ class NativeServer:
     def flushed(self) -> None:
         """Prepare the core for turns without Python. The connections have sent what they could."""
         self._learn_ring()
-        self.core.is_on = self._may_serve_clients()
+        self._learn_modes()
         if self._served:
             for session, client in self._served.items():
                 if session.is_plain and not session.pipe.unsent:

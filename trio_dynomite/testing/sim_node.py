@@ -253,15 +253,8 @@ class SimNode:
         """Handle bytes from a client. As in the loop around the native core, a free client's requests run
         before the turn begins."""
         native, client = self.front.native, session.client
-        if (
-            self.is_up
-            and not (self._is_paused or self._busy)
-            and native is not None
-            and native.core.is_on
-            and client is not None
-            and client.is_free
-            and not client.has_work()
-        ):
+        is_awake = self.is_up and not (self._is_paused or self._busy)
+        if is_awake and native is not None and client is not None and native.core.may_serve(client):
             while not native.core.serve(client, data, *self._now(), int):
                 self.engine.set_time(*self._now())
             self.turn(lambda: None)

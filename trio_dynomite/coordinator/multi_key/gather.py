@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.row import Gather as How
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, PROBE, RECORDS, unpack
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
@@ -50,7 +49,7 @@ class Gather(Request):
     def start(cls, router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Fetch the missing keys, then run."""
         keys = row.keys(args)
-        target = {How.ALL_BUT_FIRST: keys[0], How.ALL_BUT_LAST: keys[-1]}.get(row.gather)
+        target = next(iter(row.own_keys(args)), None)
         route = None if target is None else router.table.of_key(target)
         if route is not None and not route.is_ready:
             return router.elsewhere(route, row, args, caller, blocks=True)
