@@ -7,16 +7,19 @@ in memory.
 
 from __future__ import annotations
 
+import os
 from collections.abc import Iterator, Sequence
 from mmap import mmap
 
 from attrs import define, field
 
-from trio_dynomite.cli.migration.entries import Entry, Item
+from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.rdb_file import RdbFile, is_rdb
-from trio_dynomite.cli.migration.replay import Replay
+from trio_dynomite.cli.migration.recorded import translated
+from trio_dynomite.cli.migration.replay import ADVICE, Replay
 from trio_dynomite.commands.table import find
 from trio_dynomite.errors import CommandError, DamagedFile
+from trio_dynomite.protocol.inline import split_arguments
 from trio_dynomite.protocol.stored_requests import read_request
 
 _EVERYTHING = frozenset([b"FLUSHALL", b"FLUSHDB", b"SWAPDB", b"MOVE"])
@@ -45,6 +48,11 @@ class AppendOnly:
             for item in self._snapshot(name, data):
                 if isinstance(item, Entry) and _is_in(changed, item):
                     replay.put(item)
+                elif isinstance(item, Library):
+                    try:
+                        replay.load(item.code)
+                    except CommandError as error:
+                        raise DamagedFile(f"a library of the snapshot is invalid: {error}", 0, name) from None
             for at, words in self._commands(name, data):
                 try:
                     replay.run(words)
@@ -52,7 +60,7 @@ class AppendOnly:
                     raise DamagedFile(f"{_shown(words)} fails: {error}", at, name) from None
         for name, data in self.parts:
             for item in self._snapshot(name, data):
-                if not isinstance(item, Entry) or not _is_in(changed, item):
+                if isinstance(item, Unreadable) or (isinstance(item, Entry) and not _is_in(changed, item)):
                     yield item
         yield from replay.items()
 
@@ -64,16 +72,16 @@ class AppendOnly:
             for _ in self._snapshot(name, data):
                 pass
             for at, words in self._commands(name, data):
-                word = words[0].upper()
+                word = words[0]
                 is_all = is_all or word in _EVERYTHING or (word == b"COPY" and len(words) > 3)
+                is_all = is_all or (word == b"SORT" and any(b"*" in pattern for pattern in words[2:]))
                 if word == b"SELECT" and len(words) == 2 and words[1].isdigit():
                     database = int(words[1])
                     continue
                 row = find(words)
-                if row is None or not row.takes(len(words)):
-                    why = "is an unknown command: start a server with this file, and import from the server"
-                    raise DamagedFile(f"{_shown(words)} {why}", at, name)
-                found.update([(database, key) for key in row.keys(words)])
+                if word != b"XNACK" and (row is None or not row.takes(len(words))):
+                    raise DamagedFile(f"{_shown(words)} is an unknown command: {ADVICE}", at, name)
+                found.update([(database, key) for key in (words[1:2] if row is None else row.keys(words))])
         return None if is_all else found
 
     def _snapshot(self, name: str, data: bytes | mmap) -> Iterator[Item]:
@@ -101,16 +109,15 @@ class AppendOnly:
                 raise DamagedFile(error.what, error.offset, name) from None
             if request is None:
                 break
-            words, end = request
-            word = words[0].upper()
-            if word == b"MULTI":
+            words, end = translated(request[0]), request[1]
+            if words[:1] == [b"MULTI"]:
                 is_open, begin, transaction = True, at, []
-            elif word == b"EXEC":
-                is_open = False
+            elif words[:1] == [b"EXEC"]:
                 yield from transaction
-            elif is_open:
+                is_open, transaction = False, []
+            elif words and is_open:
                 transaction.append((at, words))
-            else:
+            elif words:
                 yield at, words
             at = end
         if (at < len(data) or is_open) and not (self.may_be_cut and name == self.parts[-1][0]):
@@ -131,10 +138,12 @@ def _shown(words: list[bytes]) -> str:
 
 
 def parts_of(manifest: str) -> list[str]:
-    """The files listed in a manifest, the snapshot first. Obsolete files are left out."""
+    """The files listed in a manifest, the snapshot first. Obsolete files are left out.
+
+    Raises ValueError and ProtocolError."""
     found = []
-    for line in manifest.splitlines():
-        words = line.split()
+    for line in [line for line in manifest.splitlines() if not line.startswith("#")]:
+        words = [os.fsdecode(word) for word in split_arguments(os.fsencode(line))]
         facts = dict(zip(words[::2], words[1::2], strict=False))
         if facts.get("type") in ("b", "i") and "file" in facts:
             found.append((facts["type"] != "b", int(facts.get("seq", 0)), facts["file"]))

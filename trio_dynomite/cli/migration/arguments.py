@@ -13,6 +13,7 @@ from trio_dynomite.config.secrets import secret_in
 from trio_dynomite.errors import MigrationError
 
 _REDIS_PORT = 6379
+_PORT_MAX = 65535
 SOURCE_PASSWORD, TARGET_PASSWORD = "SOURCE_PASSWORD", "TARGET_PASSWORD"
 """Environment variables for passwords, which would be visible in the list of processes otherwise."""
 
@@ -46,9 +47,16 @@ def _can_read(path: str) -> bool:
 
 def _options(text: str, port: int) -> Options:
     try:
-        return parse_url(text, {}) if "://" in text else make_options(text, port, {})
-    except DataError as error:
+        options = parse_url(text, {}) if "://" in text else make_options(text, port, {})
+    except (DataError, ValueError) as error:
         raise MigrationError(str(error)) from None
+    if not options.seeds:
+        raise MigrationError("a token map cannot be used here: give the address of a node")
+    if options.db:
+        raise MigrationError(f"the URL names database {options.db}, but all databases are copied: remove it")
+    if any(number > _PORT_MAX for _, number in options.seeds):
+        raise MigrationError(f"a port cannot be greater than {_PORT_MAX}")
+    return options
 
 
 def _with_password(options: Options, variable: str) -> Options:

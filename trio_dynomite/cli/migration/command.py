@@ -6,6 +6,7 @@ import json
 import signal
 from argparse import Namespace
 from collections.abc import Callable
+from contextlib import aclosing
 from math import inf
 from pathlib import Path
 
@@ -15,19 +16,24 @@ from attrs import asdict, define, evolve, field
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.arguments import file_of, source_options, target_options
 from trio_dynomite.cli.migration.comparison import Sample
-from trio_dynomite.cli.migration.copying import Copy, in_pieces, now_ms
+from trio_dynomite.cli.migration.copying import Copy, in_pieces
 from trio_dynomite.cli.migration.files import mapped, opened
-from trio_dynomite.cli.migration.following import Follower
+from trio_dynomite.cli.migration.following import Follower, Following
 from trio_dynomite.cli.migration.nursery import open_nursery
-from trio_dynomite.cli.migration.outcome import FollowStatus, Outcome, Progress, described, state
+from trio_dynomite.cli.migration.outcome import FollowStatus, Outcome, Progress, ReportedKey, described, state
 from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.cli.migration.replica import Replica
 from trio_dynomite.cli.migration.scan import Running
+from trio_dynomite.cli.migration.server import now_ms
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 
 COMPLETE, DIFFERENT, UNUSABLE, INTERRUPTED = 0, 1, 2, 130
 _LAST_S = 10.0
-"""Seconds to copy the last changes after a stop signal."""
+"""Seconds after a stop signal in which the source must come to rest."""
+_REST_S = 0.3
+_CHECK_S = 5.0
+_UP_TO_DATE = "The cluster is up to date. Switch your applications to it, then stop this command."
+_INCOMPLETE = "The cluster is up to date, except for the keys above. Changes follow until this command stops."
 _LOG_EVERY_S = 10.0
 _LOOK_S = 0.05
 Print = Callable[[str], object]
@@ -35,8 +41,8 @@ Print = Callable[[str], object]
 
 def run(options: Namespace, print_line: Print, print_error: Print) -> int:
     """Copy the data. Returns the exit code."""
-    path = file_of(options.source)
     try:
+        path = file_of(options.source)
         if path is not None and options.follow:
             raise MigrationError(f"{options.source} is a file: only a running server can be followed")
         work = _Import(options, path, print_line)
@@ -44,7 +50,7 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
     except DamagedFile as error:
         print_error(f"{options.source}: {error}")
         return UNUSABLE
-    except (MigrationError, ConfigError) as error:
+    except (MigrationError, ConfigError, OSError) as error:  # the last: no room for temporary files
         print_error(str(error))
         return UNUSABLE
     if work.is_interrupted:
@@ -62,6 +68,7 @@ class _Import:
     is_interrupted: bool = True
     written: int = 0
     stop: trio.Event = field(factory=trio.Event)
+    is_following: bool = False
     may_stop: bool = False
     """Whether a signal ends the copy in order: all keys are copied, and only changes follow."""
     followers: list[Follower] = field(factory=list)
@@ -77,17 +84,19 @@ class _Import:
             try:
                 if self.path is not None:
                     await self._from_file(copy, self.path)
-                elif self.options.follow:
-                    await self._follow(copy, Running(source_options(self.options.source)))
                 else:
-                    await self._from_server(copy, Running(source_options(self.options.source)))
+                    async with aclosing(Running(source_options(self.options.source))) as source:
+                        await source.open()
+                        await cluster.inspect()
+                        copy.expected = source.size
+                        await (self._follow if self.options.follow else self._from_server)(copy, source)
                 self.is_interrupted = False
             finally:
                 self.written = cluster.written
             nursery.cancel_scope.cancel()
 
     def _line(self, copy: Copy) -> str:
-        return self._status().line() if self.may_stop else state(copy.read, copy.expected, copy.began_s)
+        return self._status().line() if self.is_following else state(copy.read, copy.expected, copy.began_s)
 
     def _print(self, outcome: Outcome | FollowStatus) -> None:
         self.is_complete = self.is_complete and outcome.is_complete
@@ -95,69 +104,89 @@ class _Import:
             indent = None if self.options.follow else 1
             self.print_line(json.dumps(asdict(outcome) | {"is_complete": outcome.is_complete}, indent=indent))
         else:
-            self.print_line(described(outcome) if isinstance(outcome, Outcome) else outcome.line())
+            self.print_line(described(outcome))
 
     async def _from_server(self, copy: Copy, source: Running) -> None:
-        await source.inspect()
-        copy.expected = source.size
         await copy.run(source.pieces())
-        await source.inspect()
         # The server of a node also contains the node's own keys, so the counts cannot be compared.
         self._print(await copy.compare(None if source.is_storage else source.databases, source.read))
 
     async def _from_file(self, copy: Copy, path: Path) -> None:
         with opened(path, now_ms(), may_be_cut=self.options.cut) as items:
+            await copy.target.inspect()
             await copy.run(in_pieces(items))
         self._print(await copy.compare(None, None))
 
     async def _follow(self, copy: Copy, source: Running) -> None:
         """Copy the snapshots of all primaries, then every change until a stop signal."""
-        await source.inspect()
-        copy.expected = source.size
+        if source.is_storage:
+            raise MigrationError("a node writes to this server, so it cannot be followed: leave out --follow")
+        shared = Following(source, copy.target)
+        await shared.note_present_keys()
         async with open_nursery() as nursery:
-            for address in source.addresses:
-                options = source.options if address is None else evolve(source.options, seeds=(address,))
-                replica = Replica(options)
+            for server in source.servers:
+                replica = Replica(server)
+                self.followers.append(Follower(replica, shared))
                 await nursery.start(replica.run)
                 with mapped(Path(replica.snapshot.name)) as data:
                     verify(data)
-                    await copy.run(in_pieces(RdbFile(data)))
+                    await copy.run(in_pieces(self.followers[-1].noting(RdbFile(data))))
                 replica.delete_snapshot()
-                self.followers.append(Follower(replica, copy.target, options))
-                nursery.start_soon(self.followers[-1].run)
-            await self._catch_up(inf)
-            await source.inspect()
-            self._print(await copy.compare(source.databases, source.read))
+            # Before any change is applied, the cluster must equal the snapshots, however busy the source is.
+            outcome = await copy.compare(copy.sizes, None)
+            for follower in self.followers:
+                nursery.start_soon(follower.run)
+            self.is_following = True
+            await self._catch_up(source)
             self.may_stop = True
+            self._print(outcome)
             if not self.options.json:
-                self.print_line(
-                    "The cluster is up to date. Switch your applications to it, then stop this command."
-                )
-            await self.stop.wait()
-            await self._catch_up(_LAST_S)
-            self._print(self._status())
+                self.print_line(_UP_TO_DATE if outcome.is_complete else _INCOMPLETE)
+            while not self.stop.is_set():
+                await source.check_primaries()
+                with trio.move_on_after(_CHECK_S):
+                    await self.stop.wait()
+            await self._finish(shared)
             nursery.cancel_scope.cancel()
 
-    async def _catch_up(self, within_s: float) -> None:
+    async def _finish(self, shared: Following) -> None:
+        """Copy the last changes, until the source is at rest."""
+        await self._catch_up(shared.source)
+        until, writes = trio.current_time() + _LAST_S, -1
+        while writes != shared.writes and trio.current_time() < until:
+            writes = shared.writes
+            await trio.sleep(_REST_S)
+            await self._catch_up(shared.source)
+        # What has arrived since then is later than the end.
+        status = evolve(self._status(), behind_bytes=0, behind_seconds=0.0)
+        refusals = ReportedKey.all_of(shared.target.refused)
+        self._print(evolve(status, refusals=refusals, is_changing=writes != shared.writes))
+
+    async def _catch_up(self, source: Running) -> None:
         """Wait for all changes that the sources have made until now. Raises MigrationError."""
-        failure = ""
+        ends, failure = [], ""
         for follower in self.followers:
             try:
-                await follower.replica.ask_offset()
+                await follower.replica.check()
+                ends.append(await follower.replica.ask_offset())
             except MigrationError as error:  # what has arrived is applied all the same
+                ends.append(follower.replica.received)
                 failure = str(error)
-        with trio.move_on_after(within_s):
-            while any(follower.replica.behind for follower in self.followers):
+        with trio.move_on_after(_LAST_S if failure else inf):
+            while not all(map(Follower.has_reached, self.followers, ends)):
                 await trio.sleep(_LOOK_S)
         if failure:
             raise MigrationError(f"the last changes of the source may be missing in the cluster: {failure}")
+        await source.check_primaries()
 
     def _status(self) -> FollowStatus:
+        shared = self.followers[0].shared
         return FollowStatus(
-            changes=sum([follower.changes for follower in self.followers]),
-            copied_whole=sum([follower.copied for follower in self.followers]),
+            changes=shared.changes,
+            copied_whole=shared.copied,
             behind_bytes=sum([follower.replica.behind for follower in self.followers]),
-            behind_seconds=max([follower.replica.behind_s for follower in self.followers], default=0.0),
+            behind_seconds=max([follower.replica.behind_s for follower in self.followers]),
+            refused=len(shared.target.refused),
         )
 
     async def _stop_at_signals(self, scope: trio.CancelScope) -> None:

@@ -4,20 +4,23 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Awaitable, Callable, Sequence
+from contextlib import suppress
 from random import Random
 from typing import Any, TypeAlias
 
 import trio
 from attrs import define, field
 
-from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.entries import Entry, field_expiries
 from trio_dynomite.cli.migration.target import Target
-from trio_dynomite.client.errors import ClientError
 from trio_dynomite.commands.dump.dump import decode, unsealed
-from trio_dynomite.commands.dump.values import Loaded
+from trio_dynomite.commands.dump.values import WITH_FIELD_EXPIRY, Loaded
+from trio_dynomite.errors import CommandError
 
 Digest: TypeAlias = tuple[bytes, int]
 """A hash of a key's value, independent of its encoding, and its expiry time."""
+Chosen: TypeAlias = tuple[int, bytes, Digest]
+"""A database, a key and its digest at the source."""
 Read: TypeAlias = Callable[[int, Sequence[bytes]], Awaitable[list[Entry]]]
 """Reads keys of a database from the source again."""
 _DEADLINES_MS = 1000
@@ -63,7 +66,7 @@ class Sample:
     size: int
     rng: Random = field(factory=Random)
     seen: int = 0
-    chosen: list[tuple[int, bytes, Digest]] = field(factory=list)
+    chosen: list[Chosen] = field(factory=list)
 
     def note(self, entries: Sequence[Entry]) -> None:
         """Offer copied keys to the sample."""
@@ -71,17 +74,16 @@ class Sample:
             if len(entry.payload) > _LARGEST:
                 continue  # its DUMP would block a node; its elements are counted when it is written
             self.seen += 1
-            if len(self.chosen) < self.size:
-                self.chosen.append((entry.database, entry.key, digest(entry)))
-            elif (place := self.rng.randrange(self.seen)) < self.size:
-                self.chosen[place] = entry.database, entry.key, digest(entry)
+            place = len(self.chosen) if len(self.chosen) < self.size else self.rng.randrange(self.seen)
+            if place < self.size:
+                self.chosen[place : place + 1] = _comparable([entry]) or self.chosen[place : place + 1]
 
-    async def compare(self, target: Target, now_ms: Callable[[], int], read: Read | None) -> list[Any]:
-        """The keys that differ, as (database, key). Expired keys are left out.
+    async def compare(self, target: Target, read: Read | None) -> list[tuple[int, bytes]]:
+        """The keys that differ, as (database, key). Expired and refused keys are left out.
 
         Different keys are compared again, since replication is asynchronous and a running source changes.
         """
-        left = self.chosen
+        left = self.chosen = [one for one in self.chosen if one[:2] not in target.refused]
         for attempt in range(_ATTEMPTS):
             if attempt:
                 await trio.sleep(_AGAIN_S)
@@ -90,31 +92,32 @@ class Sample:
             left = [
                 one
                 for at in range(0, len(left), _AT_ONCE)
-                for one in await _different(target, left[at : at + _AT_ONCE], now_ms)
+                for one in await _different(target, left[at : at + _AT_ONCE])
             ]
             if not left:
                 break
         return [(database, key) for database, key, _ in left]
 
 
-async def _different(
-    target: Target, some: list[tuple[int, bytes, Digest]], now_ms: Callable[[], int]
-) -> list[tuple[int, bytes, Digest]]:
+def _comparable(entries: Sequence[Entry]) -> list[Chosen]:
+    """The digests of entries, except for unknown types, and hashes that disappear with their last field."""
+    found = []
+    for entry in entries:
+        with suppress(CommandError):
+            if entry.payload[0] not in WITH_FIELD_EXPIRY or not all(field_expiries(entry)):
+                found.append((entry.database, entry.key, digest(entry)))
+    return found
+
+
+async def _different(target: Target, some: list[Chosen]) -> list[Chosen]:
     found = []
     for database in sorted({database for database, _, _ in some}):
-        client = await target.client(database)
         here = [one for one in some if one[0] == database]
-        queue = client.pipeline()
-        for _, key, _ in here:
-            queue.execute_command("DUMP", key)
-            queue.execute_command("PEXPIRETIME", key)
-        try:
-            replies = await queue.execute(raise_on_error=False)
-        except ClientError:
-            return some
+        requests = [(command, key) for _, key, _ in here for command in ("DUMP", "PEXPIRETIME")]
+        replies = await target.execute(database, requests)
         for one, payload, expires_ms in zip(here, replies[::2], replies[1::2], strict=True):
             _, key, expected = one
-            has_expired = 0 < expected[1] <= now_ms()
+            has_expired = 0 < expected[1] <= target.now_ms + _DEADLINES_MS
             if not has_expired and not _holds(key, payload, expires_ms, expected):
                 found.append(one)
     return found
@@ -127,10 +130,10 @@ def _holds(key: bytes, payload: Any, expires_ms: Any, expected: Digest) -> bool:
     return is_same(digest(Entry(0, key, payload, max(expires_ms, 0))), expected)
 
 
-async def _again(some: list[tuple[int, bytes, Digest]], read: Read) -> list[tuple[int, bytes, Digest]]:
+async def _again(some: list[Chosen], read: Read) -> list[Chosen]:
     """The same keys with their present values at the source, without deleted ones."""
     found = []
     for database in sorted({database for database, _, _ in some}):
         entries = await read(database, [key for at, key, _ in some if at == database])
-        found += [(database, entry.key, digest(entry)) for entry in entries]
+        found += _comparable(entries)
     return found

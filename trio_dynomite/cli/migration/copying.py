@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections import Counter
 from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
 from contextlib import aclosing
 
@@ -10,7 +11,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.cli.migration.comparison import Read, Sample
-from trio_dynomite.cli.migration.entries import Entry, Item, Library
+from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import Database, Outcome, ReportedKey
 from trio_dynomite.cli.migration.server import Size
@@ -18,6 +19,8 @@ from trio_dynomite.cli.migration.target import Target
 
 _KEYS, _BYTES = 500, 1 << 20
 """The most keys and bytes in one batch. A single key may be larger."""
+_COUNTS = 5
+_AGAIN_S = 0.4
 
 
 @define(eq=False)
@@ -29,8 +32,10 @@ class Copy:
     expected: int = 0
     """The number of keys at the source, as far as it is known."""
     read: int = 0
-    lasting: dict[int, int] = field(factory=dict)
-    """The number of keys without an expiry time in each database. They must exist at the end."""
+    counts: Counter[int] = field(factory=Counter)
+    """The number of keys that were read from each database."""
+    lasting: Counter[int] = field(factory=Counter)
+    """Of these, the keys without an expiry time. They must exist at the end."""
     expired: int = 0
     """Keys that expired before they were written."""
     libraries: int = 0
@@ -45,33 +50,37 @@ class Copy:
 
     async def _keys_of(self, items: Sequence[Item]) -> list[Entry]:
         """The entries to write. Loads libraries, and skips expired keys."""
-        entries, now = [], now_ms()
+        entries, now_ms = [], self.target.now_ms
         for item in items:
             if isinstance(item, Library):
-                await self.target.load(item)
-                self.libraries += 1
-            elif 0 < item.expires_ms <= now:
+                self.libraries += await self.target.load(item)
+                continue
+            self.counts[item.database] += 1
+            if isinstance(item, Unreadable):
+                self.target.refuse(item.database, item.key, item.reason)
+            elif 0 < item.expires_ms <= now_ms:
                 self.expired += 1
             else:
                 entries.append(item)
-                if not item.expires_ms:
-                    self.lasting[item.database] = self.lasting.get(item.database, 0) + 1
+                self.lasting[item.database] += not item.expires_ms
         self.read += len(items)
         self.sample.note(entries)
         return entries
 
+    @property
+    def sizes(self) -> dict[int, Size]:
+        """The sizes of the databases, as they were read."""
+        return {number: Size(count, self.lasting[number]) for number, count in self.counts.items()}
+
     async def compare(self, source: dict[int, Size] | None, read: Read | None) -> Outcome:
         """Check the copy. `source` has the present counts, if the source is a server."""
-        refused = {(database, key) for database, key, _ in self.target.refused}
-        different = await self.sample.compare(self.target, now_ms, read)
+        different = await self.sample.compare(self.target, read)
+        refused = Counter([database for database, _ in self.target.refused])
         databases = []
-        for number in sorted({*self.lasting, *(source or {})}):
-            lasting = (
-                self.lasting.get(number, 0) if source is None else source.get(number, Size(0, 0)).lasting
-            )
-            size = await self.target.size(number)
-            there = None if source is None else source.get(number, Size(0, 0)).keys
-            databases.append(Database(number, there, size, max(0, lasting - len(refused) - size)))
+        for number in sorted({*self.counts, *(source or {})}):
+            there = (self.sizes if source is None else source).get(number, Size(0, 0))
+            size, missing = await self._count(number, there.lasting - refused[number])
+            databases.append(Database(number, None if source is None else there.keys, size, missing))
         return Outcome(
             keys=self.target.written,
             bytes=self.target.written_bytes,
@@ -80,10 +89,19 @@ class Copy:
             seconds=round(time.monotonic() - self.began_s, 3),
             databases=databases,
             compared=len(self.sample.chosen),
-            different=[ReportedKey.of(*one) for one in different if one not in refused],
-            refused=self.target.refused_count,
-            refusals=[ReportedKey.of(*one) for one in self.target.refused],
+            different=[ReportedKey.of(*one) for one in different],
+            refused=len(self.target.refused),
+            refusals=ReportedKey.all_of(self.target.refused),
         )
+
+    async def _count(self, database: int, least: int) -> tuple[int, int]:
+        """The keys of a database, and how many are missing. The replica that counts them may be behind."""
+        for attempt in range(_COUNTS):
+            await trio.sleep(_AGAIN_S if attempt else 0)
+            size = await self.target.size(database)
+            if size is None or size >= least:
+                return size or 0, 0
+        return size or 0, least - (size or 0)
 
 
 def batches(entries: Iterable[Entry]) -> Iterator[list[Entry]]:
@@ -113,8 +131,3 @@ async def in_pieces(items: Iterable[Item]) -> AsyncIterator[Sequence[Item]]:
             await trio.lowlevel.checkpoint()
     if piece:
         yield piece
-
-
-def now_ms() -> int:
-    """The current Unix time in milliseconds."""
-    return time.time_ns() // 1_000_000

@@ -4,6 +4,13 @@ from typing import TypeAlias
 
 from attrs import field, frozen
 
+from trio_dynomite.commands.dump.dump import decode
+from trio_dynomite.commands.dump.values import WITH_FIELD_EXPIRY
+from trio_dynomite.data.databases import name_of
+
+NEWEST = "Redis 8.8 and Valkey 9.1"
+"""The newest servers whose formats are known."""
+
 
 @frozen
 class Entry:
@@ -16,6 +23,11 @@ class Entry:
     expires_ms: int = 0
     """The expiry time in Unix milliseconds; 0 for none."""
 
+    @property
+    def name(self) -> bytes:
+        """The key with its database."""
+        return name_of(self.database, self.key)
+
 
 @frozen
 class Library:
@@ -24,4 +36,20 @@ class Library:
     code: bytes
 
 
-Item: TypeAlias = Entry | Library
+@frozen
+class Unreadable:
+    """Something that the source has, but that cannot be copied."""
+
+    database: int
+    key: bytes
+    reason: str
+
+
+Item: TypeAlias = Entry | Library | Unreadable
+
+
+def field_expiries(entry: Entry) -> list[int]:
+    """The expiry time of each field, or 0, if fields of the value may expire. Raises CommandError."""
+    if entry.payload[0] not in WITH_FIELD_EXPIRY:
+        return []
+    return [expires_ms for _, _, expires_ms in decode(entry.payload)[1]]

@@ -8,7 +8,7 @@ from pathlib import Path
 from trio_dynomite.cli.migration.aof_file import AppendOnly, parts_of
 from trio_dynomite.cli.migration.entries import Item
 from trio_dynomite.cli.migration.rdb_file import RdbFile, has_checksum, is_rdb, verify
-from trio_dynomite.errors import MigrationError
+from trio_dynomite.errors import MigrationError, ProtocolError
 
 
 @contextmanager
@@ -63,6 +63,8 @@ def _parts(path: Path) -> list[Path]:
     (manifest,) = manifests
     try:
         names = parts_of(manifest.read_text())
-    except (OSError, ValueError) as error:
+    except (OSError, ValueError, ProtocolError) as error:
         raise MigrationError(f"{manifest} cannot be read: {error}") from None
+    if not names:
+        raise MigrationError(f"{manifest} lists no files")
     return [manifest.parent / name for name in names]

@@ -4,6 +4,7 @@ I/O."""
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from heapq import merge
 from itertools import groupby
 from typing import Any
 
@@ -22,6 +23,8 @@ _LARGE_BYTES = 1 << 12
 _ELEMENTS = 500
 _WORDS = 4 * _ELEMENTS
 """The most words in one batch of commands."""
+REPEATED = ("ERR The ID specified in XADD is equal or smaller", "BUSYGROUP")
+"""The errors of commands that have run before."""
 
 
 @frozen
@@ -29,13 +32,15 @@ class Steps:
     """The commands that create a key."""
 
     batches: list[list[Words]]
-    """Batches of commands. The first deletes the key, so that all can be repeated."""
+    """Batches of commands. The first deletes the key. Each can be repeated, with `REPEATED` errors."""
     size: int | None
-    """The number of elements, which is the reply to the last command. None if some may have expired."""
+    """The number of elements, which is the first reply to the last batch. None if some may have expired."""
 
 
 def steps_of(entry: Entry) -> Steps | None:
-    """The commands that create this key. None if it is small, so that RESTORE can be used."""
+    """The commands that create this key. None if it is small, so that RESTORE can be used.
+
+    Raises CommandError if a large value cannot be decoded."""
     if len(entry.payload) < _LARGE_BYTES or entry.payload[0] == STRING:
         return None
     kind, value = decode(entry.payload)
@@ -43,10 +48,12 @@ def steps_of(entry: Entry) -> Steps | None:
         return None
     count, make = _MAKERS[kind]
     commands: list[Words] = [["DEL", entry.key], *make(entry.key, value)]
+    last: list[Words] = [[count, entry.key]]
     if entry.expires_ms:
-        commands.append(["PEXPIREAT", entry.key, entry.expires_ms])
+        last.append(["PEXPIREAT", entry.key, entry.expires_ms])
+    batches = _batches(commands) if kind != "list" else _trimmed(entry.key, _batches(commands))
     may_shrink = kind == "hash" and any([expires_ms for _, _, expires_ms in value])
-    return Steps(list(_batches([*commands, [count, entry.key]])), None if may_shrink else len(value))
+    return Steps([*batches, last], None if may_shrink else len(value))
 
 
 def _batches(commands: Iterable[Words]) -> Iterator[list[Words]]:
@@ -59,6 +66,14 @@ def _batches(commands: Iterable[Words]) -> Iterator[list[Words]]:
         batch.append(words)
         size += len(words)
     yield batch
+
+
+def _trimmed(key: bytes, batches: Iterable[list[Words]]) -> Iterator[list[Words]]:
+    """Begin each batch for a list by removing the elements of an earlier attempt."""
+    length = 0
+    for batch in batches:
+        yield [["LTRIM", key, 0, length - 1], *batch] if length else batch
+        length += sum([len(words) - 2 for words in batch])
 
 
 def _parts(values: Sequence[Any]) -> Iterator[Sequence[Any]]:
@@ -88,10 +103,10 @@ def _hash(key: bytes, fields: list[Timed]) -> Iterator[Words]:
 
 
 def _stream(key: bytes, body: StreamBody) -> Iterator[Words]:
-    for entry_id, fields in body.entries.items():
-        yield ["XADD", key, _id(entry_id), *fields]
-    counters: Words = ["ENTRIESADDED", body.added, "MAXDELETEDID", _id(body.max_deleted_id)]
-    yield ["XSETID", key, _id(body.last_id), *counters]
+    # Deleted entries can still be pending, but only existing ones can be claimed: they exist for a moment.
+    gone = sorted({one for group in body.groups.values() for one in group.pending if one not in body.entries})
+    for entry_id in merge(body.entries, gone):
+        yield ["XADD", key, _id(entry_id), *body.entries.get(entry_id, (b"", b""))]
     for name, group in body.groups.items():
         read: Words = [] if group.entries_read is None else ["ENTRIESREAD", group.entries_read]
         yield ["XGROUP", "CREATE", key, name, _id(group.last_id), *read]
@@ -101,6 +116,12 @@ def _stream(key: bytes, body: StreamBody) -> Iterator[Words]:
             for part in _parts([_id(entry_id) for entry_id, _ in alike]):
                 how: Words = ["TIME", time_ms, "RETRYCOUNT", count, "FORCE", "JUSTID"]
                 yield ["XCLAIM", key, name, owner, 0, *part, *how]
+    # Trimming, unlike XDEL, leaves the greatest deleted id as it is.
+    yield ["XTRIM", key, "MINID", _id(body.first_id)]
+    for part in _parts([_id(entry_id) for entry_id in gone if entry_id > body.first_id]):
+        yield ["XDEL", key, *part]
+    counters: Words = ["ENTRIESADDED", body.added, "MAXDELETEDID", _id(body.max_deleted_id)]
+    yield ["XSETID", key, _id(body.last_id), *counters]
 
 
 def _id(entry_id: int) -> str:

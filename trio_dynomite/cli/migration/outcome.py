@@ -4,18 +4,18 @@ from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import TextIO
 
 import trio
 from attrs import define, field, frozen
 
-from trio_dynomite.admin.words import span
+from trio_dynomite.admin.words import clean, span
 
 _EVERY_S = 0.25
 _CLEAR = "\r\x1b[K"
-_SHOWN = 10
-"""The most keys that are listed on a terminal. `--json` lists more."""
+_SHOWN = 100
+"""The most keys that are listed as text. `--json` lists all."""
 
 
 @frozen
@@ -30,6 +30,11 @@ class ReportedKey:
     def of(cls, database: int, key: bytes, reason: str = "") -> ReportedKey:
         """A key, with undecodable bytes escaped."""
         return cls(database, key.decode(errors="backslashreplace"), reason)
+
+    @classmethod
+    def all_of(cls, reasons: Mapping[tuple[int, bytes], str]) -> list[ReportedKey]:
+        """The keys that have a reason."""
+        return [cls.of(*place, reason) for place, reason in reasons.items()]
 
 
 @frozen
@@ -74,20 +79,29 @@ class FollowStatus:
     """Keys that were copied as a whole, since a change could not be applied."""
     behind_bytes: int
     behind_seconds: float
+    refused: int
+    refusals: list[ReportedKey] = field(factory=list)
+    is_changing: bool = False
+    """Whether applications still wrote to the source at the end."""
 
     @property
     def is_complete(self) -> bool:
         """Whether all changes are applied."""
-        return not self.behind_bytes
+        return not (self.behind_bytes or self.refused or self.is_changing)
 
     def line(self) -> str:
         """One line of text."""
         behind = f"{self.behind_bytes:,} bytes and {self.behind_seconds:.1f} s behind the source"
-        return f"{self.changes:,} changes copied; {'in step with the source' if self.is_complete else behind}"
+        state = behind if self.behind_bytes else "in step with the source"
+        if self.is_changing:
+            state = "the source still changes, and the cluster lacks these changes"
+        return f"{self.changes:,} changes copied; {state}{f'; {self.refused:,} refused' * bool(self.refused)}"
 
 
-def described(outcome: Outcome) -> str:
+def described(outcome: Outcome | FollowStatus) -> str:
     """The result as text."""
+    if isinstance(outcome, FollowStatus):
+        return "\n".join([outcome.line(), *named(outcome.refusals)])
     rate = outcome.keys / max(outcome.seconds, 0.001)
     lines = [f"{outcome.keys:,} keys copied in {span(outcome.seconds)} ({rate:,.0f} a second)"]
     if outcome.libraries:
@@ -100,21 +114,22 @@ def described(outcome: Outcome) -> str:
         lines.append(f"database {each.number}: {source}{each.target:,} in the cluster{missing}")
     if outcome.refused:
         lines.append(f"{outcome.refused:,} keys were refused:")
-        lines += _named(outcome.refusals, outcome.refused)
+        lines += named(outcome.refusals)
     same = outcome.compared - len(outcome.different)
     lines.append(f"{outcome.compared:,} keys compared: {same:,} are equal")
     if outcome.different:
         lines.append(f"{len(outcome.different):,} differ, or are missing:")
-        lines += _named(outcome.different, len(outcome.different))
+        lines += named(outcome.different)
     return "\n".join(lines)
 
 
-def _named(keys: list[ReportedKey], count: int) -> list[str]:
+def named(keys: list[ReportedKey]) -> list[str]:
+    """A line for each key, as far as there is room."""
     lines = [
-        f"  {place.key[:100]} (database {place.database}){f': {place.reason}' if place.reason else ''}"
-        for place in keys[:_SHOWN]
+        clean(f"  {one.key[:100]} (database {one.database}){f': {one.reason}' * bool(one.reason)}")
+        for one in keys[:_SHOWN]
     ]
-    return lines if count <= _SHOWN else [*lines, f"  and {count - _SHOWN:,} more"]
+    return lines if len(keys) <= _SHOWN else [*lines, f"  and {len(keys) - _SHOWN:,} more: --json lists all"]
 
 
 @define(eq=False)

@@ -6,15 +6,14 @@ while reading, so that damage is reported with its position.
 """
 
 from collections.abc import Iterator
-from enum import IntEnum
 from mmap import mmap
 
 from attrs import define, field
 
-from trio_dynomite.cli.migration.entries import Entry, Item, Library
+from trio_dynomite.cli.migration.entries import NEWEST, Entry, Item, Library, Unreadable
 from trio_dynomite.commands.dump.dump import crc64, load_one, sealed
-from trio_dynomite.commands.dump.modules import MODULE, skip_module
-from trio_dynomite.commands.dump.rdb import Reader, require
+from trio_dynomite.commands.dump.modules import MODULE, skip_module, skip_module_values
+from trio_dynomite.commands.dump.rdb import Code, Reader, require
 from trio_dynomite.errors import CommandError, DamagedFile
 
 MAGICS = (b"REDIS", b"VALKEY")
@@ -24,26 +23,13 @@ _CHECKSUM_SINCE = 5
 """The first version with a checksum."""
 _TYPE_MAX = 127
 """The highest code for a type of values."""
+_ARRAY = 28
+_ARRAY_NUMBERS = (1, 2)
+"""The tags of an array's elements that are eight bytes. The others are strings."""
+_WITH_METADATA = range(13, 80)
+"""The versions of Redis since 8.6, whose modules can attach data to any key."""
 _PIECE = 1 << 24
 """Bytes that are added to a checksum at a time."""
-
-
-class Code(IntEnum):
-    """The codes between keys (`rdb.h`)."""
-
-    SLOT_IMPORT = 243
-    SLOT_INFO = 244
-    FUNCTION = 245
-    OLD_FUNCTION = 246
-    MODULE_AUX = 247
-    IDLE = 248
-    FREQUENCY = 249
-    AUX = 250
-    SIZES = 251
-    EXPIRES_MS = 252
-    EXPIRES_S = 253
-    DATABASE = 254
-    END = 255
 
 
 def is_rdb(data: bytes | mmap, at: int = 0) -> bool:
@@ -91,7 +77,11 @@ class RdbFile:
                     self._skip(code, reader)
                 else:
                     key = reader.string()
-                    yield Entry(database, key, self._payload(code, reader), expires_ms)
+                    if code == _ARRAY and self.version in _WITH_METADATA:
+                        _skip_array(reader)
+                        yield Unreadable(database, key, "the cluster has no arrays")
+                    else:
+                        yield Entry(database, key, self._payload(code, reader), expires_ms)
                     expires_ms = 0
             except CommandError:
                 raise DamagedFile(self._error(code, key, reader), self.at) from None
@@ -124,6 +114,10 @@ class RdbFile:
                     reader.length()
             case Code.MODULE_AUX:
                 skip_module(reader)
+            case Code.KEY_METADATA if self.version in _WITH_METADATA:
+                for _ in range(reader.length()):
+                    reader.take(4)
+                    skip_module_values(reader)
             case _:
                 require(False)
 
@@ -131,11 +125,11 @@ class RdbFile:
         what = "the file" if key is None else f"the value of {key[:100]!r}"
         if reader.at >= len(self.data):
             return f"{what} continues after the end: the file is incomplete, copy it again"
-        if code == Code.SLOT_IMPORT:
+        if code == Code.SLOT_IMPORT and self.version not in _WITH_METADATA:
             return "the file was saved during a slot migration: save it again after the migration"
         if key is None:
-            return f"{what} is damaged, or newer than Redis 8.2 and Valkey 9.1 (code {code})"
-        return f"{what} is damaged, or of a type newer than those of Redis 8.2 and Valkey 9.1 (type {code})"
+            return f"{what} is damaged, or newer than {NEWEST} (code {code})"
+        return f"{what} is damaged, or of a type newer than those of {NEWEST} (type {code})"
 
     def _finish(self, start: int, reader: Reader) -> None:
         """Compare the checksum at the end. It is 0 if checksums were disabled."""
@@ -147,6 +141,19 @@ class RdbFile:
             if expected and expected != checksum(self.data, start, end):
                 raise DamagedFile(f"wrong checksum for the {end - start:,} bytes before", end)
         self.at = reader.at
+
+
+def _skip_array(reader: Reader) -> None:
+    """Skip the size, the place of the next insertion if there is one, and each index, tag and element."""
+    size = reader.length()
+    if reader.length():
+        reader.length()
+    for _ in range(size):
+        reader.length()
+        if reader.length() in _ARRAY_NUMBERS:
+            reader.take(8)
+        else:
+            reader.string()
 
 
 def checksum(data: bytes | mmap, start: int, end: int) -> int:

@@ -12,19 +12,29 @@ from random import Random
 from attrs import define, field
 
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
+from trio_dynomite.cli.migration.recorded import with_fixed_expiry
 from trio_dynomite.commands import databases
 from trio_dynomite.commands.dump.dump import decode, payload_of, put_loaded
-from trio_dynomite.commands.numeric import integer_argument
+from trio_dynomite.commands.dump.streams import NOBODY
+from trio_dynomite.commands.numeric import INT64_MAX, integer_argument
+from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.scripting import payload
+from trio_dynomite.commands.scripting.shebang import library_name
+from trio_dynomite.commands.streams.groups import find_group
+from trio_dynomite.commands.streams.ids import id_argument
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.databases import name_of, split
+from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.stamp import HybridClock
+from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.topology.partitioner import make
 
+ADVICE = "start a server with this file, and import from the server"
 _IGNORED = frozenset([b"PING", b"PUBLISH", b"SPUBLISH", b"REPLCONF", b"SCRIPT"])
-_RELATIVE = frozenset([b"EXPIRE", b"PEXPIRE", b"SETEX", b"PSETEX"])
+_OF_CONSUMERS = ("xclaim", "xgroup|createconsumer")
 _DATABASES_MAX = 1 << 20
 
 
@@ -54,37 +64,76 @@ class Replay:
         name = name_of(self._kept(entry.database), entry.key)
         put_loaded(self.keyspace, name, decode(entry.payload), entry.expires_ms)
 
+    def load(self, code: bytes) -> None:
+        """Add a library, or replace the one with its name. Raises CommandError."""
+        self.libraries[library_name(code)[0]] = Library(code)
+
     def run(self, words: list[bytes]) -> None:
-        """Execute a command. Raises CommandError."""
-        match words[0].upper():
-            case b"SELECT":
-                self.database = self._number(words[1])
-            case b"FLUSHALL":
+        """Execute a translated command. Raises CommandError."""
+        match [words[0].upper(), *words[1:]]:
+            case [b"SELECT", number]:
+                self.database = self._number(number)
+            case [b"FLUSHALL", *_]:
                 self._empty()
-            case b"FLUSHDB":
+            case [b"FLUSHDB", *_]:
                 kept = self._kept(self.database)
                 for name in [name for name in self._names() if split(name)[0] == kept]:
                     self.keyspace.delete(name)
-            case b"SWAPDB":
-                one, other = map(self._number, words[1:3])
+            case [b"SWAPDB", first, second]:
+                one, other = self._number(first), self._number(second)
                 self._swapped |= {one: self._kept(other), other: self._kept(one)}
-            case b"FUNCTION" if words[1].upper() == b"LOAD":
-                self.libraries[words[-1].splitlines()[0]] = Library(words[-1])
-            case b"FUNCTION":
-                self.libraries.clear()
-            case name if name not in _IGNORED:
-                self._run(name, words)
+            case [b"FUNCTION", what, *arguments]:
+                self._function(what.upper(), arguments)
+            case [b"XNACK", key, group, mode, *arguments]:
+                self._release(key, group, mode.upper(), arguments)
+            case [command, *_] if command not in _IGNORED:
+                self._run(with_fixed_expiry(words, self.now_ms)[0])
 
-    def _run(self, name: bytes, words: list[bytes]) -> None:
-        row = lookup(words)
+    def _function(self, what: bytes, arguments: list[bytes]) -> None:
+        if what == b"FLUSH" or (what == b"RESTORE" and b"FLUSH" in map(bytes.upper, arguments[1:])):
+            self.libraries.clear()
+        if what == b"LOAD" and arguments:
+            self.load(arguments[-1])
+        elif what == b"DELETE" and arguments:
+            self.libraries.pop(arguments[0], None)
+        elif what == b"RESTORE" and arguments:
+            for code in payload.decode(arguments[0]):
+                self.load(code)
+
+    def _release(self, key: bytes, name: bytes, mode: bytes, arguments: list[bytes]) -> None:
+        """XNACK key group (SILENT | FAIL | FATAL) IDS number id [id ...] [RETRYCOUNT n] [FORCE]."""
+        words = [word.upper() for word in arguments]
+        if b"IDS" not in words[:-1] or words[-1] == b"RETRYCOUNT":
+            raise CommandError(SYNTAX)
+        at = words.index(b"IDS") + 2
+        stream = self.keyspace.stream_at(name_of(self._kept(self.database), key))
+        body = StreamBody() if stream.body is None else stream.body
+        group = find_group(body, key, name)
+        for entry_id in map(id_argument, words[at : at + integer_argument(words[at - 1])]):
+            if entry_id in group.pending or (b"FORCE" in words and entry_id in body.entries):
+                count = group.pending.get(entry_id, (NOBODY, 0, 0))[2]
+                count = {b"SILENT": max(count - 1, 0), b"FATAL": INT64_MAX}.get(mode, count)
+                if b"RETRYCOUNT" in words:
+                    count = integer_argument(words[words.index(b"RETRYCOUNT") + 1])
+                stream.change(b"see", name, NOBODY, 0, None)
+                stream.change(b"claim", name, NOBODY, [encode(entry_id)], 0, [count])
+
+    def _run(self, words: list[bytes]) -> None:
+        row, keyspace = lookup(words), self.keyspace
         if row.handler is None or row.name.startswith(("eval", "fcall")):
-            raise CommandError(f"ERR {row.name} cannot be executed during an import")
+            raise CommandError(f"ERR {row.name} cannot be executed during an import: {ADVICE}")
         row, words = databases.named(row, words, self._kept(self.database), self._number_kept)
-        is_relative = name in _RELATIVE or (name in (b"SET", b"GETEX") and _has_ttl(words))
-        self.keyspace.clock.now_ms = self.now_ms if is_relative else 1
         assert row.handler is not None
-        reply = row.handler(self.keyspace, words)
-        self.keyspace.clock.now_ms = 1
+        # Groups need the present time, since no delivery can be later. Their stream must not expire by it.
+        key = row.keys(words)[0] if row.name in _OF_CONSUMERS else None
+        expires_ms = 0 if key is None else keyspace.expires_ms(key)
+        if key is not None and expires_ms:
+            keyspace.expire(key, 0)
+        keyspace.clock.now_ms = 1 if key is None else self.now_ms
+        reply = row.handler(keyspace, words)
+        keyspace.clock.now_ms = 1
+        if key is not None and expires_ms:
+            keyspace.expire(key, expires_ms)
         if reply[:1] == b"-":
             raise CommandError(reply[1:].strip().decode(errors="replace"))
 
@@ -94,9 +143,9 @@ class Replay:
         numbers = {kept: number for number, kept in self._swapped.items()}
         for name in self._names():
             kept, key = split(name)
-            payload = payload_of(self.keyspace, name)
-            if payload is not None:
-                yield Entry(numbers.get(kept, kept), key, payload, self.keyspace.expires_ms(name))
+            value = payload_of(self.keyspace, name)
+            if value is not None:
+                yield Entry(numbers.get(kept, kept), key, value, self.keyspace.expires_ms(name))
 
     def _names(self) -> Iterator[bytes]:
         for slot in self.keyspace.store.records:
@@ -113,7 +162,3 @@ class Replay:
 
     def _number_kept(self, word: bytes) -> int:
         return self._kept(self._number(word))
-
-
-def _has_ttl(words: list[bytes]) -> bool:
-    return any(word.upper() in (b"EX", b"PX") for word in words[2:])

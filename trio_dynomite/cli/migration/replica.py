@@ -7,23 +7,24 @@ second the replica reports the applied offset, so that the server's INFO shows t
 from __future__ import annotations
 
 import tempfile
-from collections import deque
+from bisect import bisect_left
+from contextlib import aclosing
+from math import inf
 from typing import IO
 
-import hiredis
 import trio
 from attrs import define, field
 
 from trio_dynomite.cli.migration.nursery import open_nursery
-from trio_dynomite.cli.migration.server import Server, address_text, connected, offset_in
-from trio_dynomite.client.options import Options
+from trio_dynomite.cli.migration.server import PATIENCE_S, LostError, Server, facts_in
 from trio_dynomite.errors import MigrationError
 
 _ACK_S = 1.0
-_TICK_S = 0.1
+_MARK_S = 0.25
 _AGAIN_S = 1.0
-_PATIENCE_S = 60.0
-"""Seconds without a connection to the source after which the import fails."""
+_SNAPSHOTS_MAX = 3
+_NOT_YET = (b"-LOADING", b"-NOMASTERLINK", b"-BUSY")
+_WITH_REPLICATION_ID = (4, 0)
 _MARK_SIZE = 40
 _PIECE = 1 << 20
 
@@ -55,90 +56,122 @@ class Spool:
 
 @define(eq=False)
 class Replica:
-    """Replicates one source, and reconnects when necessary."""
+    """Replicates one server, and reconnects when necessary. Its methods raise MigrationError."""
 
-    options: Options
+    server: Server
+    """For requests. The replication has a connection of its own."""
     snapshot: IO[bytes] = field(factory=tempfile.NamedTemporaryFile)
     spool: Spool = field(factory=Spool)
     history: str = ""
-    """The replication id. With it and an offset, a server continues an interrupted replication."""
+    """The replication id, once the snapshot is complete. With it, a server continues from an offset."""
     received: int = 0
     """The offset of the last received byte."""
     applied: int = 0
     """The offset up to which all changes are applied."""
-    written: int = 0
-    """The offset of the source when it was last asked."""
     news: trio.Event = field(factory=trio.Event)
     """Set when data arrives."""
     _rest: bytes = b""
-    _times: deque[tuple[int, float]] = field(factory=deque)
-    """Received offsets with their times."""
+    _marks: list[tuple[int, float]] = field(factory=list)
+    """Offsets of the server, each with the last time at which it had got no further."""
 
     @property
     def behind(self) -> int:
         """The number of bytes that the source is known to have, and that are not applied yet."""
-        return max(self.received, self.written) - self.applied
+        return max([self.received, *[offset for offset, _ in self._marks[-1:]]]) - self.applied
 
     @property
     def behind_s(self) -> float:
         """The age of the oldest byte that is not applied yet, in seconds."""
-        while self._times and self._times[0][0] <= self.applied:
-            self._times.popleft()
-        return trio.current_time() - self._times[0][1] if self._times else 0.0
+        return self.age_s(self.applied + 1) if self.behind else 0.0
 
-    async def ask_offset(self) -> None:
-        """Learn how much the source has written, which may not have arrived yet. Raises MigrationError."""
-        async with connected(self.options) as server:
-            self.written = offset_in(await server.call("INFO", "replication"))
+    def age_s(self, end: int) -> float:
+        """How long ago, at most, the server made the change that ends at this offset."""
+        return trio.current_time() - self._marks[max(0, bisect_left(self._marks, (end,)) - 1)][1]
+
+    async def ask_offset(self) -> int:
+        """Ask how much the server has written, which may not have arrived yet."""
+        asked_s = trio.current_time()
+        facts = facts_in(await self.server.call("INFO", "replication"))
+        if self.history not in (facts.get("master_replid", self.history), facts.get("master_replid2")):
+            raise self._too_late()
+        offset = int(facts["master_repl_offset"])
+        del self._marks[: max(0, bisect_left(self._marks, (self.applied + 1,)) - 1)]
+        if len(self._marks) > 1 and self._marks[-1][0] == offset:
+            self._marks.pop()
+        self._marks.append((offset, asked_s))
+        return offset
+
+    async def check(self) -> None:
+        """Check without waiting that the address still leads to the replicated server."""
+        async with aclosing(Server(self.server.options)) as server:
+            await server.greet()
+            facts = facts_in(await server.call("INFO", "server"))
+        # Since Redis 4, `ask_offset` checks the replication id, which can outlast a restart.
+        if self.server.version < _WITH_REPLICATION_ID and facts.get("run_id") != self.history:
+            raise self._too_late()
 
     def delete_snapshot(self) -> None:
         """Delete the snapshot, which was copied."""
         self.snapshot.truncate(0)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
-        """Receive until cancelled. Reports to have started when the snapshot is complete. Raises
-        MigrationError."""
-        lost_s: float | None = None
+        """Receive until cancelled. Reports to have started when the snapshot is complete."""
+        with self.snapshot, self.spool.file:
+            async with open_nursery() as nursery:
+                await nursery.start(self._stay_connected)
+                task_status.started()
+                while True:
+                    await self.ask_offset()
+                    await trio.sleep(_MARK_S)
+
+    async def _stay_connected(self, *, task_status: trio.TaskStatus[None]) -> None:
+        lost_s, snapshots = inf, 0
         while True:
             try:
-                async with connected(self.options) as server:
+                async with aclosing(Server(self.server.options)) as server:
                     if await self._begin(server):
                         task_status.started()
-                    lost_s = None
+                    lost_s = inf
                     await self._receive(server)
-            except MigrationError as error:
-                now = trio.current_time()
-                lost_s = now if lost_s is None else lost_s
-                if not self.history or now - lost_s > _PATIENCE_S:
-                    raise
-                if isinstance(error, _TooLateError):
+            except LostError as error:
+                snapshots += not self.history
+                if snapshots == _SNAPSHOTS_MAX:
+                    raise MigrationError(
+                        f"{error}, {snapshots} times during its snapshot: see its log, and its"
+                        " client-output-buffer-limit for replicas"
+                    ) from None
+                lost_s = min(lost_s, trio.current_time())
+                if self.history and trio.current_time() - lost_s > PATIENCE_S:
                     raise
                 await trio.sleep(_AGAIN_S)
 
     async def _begin(self, server: Server) -> bool:
         """Request everything, or the missed changes. Returns whether a snapshot was received."""
-        server.silence_s = _PATIENCE_S
         await server.ask(("REPLCONF", "capa", "eof", "capa", "psync2"))
         wanted = (self.history, self.received + 1) if self.history else ("?", -1)
-        self._rest = b""
-        await server.send(_pack("PSYNC", *wanted))
-        word, *rest = (await self._line(server)).split()
+        self._rest, asked_s = b"", trio.current_time()
+        await server.send(("PSYNC", *wanted))
+        line = await self._line(server)
+        word, *rest = line.split()
         if word == b"+CONTINUE" and self.history:
             self.history = rest[0].decode() if rest else self.history
             return False
         if word != b"+FULLRESYNC":
-            raise MigrationError(
-                f"{address_text(server.address)} accepts no replica: {b' '.join([word, *rest]).decode()}"
-            )
+            error = LostError if word in _NOT_YET else MigrationError
+            raise error(f"{server.name} accepts no replica: {line.decode(errors='replace')}")
         if self.history:
-            raise _TooLateError(
-                f"{address_text(server.address)} no longer has the changes since the disconnection: start "
-                "again with a larger repl-backlog-size there"
-            )
-        self.history, self.received = rest[0].decode(), int(rest[1])
-        self.applied = self.received
+            raise self._too_late()
         await self._load(server)
+        self.history = rest[0].decode()
+        self.applied = self.received = int(rest[1])
+        self._marks = [(self.applied, asked_s)]
         return True
+
+    def _too_late(self) -> MigrationError:
+        return MigrationError(
+            f"{self.server.name} no longer has the changes since the disconnection: start again, and unless"
+            " it has restarted, with a larger repl-backlog-size there"
+        )
 
     async def _line(self, server: Server) -> bytes:
         """The next line. Empty ones are skipped: the server sends them to show that it is alive."""
@@ -155,7 +188,7 @@ class Replica:
         """Write the snapshot to its file. It starts with its size, or with the mark that ends it."""
         head = await self._line(server)
         if head.startswith(b"-"):
-            raise MigrationError(f"{address_text(server.address)} makes no snapshot: {head[1:].decode()}")
+            raise MigrationError(f"{server.name} makes no snapshot: {head[1:].decode(errors='replace')}")
         self.snapshot.seek(0)
         self.snapshot.truncate()
         if head.startswith(b"$EOF:"):
@@ -188,21 +221,9 @@ class Replica:
                 data, self._rest = self._rest or await server.receive(), b""
                 self.spool.put(data)
                 self.received += len(data)
-                now = trio.current_time()
-                if not self._times or now - self._times[-1][1] > _TICK_S:
-                    self._times.append((self.received, now))
                 self.news.set()
 
     async def _acknowledge(self, server: Server) -> None:
         while True:
-            await server.send(_pack("REPLCONF", "ACK", self.applied))
+            await server.send(("REPLCONF", "ACK", self.applied))
             await trio.sleep(_ACK_S)
-
-
-class _TooLateError(MigrationError):
-    """The source no longer has the missed changes."""
-
-
-def _pack(*words: bytes | str | int) -> bytes:
-    data: bytes = hiredis.pack_command(words)  # type: ignore[arg-type]  # its stub says one argument
-    return data

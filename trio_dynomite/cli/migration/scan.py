@@ -1,132 +1,239 @@
-"""Read all data of a running server with SCAN and DUMP, which need only read access.
+"""Read a running server or Redis Cluster: all of it with SCAN and DUMP, or some keys as they are now.
 
-Keys that exist throughout the scan are copied. Keys that change meanwhile may be copied or not.
+A scan needs only read access. Keys that exist throughout it are copied. Keys that change meanwhile may be
+copied or not.
 """
 
 from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
+from typing import Any
 
-import hiredis
-from attrs import define, field
+from attrs import define, evolve, field, frozen
 
-from trio_dynomite.cli.migration.entries import Entry, Item, Library
-from trio_dynomite.cli.migration.server import OWN_LIBRARY, WITH_FUNCTIONS, Server, Size, connected
+from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
+from trio_dynomite.cli.migration.server import (
+    OWN_LIBRARY,
+    REDIRECTIONS,
+    WITH_FUNCTIONS,
+    Request,
+    Server,
+    Size,
+    facts_in,
+    is_error,
+)
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.topology import Address
 from trio_dynomite.data.databases import MARK
+from trio_dynomite.errors import MigrationError
 
 _KEYS_MAX = 1000
 _BYTES = 4 << 20
 """The approximate size of a piece. The number of keys is adapted to the size of the last ones."""
 _OWN = (b"\x01", MARK)
 """Prefixes of a node's internal keys, on the storage server of a node."""
+_HOPS_MAX = 1000
+"""Servers of a Redis Cluster can redirect to each other until both know who has a slot."""
+_NOT_SERVING = frozenset(["fail", "noaddr", "handshake"])
 
 
-async def primaries(server: Server) -> list[Address | None]:
-    """The servers that together have all keys: the primaries of a Redis Cluster, or this server (None)."""
-    if server.is_dynomite or server.facts.get("cluster_enabled") != "1":
-        return [None]
-    slots = await server.call("CLUSTER", "SLOTS")
-    found: dict[Address, None] = {}
-    for _, _, primary, *_ in slots:
-        host = primary[0].decode() if primary[0] else server.address[0]
-        found[host, int(primary[1])] = None
-    return list(found)
+@frozen
+class Reading:
+    """A key at one moment."""
 
-
-@define(eq=False)
-class Scan:
-    """Reads one server."""
-
+    key: bytes
+    item: Entry | Unreadable | None
+    """None if it does not exist."""
     server: Server
-    keys_at_once: int = 100
-
-    async def items(self) -> AsyncIterator[Sequence[Item]]:
-        """All items, in pieces of one database each."""
-        if self.server.version >= WITH_FUNCTIONS:
-            libraries = await self._libraries()
-            if libraries:
-                yield libraries
-        for database in sorted(self.server.databases):
-            if database:
-                await self.server.call("SELECT", database)
-            cursor = b"0"
-            while True:
-                cursor, keys = await self.server.call("SCAN", cursor, "COUNT", _KEYS_MAX)
-                if self.server.is_storage:
-                    keys = [key for key in keys if not key.startswith(_OWN)]
-                while keys:
-                    now, keys = keys[: self.keys_at_once], keys[self.keys_at_once :]
-                    if entries := await self.read(database, now):
-                        yield entries
-                if cursor == b"0":
-                    break
-
-    async def read(self, database: int, keys: Sequence[bytes]) -> list[Entry]:
-        """Read keys of the selected database, without deleted ones."""
-        requests: list[tuple[str | bytes, ...]] = [("TIME",)]
-        for key in keys:
-            requests += [("DUMP", key), (self.server.asks_for_expiry, key)]
-        moment, *replies = await self.server.ask(*requests)
-        entries = self.server.entries(database, keys, replies, moment)
-        size = sum([len(entry.payload) for entry in entries])
-        self.keys_at_once = max(1, min(_KEYS_MAX, len(keys) * _BYTES // max(size, 1), 2 * self.keys_at_once))
-        return entries
-
-    async def _libraries(self) -> list[Item]:
-        (reply,) = await self.server.ask(("FUNCTION", "LIST", "WITHCODE"))
-        if isinstance(reply, hiredis.ReplyError):
-            return []
-        libraries = [dict(zip(each[::2], each[1::2], strict=True)) for each in reply]
-        return [
-            Library(library[b"library_code"])
-            for library in libraries
-            if not library[b"library_name"].startswith(OWN_LIBRARY.encode())
-        ]
+    offset: int
+    """The replication offset of the server that has it, at that moment."""
 
 
 @define(eq=False)
 class Running:
-    """A running server or Redis Cluster as a source."""
+    """A running server or Redis Cluster as a source. Its methods raise MigrationError."""
 
     options: Options
-    addresses: list[Address | None] = field(factory=list)
-    databases: dict[int, Size] = field(factory=dict)
-    """The sizes of the databases, over all servers."""
-    is_storage: bool = False
-    """Whether it is the storage server of a node, whose keys the cluster is to adopt."""
+    servers: list[Server] = field(factory=list)
+    """The servers that together have all keys: the primaries of a Redis Cluster, or the only one."""
+    is_cluster: bool = False
+    _ids: set[str] = field(factory=set)
+    _connections: dict[Address, Server] = field(factory=dict)
 
-    async def inspect(self) -> None:
-        """Find the servers and the sizes of their databases. Raises MigrationError."""
-        async with connected(self.options) as server:
-            self.addresses = await primaries(server)
-        self.databases = {}
-        for address in self.addresses:
-            async with connected(self.options, address) as server:
-                self.is_storage = server.is_storage
-                for number, size in server.databases.items():
-                    known = self.databases.get(number, Size(0, 0))
-                    self.databases[number] = Size(known.keys + size.keys, known.lasting + size.lasting)
+    async def open(self) -> None:
+        """Find the servers, and the sizes of their databases."""
+        first = self._at(self.options.seeds[0])
+        await first.greet()
+        await first.inspect()
+        self.servers = [first]
+        self.is_cluster = not first.is_dynomite and first.facts.get("cluster_enabled") == "1"
+        if self.is_cluster:
+            primaries = await _primaries(first)
+            self._ids, self.servers = set(primaries), list(map(self._at, primaries.values()))
+            for server in self.servers:
+                await server.greet()
+                await server.inspect()
+
+    def _at(self, address: Address) -> Server:
+        if address not in self._connections:
+            self._connections[address] = Server(evolve(self.options, seeds=(address,)))
+        return self._connections[address]
+
+    async def aclose(self) -> None:
+        """Close all connections."""
+        for server in self._connections.values():
+            await server.aclose()
+
+    @property
+    def is_storage(self) -> bool:
+        """Whether it is the storage server of a node, whose keys the cluster is to adopt."""
+        return any(server.is_storage for server in self.servers)
+
+    @property
+    def databases(self) -> dict[int, Size]:
+        """The sizes of the databases, over all servers."""
+        found: dict[int, Size] = {}
+        for server in self.servers:
+            for number, size in server.databases.items():
+                known = found.get(number, Size(0, 0))
+                found[number] = Size(known.keys + size.keys, known.lasting + size.lasting)
+        return found
 
     @property
     def size(self) -> int:
         """The number of keys."""
         return sum([size.keys for size in self.databases.values()])
 
+    async def check_primaries(self) -> None:
+        """Check that a Redis Cluster has got no other primaries, whose keys would be missed."""
+        for server in self.servers if self.is_cluster else []:
+            for id_, address in (await _primaries(server)).items():
+                if id_ not in self._ids:
+                    name = self._at(address).name
+                    raise MigrationError(f"{name} has become a primary of the source: start again")
+
     async def pieces(self) -> AsyncIterator[Sequence[Item]]:
-        """All items, in pieces."""
-        for address in self.addresses:
-            async with connected(self.options, address) as server:
-                async for items in Scan(server).items():
-                    yield items
+        """All items, in pieces of one database each. Afterwards, `databases` has the present sizes."""
+        runs, slots = [server.facts.get("run_id") for server in self.servers], await self._slots()
+        yield await self.libraries()
+        for server in self.servers:
+            most = 100
+            for database in sorted(server.databases):
+                async for keys in keys_of(server, database):
+                    while keys:
+                        now = [keys.pop() for _ in range(min(most, len(keys)))]
+                        items = await _read(server, database, now)
+                        size = sum([len(item.payload) for item in items if isinstance(item, Entry)])
+                        most = max(1, min(_KEYS_MAX, len(now) * _BYTES // max(size, 1), 2 * most))
+                        yield items
+        for server, run in zip(self.servers, runs, strict=True):
+            await server.inspect()
+            if server.facts.get("run_id") != run and not server.is_dynomite:
+                raise MigrationError(f"{server.name} has restarted, so keys may be missing: start again")
+        if slots != await self._slots() or any("[" in word for words in slots for word in words):
+            raise MigrationError(
+                "slots of the source were moving, so keys may be missing: start again when the resharding"
+                " has ended, or use --follow"
+            )
+
+    async def _slots(self) -> list[list[str]]:
+        """The epoch and the slots of each primary. Those that are moving are in brackets."""
+        servers = self.servers if self.is_cluster else []
+        nodes = [words for server in servers for words in await _nodes(server)]
+        return [words[6:] for words in nodes if "myself" in words[2]]
+
+    async def libraries(self) -> list[Library | Unreadable]:
+        """The function libraries of all servers."""
+        found: dict[bytes, Library | Unreadable] = {}
+        for server in self.servers:
+            if server.version < WITH_FUNCTIONS:
+                continue
+            (reply,) = await server.read(("FUNCTION", "LIST", "WITHCODE"))
+            if is_error(reply, "NOPERM"):
+                found[b""] = Unreadable(0, b"(functions)", f"the source refuses to list them: {reply}")
+            for each in [] if is_error(reply) else reply:
+                library = dict(zip(each[::2], each[1::2], strict=True))
+                if not library[b"library_name"].startswith(OWN_LIBRARY.encode()):
+                    found[library[b"library_name"]] = Library(library[b"library_code"])
+        return list(found.values())
 
     async def read(self, database: int, keys: Sequence[bytes]) -> list[Entry]:
         """The present values of these keys."""
-        found = []
-        for address in self.addresses:
-            async with connected(self.options, address) as server:
-                if database:
-                    await server.call("SELECT", database)
-                found += await Scan(server).read(database, keys)
+        items = [item for server in self.servers for item in await _read(server, database, keys)]
+        return [item for item in items if isinstance(item, Entry)]
+
+    async def read_at_offset(self, server: Server, database: int, keys: Sequence[bytes]) -> list[Reading]:
+        """Read keys with the replication offset, at `server` or where it redirects to."""
+        found: list[Reading] = []
+        # A Redis Cluster refuses transactions with keys of several slots, or of a slot that is moving.
+        groups = [[key] for key in keys] if self.is_cluster else [keys]
+        for group, replies in zip(groups, await _atomically(server, database, groups, []), strict=True):
+            owner, answers = server, replies
+            for _ in range(_HOPS_MAX):
+                redirection = next((str(one) for one in answers if is_error(one, *REDIRECTIONS)), None)
+                if redirection is None:
+                    break
+                kind, _, where = redirection.split()
+                owner = self._at(_address(where, owner))
+                if not owner.facts:
+                    await owner.inspect()
+                (answers,) = await _atomically(owner, database, [group], [("ASKING",)] * (kind == "ASK"))
+            result = answers[-1]
+            if is_error(result) or is_error(result[-1]):
+                error = next(filter(is_error, answers), None) or result[-1]
+                raise MigrationError(f"{owner.name} refuses to read {group[0][:100]!r}: {error}")
+            items = {item.key: item for item in owner.items(database, group, result[:-1])}
+            offset = int(facts_in(result[-1])["master_repl_offset"])
+            found += [Reading(key, items.get(key), owner, offset) for key in group]
         return found
+
+
+async def keys_of(server: Server, database: int) -> AsyncIterator[list[bytes]]:
+    """The keys of a database, in pieces. Raises MigrationError."""
+    cursor = b"0"
+    while True:
+        cursor, keys = await server.call("SCAN", cursor, "COUNT", _KEYS_MAX, database=database)
+        yield [key for key in keys if not (server.is_storage and key.startswith(_OWN))]
+        if cursor == b"0":
+            return
+
+
+async def _read(server: Server, database: int, keys: Sequence[bytes]) -> list[Entry | Unreadable]:
+    return server.items(database, keys, await server.read(*server.requests_for(keys), database=database))
+
+
+async def _atomically(
+    server: Server, database: int, groups: Sequence[Sequence[bytes]], before: Sequence[Request]
+) -> list[list[Any]]:
+    """Read each group of keys in a transaction. Returns the replies of each; the last is that of EXEC."""
+    transactions = [
+        [*before, ("MULTI",), *server.requests_for(keys), ("INFO", "replication"), ("EXEC",)]
+        for keys in groups
+    ]
+    replies = iter(await server.read(*[one for each in transactions for one in each], database=database))
+    return [[next(replies) for _ in each] for each in transactions]
+
+
+async def _nodes(server: Server) -> list[list[str]]:
+    """The words of each line of CLUSTER NODES: id, address, flags, three more, epoch, link, slots."""
+    return [line.split() for line in (await server.call("CLUSTER", "NODES")).decode().splitlines()]
+
+
+async def _primaries(server: Server) -> dict[str, Address]:
+    """The primaries of a Redis Cluster by their ids. Those without slots count, since they may get some."""
+    found = {}
+    for id_, where, flags, *rest in await _nodes(server):
+        words, has_slots = flags.split(","), len(rest) > 5
+        if "master" in words and (has_slots or _NOT_SERVING.isdisjoint(words)):
+            found[id_] = _address(where.partition("@")[0], server)
+    # Only CLUSTER SLOTS has the addresses that the cluster prefers, such as host names.
+    for _, _, (host, port, *more), *_ in await server.call("CLUSTER", "SLOTS"):
+        if more and host not in (None, b"", b"?"):
+            found[more[0].decode()] = host.decode(), port
+    return found
+
+
+def _address(text: str, server: Server) -> Address:
+    """Parse `host:port` from a reply of `server`, which leaves out the host if it is its own."""
+    host, _, port = text.rpartition(":")
+    return host or server.address[0], int(port)

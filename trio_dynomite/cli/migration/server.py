@@ -3,19 +3,22 @@
 from __future__ import annotations
 
 import os
-from collections.abc import AsyncIterator, Sequence
-from contextlib import asynccontextmanager
+import re
+import time
+from collections.abc import Sequence
 from typing import Any
 
 import hiredis
 import trio
-from attrs import define, evolve, field, frozen
+from attrs import define, field, frozen
 
-from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.entries import Entry, Unreadable
 from trio_dynomite.cli.migration.nursery import open_nursery
+from trio_dynomite.client.errors import TEMPORARY
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.topology import Address
 from trio_dynomite.client.transport import tls_context
+from trio_dynomite.commands.refusals import NO_DATABASE
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.seeds import joined
 
@@ -23,6 +26,13 @@ _RECEIVE = 1 << 18
 WITH_FUNCTIONS = _WITH_EXPIRETIME = (7, 0)
 OWN_LIBRARY = "trio_dynomite_"
 """The prefix of the libraries that a node loads into its storage server."""
+PATIENCE_S = 60.0
+"""Seconds without progress after which a server or a cluster counts as down."""
+CONNECT_S = 10.0
+TEMPORARY_CODES = TEMPORARY | {"UNKNOWN", "NOREPLICAS", "TIMEOUT", "OVERLOADED", "BUSY"}
+REDIRECTIONS = ("MOVED", "ASK")
+_AGAIN_S = 0.2
+_DATABASES = 16
 _GONE = -2
 Request = Sequence[bytes | str | int]
 
@@ -42,15 +52,16 @@ def address_text(address: Address) -> str:
     return joined(host, port) if port else host
 
 
+class LostError(MigrationError):
+    """A server cannot be reached, or its connection has ended."""
+
+
 @define(eq=False)
 class Server:
-    """A connection to a server."""
+    """A connection to a server, which is opened when it is needed."""
 
-    address: Address
-    stream: trio.abc.Stream
-    silence_s: float = 60.0
-    """Seconds after which a server that does not answer counts as down."""
-    reader: hiredis.Reader = field(factory=hiredis.Reader)
+    options: Options
+    """Its `seeds` are addresses of the same data. They are tried in turn."""
     version: tuple[int, int] = (0, 0)
     facts: dict[str, str] = field(factory=dict)
     """The fields of INFO."""
@@ -58,122 +69,212 @@ class Server:
     """The sizes of the databases that are not empty."""
     is_storage: bool = False
     """Whether a node of trio-dynomite uses this server as its storage."""
+    _stream: trio.abc.Stream | None = None
+    _reader: hiredis.Reader = field(factory=hiredis.Reader)
+    _selected: int = 0
+    _seed: int = 0
+    _lock: trio.Lock = field(factory=trio.Lock)
 
-    async def ask(self, *requests: Request) -> list[Any]:
+    @property
+    def address(self) -> Address:
+        """The address in use."""
+        return self.options.seeds[self._seed % len(self.options.seeds)]
+
+    @property
+    def name(self) -> str:
+        """The address as text."""
+        return address_text(self.address)
+
+    async def ask(self, *requests: Request, database: int | None = None) -> list[Any]:
         """Send requests together, and return their replies, including errors. Raises MigrationError."""
-        data = b"".join([hiredis.pack_command(tuple(words)) for words in requests])  # type: ignore[arg-type]
+        async with self._lock:
+            try:
+                if self._stream is None:
+                    await self._connect()
+                if database is not None and database != self._selected:
+                    self._checked("SELECT", *await self._exchange([("SELECT", database)]))
+                    self._selected = database
+                return await self._exchange(requests)
+            except BaseException:
+                await self.aclose()  # else the next request would get the replies to these
+                raise
+
+    async def read(self, *requests: Request, database: int | None = None) -> list[Any]:
+        """Like `ask`, for requests that change nothing: they are repeated while the server is unavailable."""
+        since = trio.current_time()
+        while True:
+            try:
+                replies = await self.ask(*requests, database=database)
+                why = next((str(each) for each in replies if is_error(each, *TEMPORARY_CODES)), None)
+                if why is None:
+                    return replies
+                raise LostError(f"{self.name}: {why}")
+            except LostError:
+                if trio.current_time() - since > PATIENCE_S:
+                    raise
+            await trio.sleep(_AGAIN_S)
+
+    async def call(self, *words: bytes | str | int, database: int | None = None) -> Any:
+        """Like `read`, for one request. Raises MigrationError also for an error reply."""
+        return self._checked(words[0], *await self.read(words, database=database))
+
+    def _checked(self, command: object, reply: Any) -> Any:
+        if is_error(reply):
+            advice = "; give it in a URL, redis://:PASSWORD@HOST, or in the environment (see --help)"
+            is_secret = is_error(reply, "NOAUTH", "WRONGPASS")
+            error = LostError if is_error(reply, *TEMPORARY_CODES) else MigrationError
+            raise error(f"{self.name} refuses {command!s}: {reply}{advice if is_secret else ''}")
+        return reply
+
+    async def _connect(self) -> None:
+        options = self.options
+        for left in reversed(range(len(options.seeds))):
+            try:
+                self._stream = await _open(options, self.address)
+                break
+            except LostError:
+                if not left:
+                    raise
+                self._seed += 1
+        self._reader, self._selected = hiredis.Reader(errors="replace"), 0
+        if options.password:
+            names = [options.username] if options.username else []
+            self._checked("AUTH", *await self._exchange([("AUTH", *names, options.password)]))
+
+    async def _exchange(self, requests: Sequence[Request]) -> list[Any]:
         replies: list[Any] = []
         async with open_nursery() as nursery:
-            nursery.start_soon(self.send, data)
+            nursery.start_soon(self.send, *requests)
             while len(replies) < len(requests):
-                reply = self.reader.gets()
+                try:
+                    reply = self._reader.gets()
+                except hiredis.ProtocolError:
+                    raise MigrationError(f"{self.name} does not speak the protocol of Redis") from None
                 if reply is False:
-                    self.reader.feed(await self.receive())
+                    self._reader.feed(await self.receive())
                 else:
                     replies.append(reply)
         return replies
 
-    async def call(self, *words: bytes | str | int) -> Any:
-        """Send one request, and return its reply. Raises MigrationError, also for an error reply."""
-        (reply,) = await self.ask(words)
-        if isinstance(reply, hiredis.ReplyError):
-            advice = "; give it in a URL, redis://:PASSWORD@HOST, or as SOURCE_PASSWORD in the environment"
-            is_secret = str(reply).startswith(("NOAUTH", "WRONGPASS"))
-            raise MigrationError(
-                f"{address_text(self.address)} refuses {words[0]!s}: {reply}{advice if is_secret else ''}"
-            )
-        return reply
-
-    async def send(self, data: bytes) -> None:
-        """Send bytes. Raises MigrationError."""
+    async def send(self, *requests: Request) -> None:
+        """Send requests on the open connection. Raises LostError."""
+        assert self._stream is not None
+        data = b"".join([hiredis.pack_command(tuple(words)) for words in requests])  # type: ignore[arg-type]
         try:
-            await self.stream.send_all(data)
+            await self._stream.send_all(data)
         except (trio.BrokenResourceError, trio.ClosedResourceError):
-            raise self._gone("the connection broke") from None
+            raise self._lost("the connection broke") from None
 
     async def receive(self) -> bytes:
-        """The next received bytes. Raises MigrationError."""
+        """The next bytes of the open connection. Raises LostError."""
+        assert self._stream is not None
         try:
-            with trio.fail_after(self.silence_s):
-                data = await self.stream.receive_some(_RECEIVE)
+            with trio.fail_after(PATIENCE_S):
+                data = await self._stream.receive_some(_RECEIVE)
         except trio.TooSlowError:
-            raise self._gone(f"no answer for {self.silence_s:g} s") from None
+            raise self._lost(f"no answer for {PATIENCE_S:g} s") from None
         except trio.BrokenResourceError:
-            raise self._gone("the connection broke") from None
+            raise self._lost("the connection broke") from None
         if not data:
-            raise self._gone("the server closed the connection")
+            raise self._lost("the server closed the connection")
         return bytes(data)
 
-    def _gone(self, why: str) -> MigrationError:
-        return MigrationError(f"{address_text(self.address)}: {why}")
+    def _lost(self, why: str) -> LostError:
+        error = LostError(f"{self.name}: {why}")
+        self._seed += 1
+        return error
+
+    async def aclose(self) -> None:
+        """Close the connection."""
+        stream, self._stream = self._stream, None
+        if stream is not None:
+            await trio.aclose_forcefully(stream)
+
+    async def greet(self) -> None:
+        """Make the first contact. It is not repeated, since the address may be wrong. Raises
+        MigrationError."""
+        (reply,) = await self.ask(("PING",))
+        if is_error(reply, "NOAUTH", "DENIED"):
+            self._checked("PING", reply)
 
     async def inspect(self) -> None:
-        """Read the server's version and its databases."""
-        self.facts = _facts_in(await self.call("INFO", "everything"))
-        major, minor, *_ = [*self.facts.get("redis_version", "0.0").split("."), "0"]
-        self.version = int(major), int(minor)
-        self.databases = await self._databases()
-        if self.version >= WITH_FUNCTIONS and not self.is_dynomite:
-            (libraries,) = await self.ask(("FUNCTION", "LIST", "LIBRARYNAME", OWN_LIBRARY + "*"))
+        """Read the server's version and its databases. Raises MigrationError."""
+        info = await self.call("INFO")  # without a section, since their names depend on the version
+        self.facts = facts_in(info)
+        version = re.match(r"(\d+)\.(\d+)", self.facts.get("redis_version", ""))
+        if version is None or b"# Keyspace" not in info:
+            raise MigrationError(
+                f"{self.name} does not list its databases in INFO: if it is a Sentinel or a proxy, give the"
+                " address of the server that has the data"
+            )
+        self.version = int(version[1]), int(version[2])
+        if self.is_dynomite:  # INFO covers only the node's own data, DBSIZE the whole cluster
+            sizes = {}
+            for number, refusal in enumerate(await self.refusals_of_databases()):
+                if not refusal.startswith(NO_DATABASE):
+                    sizes[number] = await self.call("DBSIZE", database=number)
+            self.databases = {number: Size(size, 0) for number, size in sizes.items() if size}
+            return
+        self.databases = {int(name[2:]): _size(line) for name, line in self.facts.items() if _is_db(name)}
+        if self.version >= WITH_FUNCTIONS:
+            (libraries,) = await self.read(("FUNCTION", "LIST", "LIBRARYNAME", OWN_LIBRARY + "*"))
             self.is_storage = isinstance(libraries, list) and bool(libraries)
 
-    @property
-    def asks_for_expiry(self) -> str:
-        """The command that returns a key's expiry time, or on older servers its time to live."""
-        return "PEXPIRETIME" if self.version >= _WITH_EXPIRETIME else "PTTL"
+    async def refusals_of_databases(self) -> list[str]:
+        """For each database from 0 on, why it cannot be selected, or "". The last stands for all others."""
+        found = [""]
+        while len(found) == 1 or not found[-1]:
+            numbers = [*range(len(found), len(found) + _DATABASES), self._selected]
+            replies = await self.read(*[("SELECT", number) for number in numbers])
+            found += [str(reply) if is_error(reply) else "" for reply in replies[:-1]]
+        return found
 
-    def entries(self, database: int, keys: Sequence[bytes], replies: list[Any], moment: Any) -> list[Entry]:
-        """Build entries from the replies to DUMP and `asks_for_expiry`, without deleted keys.
+    def requests_for(self, keys: Sequence[bytes]) -> list[Request]:
+        """The requests that read keys. Servers before Redis 7 only return the time to live."""
+        expiry = "PEXPIRETIME" if self.version >= _WITH_EXPIRETIME else "PTTL"
+        return [("TIME",), *[(command, key) for key in keys for command in ("DUMP", expiry)]]
 
-        `moment` is the reply to TIME. Raises MigrationError."""
-        base_ms = 0
-        if self.version < _WITH_EXPIRETIME:
-            base_ms = int(moment[0]) * 1000 + int(moment[1]) // 1000
-        return [
-            Entry(database, key, payload, base_ms + left_ms if left_ms >= 0 else 0)
-            for key, payload, left_ms in zip(keys, replies[::2], replies[1::2], strict=True)
-            if _is_there(key, payload) and left_ms != _GONE
-        ]
+    def items(self, database: int, keys: Sequence[bytes], replies: list[Any]) -> list[Entry | Unreadable]:
+        """Build items from the replies to `requests_for`, without keys that were deleted or have moved."""
+        base_ms = 0 if self.version >= _WITH_EXPIRETIME else time_in(replies[0])
+        found: list[Entry | Unreadable] = []
+        for key, payload, left_ms in zip(keys, replies[1::2], replies[2::2], strict=True):
+            error = next(filter(is_error, (payload, left_ms)), None)
+            if error is not None and not is_error(error, *REDIRECTIONS):
+                found.append(Unreadable(database, key, f"the source refuses to read it: {error}"))
+            elif error is None and payload is not None and left_ms != _GONE:
+                found.append(Entry(database, key, payload, base_ms + left_ms if left_ms >= 0 else 0))
+        return found
 
     @property
     def is_dynomite(self) -> bool:
         """Whether it is a node of trio-dynomite."""
-        return "data_id" in self.facts
-
-    async def _databases(self) -> dict[int, Size]:
-        if not self.is_dynomite:
-            return {int(name[2:]): _size(value) for name, value in self.facts.items() if _is_database(name)}
-        # INFO covers only the node's own data, DBSIZE the whole cluster.
-        found, number = {}, 0
-        while True:
-            selected, size = await self.ask(("SELECT", number), ("DBSIZE",))
-            if isinstance(selected, hiredis.ReplyError) or isinstance(size, hiredis.ReplyError):
-                break
-            if size:
-                found[number] = Size(size, 0)
-            number += 1
-        await self.ask(("SELECT", 0))
-        return found
+        return "partitioner" in self.facts
 
 
-def offset_in(info: bytes) -> int:
-    """The replication offset in a reply to INFO."""
-    return int(_facts_in(info)["master_repl_offset"])
+def is_error(reply: Any, *codes: str) -> bool:
+    """Whether a reply is an error; with `codes`, one whose first word is among them."""
+    return isinstance(reply, hiredis.ReplyError) and (not codes or str(reply).partition(" ")[0] in codes)
 
 
-def _facts_in(info: bytes) -> dict[str, str]:
+def time_in(reply: Any) -> int:
+    """The Unix milliseconds in a reply to TIME. If it was refused, those of this machine."""
+    if isinstance(reply, Exception):
+        return now_ms()
+    return int(reply[0]) * 1000 + int(reply[1]) // 1000
+
+
+def now_ms() -> int:
+    """The current Unix time in milliseconds."""
+    return time.time_ns() // 1_000_000
+
+
+def facts_in(info: bytes) -> dict[str, str]:
+    """The fields in a reply to INFO."""
     return dict(line.split(":", 1) for line in info.decode(errors="replace").splitlines() if ":" in line)
 
 
-def _is_there(key: bytes, payload: Any) -> bool:
-    if isinstance(payload, hiredis.ReplyError):
-        if str(payload).startswith("MOVED "):
-            return False
-        raise MigrationError(f"{key[:100]!r} cannot be read from the source: {payload}")
-    return payload is not None
-
-
-def _is_database(name: str) -> bool:
+def _is_db(name: str) -> bool:
     return name.startswith("db") and name[2:].isdigit()
 
 
@@ -183,26 +284,12 @@ def _size(line: str) -> Size:
     return Size(int(words["keys"]), int(words["keys"]) - int(words["expires"]))
 
 
-@asynccontextmanager
-async def connected(options: Options, address: Address | None = None) -> AsyncIterator[Server]:
-    """Connect to the first server in `options`, or with the same settings to `address`.
-
-    Raises MigrationError."""
-    options = options if address is None else evolve(options, seeds=(address,))
-    server = Server(options.seeds[0], await _open(options))
-    async with server.stream:
-        if options.password:
-            names = [options.username] if options.username else []
-            await server.call("AUTH", *names, options.password)
-        await server.inspect()
-        yield server
-
-
-async def _open(options: Options) -> trio.abc.Stream:
-    host, port = options.seeds[0]
+async def _open(options: Options, address: Address) -> trio.abc.Stream:
+    host, port = address
+    seconds = max(options.connect_timeout, CONNECT_S)
     stream: trio.abc.Stream
     try:
-        with trio.fail_after(options.connect_timeout):
+        with trio.fail_after(seconds):
             if not port:
                 return await trio.open_unix_socket(host)
             stream = await trio.open_tcp_stream(host, port)
@@ -213,13 +300,9 @@ async def _open(options: Options) -> trio.abc.Stream:
                 stream = trio.SSLStream(stream, context, server_hostname=host, https_compatible=True)
                 await stream.do_handshake()
     except trio.TooSlowError:
-        raise MigrationError(
-            f"{address_text(options.seeds[0])} does not answer within {options.connect_timeout:g} s"
-        ) from None
-    except (OSError, trio.BrokenResourceError) as error:
-        raise MigrationError(
-            f"{address_text(options.seeds[0])} cannot be reached: {_reason(error)}"
-        ) from None
+        raise LostError(f"{address_text(address)} does not answer within {seconds:g} s") from None
+    except (OSError, UnicodeError, trio.BrokenResourceError) as error:
+        raise LostError(f"{address_text(address)} cannot be reached: {_reason(error)}") from None
     return stream
 
 

@@ -6,66 +6,83 @@ as a crashed node or a lost reply. Permanent errors are recorded.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Sequence
-from contextlib import asynccontextmanager
-from functools import partial
+from collections.abc import AsyncIterator, Sequence
+from contextlib import aclosing, asynccontextmanager
 from typing import Any
 
 import trio
-from attrs import define, field
+from attrs import define, evolve, field
 
-from trio_dynomite.cli.migration.entries import Entry, Library
-from trio_dynomite.cli.migration.large import Steps, steps_of
+from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library
+from trio_dynomite.cli.migration.large import REPEATED, Steps, steps_of
 from trio_dynomite.cli.migration.nursery import open_nursery
-from trio_dynomite.cli.migration.server import address_text
+from trio_dynomite.cli.migration.server import (
+    CONNECT_S,
+    PATIENCE_S,
+    TEMPORARY_CODES,
+    Request,
+    Server,
+    address_text,
+    is_error,
+    now_ms,
+    time_in,
+)
 from trio_dynomite.client import Dynomite
 from trio_dynomite.client.errors import (
-    TEMPORARY,
     AuthenticationError,
     ClientError,
     ConnectionError,
-    OutcomeUnknown,
+    ResponseError,
     TimeoutError,
 )
 from trio_dynomite.client.options import Options
-from trio_dynomite.errors import MigrationError
+from trio_dynomite.commands.dump.rdb import BAD_FORMAT
+from trio_dynomite.errors import CommandError, MigrationError
+from trio_dynomite.model import Level
 
-_SETTINGS = (
-    "username",
-    "password",
-    "level",
-    "timeout",
-    "connect_timeout",
-    "tls",
-    "tls_ca",
-    "tls_cert",
-    "tls_key",
-    "tls_verify",
-)
+_SETTINGS = ("username", "password", "level", "tls", "tls_ca", "tls_cert", "tls_key", "tls_verify")
 """The client settings that are copied."""
 _AT_ONCE = 4
 _AGAIN_S = (0.05, 0.2, 0.5, 1.0)
 _ANSWER_S = 30.0
 """The timeout for a pipeline, which contains many keys."""
-_PATIENCE_S = 60.0
-"""Seconds without a successful write after which the import fails."""
-_TEMPORARY = TEMPORARY | {"UNKNOWN", "NOREPLICAS", "TIMEOUT", "OVERLOADED", "BUSY"}
 _FULL = ("OOM", "MISCONF")
-_REFUSED_MAX = 1000
-Refused = tuple[int, bytes, str]
-"""A refused key: database, key, and reason."""
+_STARTS = 3
+"""How often a large collection is written from its start."""
+_SCANNED = 1000
+_UNKNOWN_TYPE = f"the cluster does not have its type: an array, or newer than those of {NEWEST}"
+
+
+@define
+class _Patience:
+    """Paces the attempts of a write, and gives up when they make no progress."""
+
+    name: str
+    since: float = field(factory=trio.current_time)
+    attempts: int = 0
+
+    async def wait(self, why: Exception) -> None:
+        if trio.current_time() - self.since > PATIENCE_S:
+            raise MigrationError(f"{self.name} has not served requests for {PATIENCE_S:g} s: {why}")
+        await trio.sleep(_AGAIN_S[min(self.attempts, len(_AGAIN_S) - 1)])
+        self.attempts += 1
 
 
 @define(eq=False)
 class Target:
-    """Writes to the databases of a cluster."""
+    """Writes to the databases of a cluster. Its methods raise MigrationError if the cluster stays down."""
 
     options: Options
     _nursery: trio.Nursery
     written: int = 0
     written_bytes: int = 0
-    refused: list[Refused] = field(factory=list)
-    refused_count: int = 0
+    refused: dict[tuple[int, bytes], str] = field(factory=dict)
+    """What the cluster lacks, by database and key, with the reason."""
+    used: list[int] = field(factory=list)
+    """The databases that had keys at the start."""
+    _unusable: list[str] = field(factory=list)
+    """See `Server.refusals_of_databases`."""
+    _ahead_ms: int = 0
     _clients: dict[int, Dynomite[bytes]] = field(factory=dict)
     _opening: trio.Lock = field(factory=trio.Lock)
     _room: trio.Semaphore = field(factory=lambda: trio.Semaphore(_AT_ONCE))
@@ -77,32 +94,103 @@ class Target:
         """The first address of the cluster."""
         return address_text(self.options.seeds[0])
 
-    async def client(self, database: int = 0) -> Dynomite[bytes]:
-        """The client for a database. Raises MigrationError."""
+    @property
+    def now_ms(self) -> int:
+        """The cluster's time, by which its keys expire."""
+        return now_ms() + self._ahead_ms
+
+    @property
+    def databases(self) -> list[int]:
+        """The databases that can be used."""
+        return [number for number, why in enumerate(self._unusable) if not why]
+
+    async def inspect(self) -> None:
+        """Learn the cluster's time and databases, and choose the consistency level."""
+        async with aclosing(Server(self.options)) as server:
+            await server.greet()
+            # At DC_ONE, a node that crashes loses writes that it has acknowledged.
+            level = self.options.level or Level.DC_QUORUM.name
+            moment, answer = await server.read(("TIME",), ("DYNO_CONFIG:CONN_CONSISTENCY", level))
+            self._ahead_ms = time_in(moment) - now_ms()
+            if not is_error(answer):
+                self.options = evolve(self.options, level=level)
+            self._unusable = await server.refusals_of_databases()
+            for number in self.databases:
+                if await server.read(("DBSIZE",), database=number) != [0]:
+                    self.used.append(number)
+
+    async def attempt(self, database: int, requests: Sequence[Request]) -> list[Any]:
+        """Send requests once. Returns a reply or a ClientError for each."""
+        if why := self._unusable[min(database, len(self._unusable) - 1)]:
+            return [ResponseError(why)] * len(requests)
+        try:
+            queue = (await self._client(database)).pipeline()
+            for words in requests:
+                queue.execute_command(*words)
+            replies: list[Any] = await queue.execute(raise_on_error=False)
+        except AuthenticationError as error:
+            raise MigrationError(f"{self.name}: {error}") from None
+        except ClientError as error:
+            return [error] * len(requests)
+        return replies
+
+    async def execute(self, database: int, requests: Sequence[Request]) -> list[Any]:
+        """Like `attempt`, for idempotent requests in any order: they are repeated after temporary errors."""
+        replies: list[Any] = [None] * len(requests)
+        left, most, patience = list(range(len(requests))), len(requests), _Patience(self.name)
+        while left:
+            now, left = left[:most], left[most:]
+            for at, reply in zip(
+                now, await self.attempt(database, [requests[at] for at in now]), strict=True
+            ):
+                replies[at] = reply
+            again = [at for at in now if _is_temporary(replies[at])]
+            left += again
+            if len(again) < len(now):
+                patience = _Patience(self.name)
+            else:
+                most = max(1, most // 2)  # a slow node may finish fewer in time
+            if again:
+                await patience.wait(replies[again[0]])
+        return replies
+
+    async def _client(self, database: int) -> Dynomite[bytes]:
         async with self._opening:
             if database not in self._clients:
-                self._clients[database] = await self._nursery.start(self._serve, database)
+                opened: Dynomite[bytes] | ClientError = await self._nursery.start(self._serve, database)
+                if isinstance(opened, ClientError):
+                    raise opened
+                self._clients[database] = opened
         return self._clients[database]
 
-    async def _serve(
-        self, database: int, *, task_status: trio.TaskStatus[Dynomite[bytes]] = trio.TASK_STATUS_IGNORED
-    ) -> None:
+    async def _serve(self, database: int, *, task_status: trio.TaskStatus[Any]) -> None:
         settings = {name: getattr(self.options, name) for name in _SETTINGS}
+        settings["timeout"] = max(self.options.timeout, _ANSWER_S)
+        # The defaults are for applications, which prefer an error to a slow node.
+        settings["connect_timeout"] = settings["silence"] = max(self.options.connect_timeout, CONNECT_S)
         nodes = ",".join([address_text(address) for address in self.options.seeds])
         try:
             async with Dynomite(nodes, db=database, **settings) as client:
-                task_status.started(client.at(timeout=_ANSWER_S))
+                task_status.started(client)
                 await trio.sleep_forever()
         except ClientError as error:
-            raise MigrationError(f"{self.name}: database {database} cannot be used: {error}") from None
+            task_status.started(error)
 
-    async def size(self, database: int) -> int:
-        """The number of keys in a database. Raises MigrationError."""
-        client = await self.client(database)
-        try:
-            return int(await client.execute_command("DBSIZE"))
-        except ClientError as error:
-            raise MigrationError(f"{self.name}: cannot count the keys: {error}") from None
+    async def size(self, database: int) -> int | None:
+        """The number of keys in a database; None if the cluster refuses to count them."""
+        (size,) = await self.execute(database, [("DBSIZE",)])
+        return None if isinstance(size, ClientError) else int(size)
+
+    async def keys(self, database: int) -> AsyncIterator[list[bytes]]:
+        """The keys of a database, in pieces; none if the cluster refuses to list them."""
+        cursor = 0
+        while True:
+            (page,) = await self.execute(database, [("SCAN", cursor, "COUNT", _SCANNED)])
+            if isinstance(page, ClientError):
+                return
+            yield page[1]
+            if not (cursor := int(page[0])):
+                return
 
     async def begin(self, nursery: trio.Nursery, entries: Sequence[Entry]) -> None:
         """Start to write keys of one database, once fewer than `_AT_ONCE` writes are in flight.
@@ -124,117 +212,72 @@ class Target:
             self._ends.unpark_all()
 
     async def put(self, entries: Sequence[Entry]) -> None:
-        """Write keys of one database, and replace existing ones. Raises MigrationError."""
-        client = await self.client(entries[0].database)
-        large = [(entry, steps) for entry in entries if (steps := steps_of(entry)) is not None]
-        if large:
-            apart = {entry.key for entry, _ in large}
-            entries = [entry for entry in entries if entry.key not in apart]
-        for entry, steps in large:
-            await self._retry(partial(self._make, client, entry, steps))
-        if entries:
-            left = list(entries)
-            await self._retry(partial(self._try, client, left))
-
-    async def _retry(self, act: Callable[[], Awaitable[tuple[int, str]]]) -> None:
-        """Repeat `act` until it returns 0 keys left. Raises MigrationError when it makes no progress."""
-        before, since, attempt = 0, trio.current_time(), 0
-        while True:
-            left, why = await act()
-            if not left:
-                return
-            if left < before:
-                since, attempt = trio.current_time(), 0
-            before = left
-            if trio.current_time() - since > _PATIENCE_S:
-                raise MigrationError(f"{self.name} accepted no writes for {_PATIENCE_S:g} s: {why}")
-            await trio.sleep(_AGAIN_S[min(attempt, len(_AGAIN_S) - 1)])
-            attempt += 1
-
-    async def _make(self, client: Dynomite[bytes], entry: Entry, steps: Steps) -> tuple[int, str]:
-        """Write a large collection from the start. Returns 1 and the reason if it must be repeated."""
-        replies: list[Any] = []
-        for batch in steps.batches:
-            queue = client.pipeline()
-            for words in batch:
-                queue.execute_command(*words)
+        """Write keys of one database, and replace existing ones."""
+        small = []
+        for entry in {entry.key: entry for entry in entries}.values():
             try:
-                replies = await queue.execute(raise_on_error=False)
-            except (ConnectionError, TimeoutError) as error:
-                return 1, str(error)
-            wrong = next((reply for reply in replies if isinstance(reply, ClientError)), None)
-            if wrong is not None and is_temporary(wrong):
-                return 1, str(wrong)
-            if wrong is not None:
-                self.refuse(entry, str(wrong))
-                return 0, ""
-        if steps.size not in (None, replies[-1]):
-            return 1, f"{entry.key[:100]!r} has {replies[-1]} elements instead of {steps.size}"
-        self._wrote(entry)
-        return 0, ""
+                steps = steps_of(entry)
+            except CommandError:
+                self.refuse(entry.database, entry.key, _UNKNOWN_TYPE)
+                continue
+            if steps is None:
+                small.append(entry)
+            else:
+                self._note(entry, await self._make(entry, steps))
+        if small:
+            requests = [
+                ("RESTORE", one.key, one.expires_ms, one.payload, "REPLACE", "ABSTTL") for one in small
+            ]
+            for entry, reply in zip(small, await self.execute(small[0].database, requests), strict=True):
+                self._note(entry, str(reply) if isinstance(reply, ClientError) else "")
 
-    def _wrote(self, entry: Entry) -> None:
+    async def _make(self, entry: Entry, steps: Steps) -> str:
+        """Write a large collection. Returns why that failed, or ""."""
+        for _ in range(_STARTS):
+            for batch in steps.batches:
+                patience, replies = _Patience(self.name), await self.attempt(entry.database, batch)
+                while failures := list(filter(_is_temporary, replies)):
+                    await patience.wait(failures[0])
+                    replies = await self.attempt(entry.database, batch)
+                errors = [str(reply) for reply in replies if isinstance(reply, ClientError)]
+                if why := next((error for error in errors if not error.startswith(REPEATED)), ""):
+                    return why
+            if steps.size in (None, replies[0]):
+                return ""
+        return f"it has {replies[0]} elements in the cluster instead of {steps.size}"
+
+    def _note(self, entry: Entry, refusal: str) -> None:
+        if refusal:
+            self.refuse(entry.database, entry.key, _UNKNOWN_TYPE if refusal == BAD_FORMAT else refusal)
+            return
         self.written += 1
         self.written_bytes += len(entry.payload)
+        self.refused.pop((entry.database, entry.key), None)
 
-    async def _try(self, client: Dynomite[bytes], entries: list[Entry]) -> tuple[int, str]:
-        """Write `entries`, and keep in it those to repeat. Returns their number and the reason."""
-        queue = client.pipeline()
-        for entry in entries:
-            queue.execute_command(
-                *("RESTORE", entry.key, entry.expires_ms, entry.payload, "REPLACE", "ABSTTL")
-            )
-        try:
-            replies: list[Any] = await queue.execute(raise_on_error=False)
-        except AuthenticationError as error:
-            raise MigrationError(f"{self.name}: {error}") from None
-        except (ConnectionError, TimeoutError) as error:
-            return len(entries), str(error)
-        again, why = [], ""
-        for entry, reply in zip(entries, replies, strict=True):
-            if not isinstance(reply, ClientError):
-                self._wrote(entry)
-            elif is_temporary(reply):
-                again.append(entry)
-                why = str(reply)
+    async def load(self, library: Library) -> bool:
+        """Load a function library into the cluster. Returns whether it was accepted."""
+        (reply,) = await self.execute(0, [("FUNCTION", "LOAD", "REPLACE", library.code)])
+        line = library.code.partition(b"\n")[0]
+        self.refused.pop((0, line), None)
+        if isinstance(reply, ClientError):
+            self.refuse(0, line, str(reply))
+        return not isinstance(reply, ClientError)
+
+    async def delete(self, database: int, keys: Sequence[bytes]) -> None:
+        """Delete keys that the source does not have."""
+        for key, reply in zip(
+            keys, await self.execute(database, [("DEL", key) for key in keys]), strict=True
+        ):
+            if isinstance(reply, ClientError):
+                self.refuse(database, key, f"not deleted: {reply}")
             else:
-                self.refuse(entry, str(reply))
-        entries[:] = again
-        return len(again), why
+                self.refused.pop((database, key), None)
 
-    async def load(self, library: Library) -> None:
-        """Load a function library into the cluster."""
-        client = await self.client()
-        try:
-            await client.execute_command("FUNCTION", "LOAD", "REPLACE", library.code)
-        except ClientError as error:
-            self.refuse(Entry(0, library.code.splitlines()[0], b""), str(error))
-
-    async def delete(self, database: int, keys: Collection[bytes]) -> None:
-        """Delete keys that the source does not have. Raises MigrationError."""
-        client, left, since = await self.client(database), list(keys), trio.current_time()
-        while left:
-            queue = client.pipeline()
-            for key in left:
-                queue.execute_command("DEL", key)
-            try:
-                replies: list[Any] = await queue.execute(raise_on_error=False)
-            except ClientError as error:
-                replies = [error] * len(left)
-            again = [key for key, reply in zip(left, replies, strict=True) if isinstance(reply, ClientError)]
-            if again:
-                if trio.current_time() - since > _PATIENCE_S:
-                    raise MigrationError(f"{self.name}: cannot delete keys")
-                await trio.sleep(_AGAIN_S[-1])
-            left = again
-
-    def refuse(self, entry: Entry, why: str) -> None:
-        """Record a refused key. Raises MigrationError if the cluster is full."""
+    def refuse(self, database: int, key: bytes, why: str) -> None:
+        """Record a key that was not copied. Raises MigrationError if the cluster is full."""
         if why.startswith(_FULL):
             raise MigrationError(f"{self.name} is full: {why}")
-        self.refused_count += 1
-        if len(self.refused) < _REFUSED_MAX:
-            self.refused.append((entry.database, entry.key, why))
+        self.refused[database, key] = why
 
 
 @asynccontextmanager
@@ -245,10 +288,7 @@ async def opened(options: Options) -> AsyncIterator[Target]:
         nursery.cancel_scope.cancel()
 
 
-def is_temporary(error: ClientError) -> bool:
-    """Whether the error is temporary."""
-    if isinstance(error, OutcomeUnknown | TimeoutError):
-        return True
-    if isinstance(error, ConnectionError):
-        return not isinstance(error, AuthenticationError)
-    return str(error).partition(" ")[0] in _TEMPORARY
+def _is_temporary(reply: Any) -> bool:
+    if isinstance(reply, ConnectionError | TimeoutError):
+        return not isinstance(reply, AuthenticationError)
+    return isinstance(reply, ClientError) and str(reply).partition(" ")[0] in TEMPORARY_CODES

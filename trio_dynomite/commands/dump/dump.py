@@ -2,8 +2,8 @@
 
 A payload is a type code, the value as in an RDB file, the RDB version (two bytes) and a CRC-64 of all before
 it (eight bytes), both little-endian. We write the oldest version that knows what we write, so that every
-server since Redis 7, and of most types since 2.6, takes what we dump; and read everything up to Valkey 9.1,
-Redis 7.4 among it. A value is decoded whole before the keyspace is touched.
+server since Redis 7, and of most types since 2.6, takes what we dump; and read everything up to Valkey 9.1
+and Redis 8.8. A value is decoded whole before the keyspace is touched.
 """
 
 import struct

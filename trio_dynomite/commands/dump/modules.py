@@ -32,6 +32,11 @@ def module_type(body: bytes) -> str | None:
 def skip_module(reader: Reader) -> None:
     """Skip a module's value, from its id to its end. Raises CommandError if it is damaged."""
     reader.length()
+    skip_module_values(reader)
+
+
+def skip_module_values(reader: Reader) -> None:
+    """Skip what a module has written, up to the end code. Raises CommandError if it is damaged."""
     while (code := reader.length()) != _END:
         require(code <= _STRING)
         if code in (_SIGNED, _UNSIGNED):

@@ -7,6 +7,7 @@ allocation.
 """
 
 import struct
+from enum import IntEnum
 from mmap import mmap
 
 from attrs import define
@@ -21,6 +22,25 @@ _INTEGERS = (struct.Struct("<b"), struct.Struct("<h"), struct.Struct("<i"))
 _INT_TEXT_MAX = 11
 _LZF = 3
 _LONG_LENGTHS = {0x80: 4, 0x81: 8}
+
+
+class Code(IntEnum):
+    """The codes between keys (`rdb.h`)."""
+
+    SLOT_IMPORT = KEY_METADATA = 243
+    """The first in Valkey, the second in Redis."""
+    SLOT_INFO = 244
+    FUNCTION = 245
+    OLD_FUNCTION = 246
+    MODULE_AUX = 247
+    IDLE = 248
+    FREQUENCY = 249
+    AUX = 250
+    SIZES = 251
+    EXPIRES_MS = 252
+    EXPIRES_S = 253
+    DATABASE = 254
+    END = 255
 
 
 def require(condition: object) -> None:

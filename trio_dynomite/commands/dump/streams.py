@@ -4,6 +4,9 @@ A node has an id, to which the ids of its entries are relative, and a listpack. 
 the first entry, and entries with the same fields omit them. Redis 7 added counters to streams and groups, and
 7.2 the last delivery time to consumers. Payloads are written for Redis 7. So after RESTORE, a consumer's last
 delivery time is its last request time.
+
+Redis 8.6 added the ids of idempotent producers, which are skipped: nodes have no `XADD IDMP`. Redis 8.8 added
+pending entries without a consumer (`XNACK`). Here they belong to `NOBODY`, until a consumer claims them.
 """
 
 import enum
@@ -17,11 +20,13 @@ from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.streams.counters import position
 from trio_dynomite.data.entry_id import PART_MAX, SEQUENCE_BITS, encode
 from trio_dynomite.data.stream import StreamBody
-from trio_dynomite.data.stream_groups import Group
+from trio_dynomite.data.stream_groups import Consumer, Group
 from trio_dynomite.errors import CommandError
 
 STREAM = 19
 """The written type code: `StreamForm.REDIS_7`."""
+NOBODY = b""
+"""The consumer of entries that were released. XPENDING of Redis shows the same name for them."""
 
 _DELETED = 1
 _SAME_FIELDS = 2
@@ -39,6 +44,8 @@ class StreamForm(enum.IntEnum):
     REDIS_5 = 15
     REDIS_7 = 19
     REDIS_7_2 = 21
+    REDIS_8_6 = 26
+    REDIS_8_8 = 27
 
 
 def read_stream(reader: Reader, form: StreamForm) -> StreamBody:
@@ -58,6 +65,8 @@ def read_stream(reader: Reader, form: StreamForm) -> StreamBody:
         name = reader.string()
         require(name not in body.groups)
         body.groups[name] = _read_group(reader, form, body)
+    if form >= StreamForm.REDIS_8_6:
+        _skip_producers(reader)
     return body
 
 
@@ -154,6 +163,8 @@ def _read_group(reader: Reader, form: StreamForm, body: StreamBody) -> Group:
         deliveries[entry_id] = reader.number(8, signed=True), reader.length()
     for _ in range(reader.length()):
         _read_consumer(reader, form, group, deliveries)
+    if form >= StreamForm.REDIS_8_8 and (released := reader.length()):
+        _read_pending(reader, released, group, group.see(NOBODY, 0, None), deliveries)
     require(not deliveries)
     return group
 
@@ -168,11 +179,30 @@ def _read_consumer(
     if form >= StreamForm.REDIS_7_2:
         active_ms = reader.number(8, signed=True)
     consumer = group.see(name, seen_ms, None if active_ms == _NEVER else active_ms)
-    for _ in range(reader.length()):
+    _read_pending(reader, reader.length(), group, consumer, deliveries)
+
+
+def _read_pending(
+    reader: Reader, size: int, group: Group, consumer: Consumer, deliveries: dict[int, tuple[int, int]]
+) -> None:
+    for _ in range(size):
         entry_id = int.from_bytes(reader.take(_ID_BYTES), "big")
         require(entry_id in deliveries)
         time_ms, count = deliveries.pop(entry_id)
         group.assign(consumer, [entry_id], time_ms, [count])
+
+
+def _skip_producers(reader: Reader) -> None:
+    """Skip two settings, the recent ids of each producer, and two statistics."""
+    reader.length()
+    reader.length()
+    for _ in range(reader.length()):
+        reader.string()
+        for _ in range(reader.length()):
+            reader.string()
+            _id(reader)
+    reader.length()
+    reader.length()
 
 
 # ---- writing ----------------------------------------------------------------------------------------

@@ -1,7 +1,8 @@
 """Read and write the values of each type code, as plain Python values; `streams.py` has the streams.
 
-All codes from Redis 2.6 to 7.4 and Valkey 9 can be read. The simplest one of each type is written, a count
-and the elements, because it is also the oldest. Only a hash whose fields expire needs Valkey 9's own.
+All codes from Redis 2.6 to 8.8 and Valkey 9 can be read, except for arrays. The simplest one of each type is
+written, a count and the elements, because it is also the oldest. Only a hash whose fields expire needs Valkey
+9's own.
 """
 
 import struct
@@ -27,6 +28,9 @@ Timed: TypeAlias = tuple[bytes, bytes, int]
 STRING, LIST, SET, HASH, ZSET_2, HASH_2 = 0, 1, 2, 4, 5, 22
 VERSIONS: Mapping[int, int] = {STRING: 6, LIST: 6, SET: 6, HASH: 6, ZSET_2: 8, STREAM: 10, HASH_2: 80}
 """The RDB version that introduced each written code. Readers of that version can read the payload."""
+
+WITH_FIELD_EXPIRY = frozenset([HASH_2, 24, 25])
+"""The codes of hashes whose fields may expire."""
 
 _DOUBLE = struct.Struct("<d")
 _WORDS = {253: b"nan", 254: b"inf", 255: b"-inf"}
@@ -228,5 +232,7 @@ _LOADERS: Mapping[int, tuple[str, Callable[[Reader], Any]]] = MappingProxyType(
         HASH_2: ("hash", _hash_2),
         24: ("hash", _hash_metadata),
         25: ("hash", _hash_listpack_ex),
+        26: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_8_6)),
+        27: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_8_8)),
     }
 )

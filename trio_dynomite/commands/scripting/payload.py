@@ -7,17 +7,15 @@ written RDB version is that of Redis 7.0, the oldest one with functions.
 from collections.abc import Iterable
 
 from trio_dynomite.commands.dump.dump import sealed, unsealed
-from trio_dynomite.commands.dump.rdb import Reader, string_bytes
+from trio_dynomite.commands.dump.rdb import Code, Reader, string_bytes
 from trio_dynomite.errors import CommandError
 
-_FUNCTION = 245
-_FUNCTION_BEFORE_RELEASE = 246
 _VERSION = 10
 
 
 def encode(codes: Iterable[bytes]) -> bytes:
     """Encode libraries with these sources."""
-    return sealed(b"".join([bytes([_FUNCTION]) + string_bytes(code) for code in codes]), _VERSION)
+    return sealed(b"".join([bytes([Code.FUNCTION]) + string_bytes(code) for code in codes]), _VERSION)
 
 
 def decode(payload: bytes) -> list[bytes]:
@@ -27,9 +25,9 @@ def decode(payload: bytes) -> list[bytes]:
     codes = []
     while reader.at < len(body):
         kind = reader.number(1)
-        if kind == _FUNCTION_BEFORE_RELEASE:
+        if kind == Code.OLD_FUNCTION:
             raise CommandError("ERR Pre-GA function format not supported")
-        if kind != _FUNCTION:
+        if kind != Code.FUNCTION:
             raise CommandError("ERR given type is not a function")
         try:
             codes.append(reader.string())

@@ -1,0 +1,129 @@
+"""Real servers with random work, and their contents, for the tests of `import` and `export`."""
+
+import os
+import subprocess
+import sys
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import redis
+
+from tests.servers import binary_of, listens
+from trio_dynomite.commands.dump.dump import decode
+from trio_dynomite.testing.local import HOST, wait_until
+
+Contents = dict[tuple[int, bytes], tuple[Any, int]]
+"""(database, key) → the value and its expiry time."""
+PROGRAM = [sys.executable, "-m", "trio_dynomite"]
+HOUR_MS = 3_600_000
+SOON_MS = 2500
+"""The longest of the short times to live."""
+
+
+def plain(port: int, database: int = 0) -> Any:
+    """A client that leaves replies as they are."""
+    client = redis.Redis(HOST, port, database, protocol=2)
+    client.response_callbacks.clear()
+    return client
+
+
+@contextmanager
+def serving(kind: str, folder: Path, port: int, *options: str) -> Iterator[Any]:
+    """A client of a real server. `kind` can also be the path of a program."""
+    folder.mkdir(exist_ok=True)
+    words = ["--port", str(port), "--bind", HOST, "--save", "", "--repl-diskless-sync-delay", "0", *options]
+    program = kind if os.sep in kind else binary_of(kind)
+    with subprocess.Popen([program, *words], cwd=folder, stdout=subprocess.DEVNULL) as server:
+        try:
+            wait_until(lambda: listens(port) or server.poll() is not None, "the server listens")
+            with plain(port) as client:
+                wait_until(lambda: b"loading:0" in client.execute_command("INFO"), "the server has its data")
+                yield client
+        finally:
+            server.kill()
+
+
+def contents(port: int, databases: int) -> Contents:
+    """Everything that a server or a cluster has, independent of its encoding."""
+    found = {}
+    for database in range(databases):
+        with plain(port, database) as client:
+            for key in client.execute_command("KEYS", "*"):
+                if (payload := client.dump(key)) is not None:
+                    found[database, key] = value_of(payload), _expiry(client, key)
+    return found
+
+
+def _expiry(client: Any, key: bytes) -> int:
+    with suppress(redis.ResponseError):  # before Redis 7
+        return max(0, int(client.execute_command("PEXPIRETIME", key)))
+    (seconds, micros), left_ms = client.execute_command("TIME"), client.execute_command("PTTL", key)
+    return 0 if left_ms < 0 else int(int(seconds) * 1000 + int(micros) // 1000 + left_ms)
+
+
+def value_of(payload: bytes) -> Any:
+    """The value in a payload, without the times that replicas of Redis do not share either."""
+    kind, value = decode(payload)
+    if kind == "stream":
+        groups = {name: (group.last_id, dict(group.pending)) for name, group in value.groups.items()}
+        return kind, dict(value.entries), value.last_id, groups
+    return kind, value if kind in ("string", "list") else sorted(value)
+
+
+def differences(one: Contents, other: Contents, tolerance_ms: int = 0) -> dict[Any, Any]:
+    """The keys that differ, with both sides."""
+    pairs = {key: (one.get(key, (None, 0)), other.get(key, (None, 0))) for key in {*one, *other}}
+    return {key: (a, b) for key, (a, b) in pairs.items() if a[0] != b[0] or abs(a[1] - b[1]) > tolerance_ms}
+
+
+def command(rng: Random, *, has_databases: bool) -> list[Any]:
+    """A random write. Some are refused, by all servers or by older ones."""
+    tag = rng.choice("abcd")
+
+    def key(kind: str = "") -> str:
+        kind = kind or rng.choice(["text", "number", "list", "set", "zset", "hash", "stream"])
+        return f"{{{rng.choice([tag, tag, 'e']) if has_databases else tag}}}{kind}:{rng.randrange(3)}"
+
+    ttl, item = rng.choice([rng.randrange(1, SOON_MS), HOUR_MS]), rng.randrange(8)
+    commands: list[list[Any]] = [
+        ["SET", key("text"), rng.random(), *rng.choice([[], ["PX", ttl], ["KEEPTTL"], ["XX"], ["NX"]])],
+        ["PSETEX", key("text"), ttl, item],
+        ["GETEX", key("text"), "PX", ttl],
+        ["APPEND", key("text"), item],
+        ["MSET", key("text"), 1, key("text"), 2],
+        ["INCR", key("number")],
+        ["INCRBYFLOAT", key("number"), 1],
+        ["RPUSH", key("list"), item, item + 1],
+        ["RPOPLPUSH", key("list"), key("list")],
+        ["SORT", key("list"), "BY", f"{{{tag}}}number:*", "STORE", key("list")],
+        ["SADD", key("set"), item, item + 1],
+        ["SPOP", key("set")],
+        ["SUNIONSTORE", key("set"), key("set"), key("set")],
+        ["ZINCRBY", key("zset"), 0.5, item],
+        ["HINCRBY", key("hash"), item, 1],
+        ["HPEXPIRE", key("hash"), ttl, "FIELDS", 1, item],
+        ["HPERSIST", key("hash"), "FIELDS", 1, item],
+        ["XADD", key("stream"), "MAXLEN", "~", 5, "LIMIT", 100, "*", "f", item],
+        ["XADD", key("stream"), "IDMP", "producer", rng.random(), "*", "f", item],
+        ["XGROUP", "CREATE", key("stream"), "group", 0],
+        ["XREADGROUP", "GROUP", "group", item, "COUNT", 2, "STREAMS", key("stream"), ">"],
+        *[["PEXPIRE", key(), ttl] for _ in range(4)],
+        ["PERSIST", key()],
+        ["DEL", key(), key()],
+        ["RENAME", key("zset"), key("zset")],
+        [
+            "EVAL",
+            "redis.call('incr', KEYS[1]) redis.call('pexpire', KEYS[1], ARGV[1])",
+            1,
+            key("number"),
+            ttl,
+        ],
+    ]
+    if has_databases:
+        commands += [["MOVE", key(), rng.randrange(2)], ["COPY", key("set"), key("set"), "DB", 1, "REPLACE"]]
+        if rng.random() < 0.004:
+            return rng.choice([["SWAPDB", 0, 1], ["FLUSHDB"]])  # type: ignore[arg-type]
+    return rng.choice(commands)

@@ -1,0 +1,160 @@
+"""`import --follow` ends with the source's data, after random work during which it lags and is disconnected.
+
+For a longer search, FOLLOW_SEEDS gives the number of runs, and FOLLOW_SERVERS the servers, separated by
+spaces: kinds of `tests/servers.py`, or paths of programs.
+"""
+
+import json
+import os
+import signal
+import subprocess
+import time
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager, suppress
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import pytest
+import redis
+from redis.exceptions import AskError, MovedError
+
+from tests.integration.moving import PROGRAM, SOON_MS, command, contents, differences, plain, serving
+from tests.servers import REDIS, VALKEY, HoldPorts
+from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
+
+pytestmark = pytest.mark.integration
+
+SEEDS = range(int(os.environ.get("FOLLOW_SEEDS", "1")))
+SERVERS = os.environ.get("FOLLOW_SERVERS", "").split()
+BACKLOG = ("--repl-backlog-size", "16mb")
+
+
+@contextmanager
+def following(port: int, cluster: LocalCluster) -> Iterator[subprocess.Popen[str]]:
+    words = ["import", "--follow", "--json", f"{HOST}:{port}", f"{HOST}:{cluster['node1'].port}"]
+    with subprocess.Popen([*PROGRAM, *words], stdout=subprocess.PIPE, text=True) as running:
+        try:
+            yield running
+        finally:
+            running.kill()
+
+
+def outcome_of(running: subprocess.Popen[str]) -> Any:
+    assert running.stdout is not None
+    return json.loads(running.stdout.readline())
+
+
+def stop(running: subprocess.Popen[str]) -> tuple[int, Any]:
+    running.send_signal(signal.SIGINT)
+    return running.wait(), outcome_of(running)
+
+
+def disturb(
+    rng: Random, running: subprocess.Popen[str], servers: list[Any], work: Callable[[], None]
+) -> None:
+    """Work during the snapshot, while the import stands still for longer than keys live, and afterwards."""
+    work()
+    assert outcome_of(running)["is_complete"]
+    work()
+    running.send_signal(signal.SIGSTOP)
+    for _ in range(5):
+        work()
+        time.sleep(SOON_MS / 5000)
+    rng.choice(servers).execute_command("CLIENT", "KILL", "TYPE", "replica")
+    running.send_signal(signal.SIGCONT)
+    work()
+    time.sleep(SOON_MS / 1000)  # so that nothing expires during the comparison
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("kind", SERVERS or [VALKEY])
+def test_a_server_is_followed(
+    kind: str, seed: int, cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    rng, (port,) = Random(seed), hold_ports(1)
+    cluster["node1"].command("FLUSHALL")
+    with serving(kind, tmp_path, port, *BACKLOG) as first, plain(port, 1) as second:
+
+        def work() -> None:
+            for _ in range(250):
+                with suppress(redis.ResponseError):
+                    rng.choice([first, first, second]).execute_command(*command(rng, has_databases=True))
+
+        work()
+        with following(port, cluster) as killed:  # it leaves keys that the source then deletes
+            outcome_of(killed)
+        former = contents(cluster["node1"].port, 2)
+        work()
+        with following(port, cluster) as running:
+            disturb(rng, running, [first], work)
+            assert stop(running)[0] == 0
+        there, here = contents(port, 2), contents(cluster["node1"].port, 2)
+        # Before Redis 7, replicas get times to live instead of expiry times.
+        tolerance_ms = 0 if first.execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
+    here = {key: value for key, value in here.items() if key in there or value != former.get(key)}
+    assert len(there) > 10
+    assert differences(there, here, tolerance_ms) == {}
+
+
+def send(servers: list[Any], words: list[Any]) -> None:
+    """Run a command on the server that has its keys."""
+    for server, other in (servers, servers[::-1]):
+        (reply,) = server.pipeline(False).execute_command(*words).execute(False)
+        if isinstance(reply, AskError) and not isinstance(reply, MovedError):
+            other.pipeline(False).execute_command("ASKING").execute_command(*words).execute(False)
+        if not isinstance(reply, MovedError):
+            return
+
+
+def move_slot(slot: int, old: Any, new: Any, work: Callable[[], None]) -> None:
+    """The steps of `redis-cli --cluster reshard`, with work in between."""
+    old_id, new_id = (each.execute_command("CLUSTER", "MYID") for each in (old, new))
+    new.execute_command("CLUSTER", "SETSLOT", slot, "IMPORTING", old_id)
+    old.execute_command("CLUSTER", "SETSLOT", slot, "MIGRATING", new_id)
+    while keys := old.execute_command("CLUSTER", "GETKEYSINSLOT", slot, 5):
+        old.execute_command(
+            "MIGRATE", HOST, new.get_connection_kwargs()["port"], "", 0, 60_000, "KEYS", *keys
+        )
+        work()
+    for each in (new, old):
+        each.execute_command("CLUSTER", "SETSLOT", slot, "NODE", new_id)
+
+
+@pytest.mark.parametrize("seed", SEEDS)
+@pytest.mark.parametrize("kind", SERVERS or [REDIS])
+def test_a_redis_cluster_is_followed_while_it_is_resharded(
+    kind: str, seed: int, cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    rng, ports = Random(seed), hold_ports(2)
+    cluster["node1"].command("FLUSHALL")
+    with ExitStack() as stack:
+        options = ("--cluster-enabled", "yes", "--cluster-allow-replica-migration", "no", *BACKLOG)
+        servers = [stack.enter_context(serving(kind, tmp_path / str(port), port, *options)) for port in ports]
+        for number, server in enumerate(servers):
+            server.execute_command("CLUSTER", "ADDSLOTS", *range(number * 8192, (number + 1) * 8192))
+            server.execute_command("CLUSTER", "SET-CONFIG-EPOCH", number + 1)
+        servers[0].execute_command("CLUSTER", "MEET", HOST, ports[1])
+        wait_until(
+            lambda: all(b"state:ok" in one.execute_command("CLUSTER", "INFO") for one in servers), "ok"
+        )
+        owners = {slot: slot // 8192 for slot in (15495, 3300, 7365)}  # of the tags a, b and c
+
+        def write(count: int = 10) -> None:
+            for _ in range(count):
+                send(servers, command(rng, has_databases=False))
+
+        def work() -> None:
+            write(100)
+            slot = rng.choice(list(owners))
+            move_slot(slot, servers[owners[slot]], servers[1 - owners[slot]], write)
+            owners[slot] = 1 - owners[slot]
+
+        work()
+        with following(ports[0], cluster) as running:
+            disturb(rng, running, servers, work)
+            assert stop(running)[0] == 0
+        there = contents(ports[0], 1) | contents(ports[1], 1)
+        tolerance_ms = 0 if servers[0].execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
+    assert len(there) > 10
+    assert differences(there, contents(cluster["node1"].port, 1), tolerance_ms) == {}
