@@ -234,7 +234,8 @@ class Server:
 
     def is_shard_of(self, route: Route) -> bool:
         """Whether cluster clients take this node for the primary of `route`."""
-        return next(iter(alive(replicas_of(route, self.engine), self.engine)), None) is self.engine.node
+        roster = self.engine.roster
+        return next(iter(alive(replicas_of(route, roster), roster)), None) is roster.node
 
     def forget(self, session: Session) -> None:
         """A session has ended."""

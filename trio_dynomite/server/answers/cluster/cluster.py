@@ -86,8 +86,8 @@ def slots(session: Session, args: list[bytes]) -> bytes:
     encoded = cache(lambda endpoint: _slots_node(endpoint, session))
     return array(
         [
-            array([integer(first), integer(last), *map(encoded, endpoints(nodes, engine))])
-            for first, last, nodes in slot_map(engine)
+            array([integer(first), integer(last), *map(encoded, endpoints(nodes, engine.roster))])
+            for first, last, nodes in slot_map(engine.table, engine.roster)
         ]
     )
 
@@ -120,15 +120,15 @@ def answer_shards(session: Session, args: list[bytes]) -> bytes:
     it in several use the last one.
     """
     engine = session.server.engine
-    found = shards(engine)
-    followed = primaries_of_replicas(found, engine)
+    found = shards(engine.table, engine.roster)
+    followed = primaries_of_replicas(found, engine.roster)
     return array([_shard(shard, followed, session) for shard in found])
 
 
 def _shard(shard: Shard, followed: dict[str, Endpoint], session: Session) -> bytes:
     engine, resp = session.server.engine, session.resp
     bounds = [integer(bound) for run in shard.slots for bound in run]
-    primary, *replicas = endpoints([shard.primary, *shard.replicas.values()], engine)
+    primary, *replicas = endpoints([shard.primary, *shard.replicas.values()], engine.roster)
     replicas = [one for one in replicas if followed.get(one.node.name, primary) == primary]
     nodes = [_shard_node(primary, b"master", engine, resp)]
     nodes += [_shard_node(replica, b"replica", engine, resp) for replica in replicas]
@@ -151,8 +151,8 @@ def _shard_node(endpoint: Endpoint, role: bytes, engine: Engine, resp: int) -> b
         (b"endpoint", host),
         *([] if _is_address(node.host) else [(b"hostname", host)]),
         (b"role", bulk(role)),
-        (b"replication-offset", integer(replication_offset(engine))),
-        (b"health", bulk(health_of(node, engine).encode())),
+        (b"replication-offset", integer(replication_offset(engine.roster))),
+        (b"health", bulk(health_of(node, engine.roster).encode())),
         (b"availability-zone", bulk(node.rack.encode())),
     ]
     return mapping([(bulk(name), value) for name, value in facts], resp)
@@ -165,28 +165,29 @@ def shard_id(primary: Node) -> str:
 
 def nodes(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER NODES: a line for each node as a replica, and one as a primary, with its slots."""
-    engine, found = session.server.engine, shards(session.server.engine)
+    engine = session.server.engine
+    found = shards(engine.table, engine.roster)
     led = {shard.primary.name: shard.slots for shard in found}
-    followed, me = primaries_of_replicas(found, engine), _endpoint(session)
+    followed, me = primaries_of_replicas(found, engine.roster), _endpoint(session)
     members = engine.table.view.nodes
     rows: list[tuple[Endpoint, Endpoint | None, list[tuple[int, int]]]] = [
         (as_replica(members[name]), primary, []) for name, primary in followed.items()
     ]
-    rows += [(as_primary(node, engine), None, led.get(name, [])) for name, node in members.items()]
+    rows += [(as_primary(node, engine.roster), None, led.get(name, [])) for name, node in members.items()]
     return verbatim("".join([_node_line(*row, me, session) for row in rows]).encode(), session.resp)
 
 
 def _endpoint(session: Session) -> Endpoint:
     """Return the endpoint of this node that the client is connected to."""
     engine = session.server.engine
-    return as_replica(engine.node) if session.share is None else as_primary(engine.node, engine)
+    return as_replica(engine.node) if session.share is None else as_primary(engine.node, engine.roster)
 
 
 def _node_line(
     endpoint: Endpoint, primary: Endpoint | None, led: list[tuple[int, int]], me: Endpoint, session: Session
 ) -> str:
     node, engine = endpoint.node, session.server.engine
-    peer, flag = peer_of(node, engine), flag_of(node, engine)
+    peer, flag = peer_of(node, engine.roster), flag_of(node, engine.roster)
     hostname = "" if _is_address(node.host) else f",{node.host}"
     role = "master" if primary is None else "slave"
     words = [
@@ -210,8 +211,8 @@ def _heard_ms(peer: Peer | None, engine: Engine) -> int:
 def info(session: Session, args: list[bytes]) -> bytes:
     """CLUSTER INFO: the state is ok while every slot has a live replica in this datacenter."""
     engine = session.server.engine
-    view, served = engine.table.view, slots_served(engine)
-    flags = [flag_of(node, engine) for node in view.nodes.values()]
+    view, served = engine.table.view, slots_served(engine.table)
+    flags = [flag_of(node, engine.roster) for node in view.nodes.values()]
     facts = {
         "cluster_state": "ok" if served == SLOT_COUNT else "fail",
         "cluster_slots_assigned": SLOT_COUNT,
@@ -221,7 +222,7 @@ def info(session: Session, args: list[bytes]) -> bytes:
         "cluster_nodes_pfail": flags.count("fail?"),
         "cluster_nodes_fail": flags.count("fail"),
         "cluster_known_nodes": len(view.nodes),
-        "cluster_size": len(shards(engine)),
+        "cluster_size": len(shards(engine.table, engine.roster)),
         "cluster_current_epoch": view.epoch,
         "cluster_my_epoch": view.epoch,
     }
@@ -284,7 +285,7 @@ def failure_reports(session: Session, args: list[bytes]) -> bytes:
     engine = session.server.engine
     for node in engine.table.view.nodes.values():
         if args[2] in (node.cluster_id.encode(), node.primary_id.encode()):
-            return integer(is_down(node, engine))
+            return integer(is_down(node, engine.roster))
     raise CommandError(f"ERR Unknown node {quoted(args[2])}")
 
 

@@ -23,8 +23,9 @@ from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:
-    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
 
 
 @define
@@ -61,9 +62,9 @@ class Endpoint:
         return self.tls_port if with_tls and self.tls_port else self.port
 
 
-def as_primary(node: Node, engine: Engine) -> Endpoint:
+def as_primary(node: Node, roster: Roster) -> Endpoint:
     """Return the endpoint of `node` as a primary."""
-    if has_two(node, engine):
+    if has_two(node, roster):
         return Endpoint(node, node.shard_port, node.shard_tls_port, node.primary_id)
     return as_replica(node)
 
@@ -73,30 +74,30 @@ def as_replica(node: Node) -> Endpoint:
     return Endpoint(node, node.client_port, node.client_tls_port, node.cluster_id)
 
 
-def replication_offset(engine: Engine) -> int:
+def replication_offset(roster: Roster) -> int:
     """Return this node's replication offset, for clients that compare replicas: the time of its newest write
     in milliseconds.
 
     0 tells them that this node has no data yet.
     """
-    return milliseconds(engine.keyspace.clock.last) if engine.own.state is NodeState.NORMAL else 0
+    return milliseconds(roster.keyspace.clock.last) if roster.own.state is NodeState.NORMAL else 0
 
 
-def has_two(node: Node, engine: Engine) -> bool:
+def has_two(node: Node, roster: Roster) -> bool:
     """Whether `node` has a separate port as a primary."""
-    peer = peer_of(node, engine)
-    abilities = engine.own.abilities if peer is None else peer.abilities
+    peer = peer_of(node, roster)
+    abilities = roster.own.abilities if peer is None else peer.abilities
     return bool(node.shard_port and abilities & Ability.SHARDS)
 
 
-def endpoints(nodes: list[Node], engine: Engine) -> list[Endpoint]:
+def endpoints(nodes: list[Node], roster: Roster) -> list[Endpoint]:
     """Return the endpoints of the nodes that serve some slots, the primary first. It is also the last
     replica."""
-    replicas = [*nodes[1:], *(nodes[:1] if has_two(nodes[0], engine) else [])]
-    return [as_primary(nodes[0], engine), *map(as_replica, replicas)]
+    replicas = [*nodes[1:], *(nodes[:1] if has_two(nodes[0], roster) else [])]
+    return [as_primary(nodes[0], roster), *map(as_replica, replicas)]
 
 
-def primaries_of_replicas(found: list[Shard], engine: Engine) -> dict[str, Endpoint]:
+def primaries_of_replicas(found: list[Shard], roster: Roster) -> dict[str, Endpoint]:
     """Return the one primary for each node that CLUSTER NODES shows it as a replica of.
 
     A node is a replica of several. The least used one is chosen, so that each primary has a replica, on
@@ -104,75 +105,75 @@ def primaries_of_replicas(found: list[Shard], engine: Engine) -> dict[str, Endpo
     """
     named = {shard.primary.name: 0 for shard in found}
     announced: dict[str, Endpoint] = {}
-    for name, node in engine.table.view.nodes.items():
+    for name, node in roster.own.view.nodes.items():
         own = next((at + 1 for at, shard in enumerate(found) if shard.primary is node), 0)
         others = [shard for shard in found[own:] + found[:own] if name in shard.replicas]
         able = others or found[max(0, own - 1) :]
-        if able and has_two(node, engine):
+        if able and has_two(node, roster):
             shard = min(able, key=lambda shard: named[shard.primary.name])
             named[shard.primary.name] += 1
-            announced[name] = as_primary(shard.primary, engine)
+            announced[name] = as_primary(shard.primary, roster)
     return announced
 
 
-def replicas_of(route: Route, engine: Engine) -> list[Node]:
+def replicas_of(route: Route, roster: Roster) -> list[Node]:
     """Return all replicas of a route in the order that clients should use; the acting primary first."""
-    order = [engine.node if peer is None else peer.node for peer in route.order]
-    primary = primary_of(route, engine)
+    order = [roster.node if peer is None else peer.node for peer in route.order]
+    primary = primary_of(route, roster)
     here = [node for node in order if node is not primary]
     away = [peer.node for peers in route.remote.values() for peer in peers]
     return [*([] if primary is None else [primary]), *here, *away]
 
 
-def primary_of(route: Route, engine: Engine) -> Node | None:
+def primary_of(route: Route, roster: Roster) -> Node | None:
     """Return the acting primary of a route; None if there is none."""
     if route.is_primary:
-        return engine.node
+        return roster.node
     return None if route.primary is None else route.primary.node
 
 
-def alive(nodes: Iterable[Node], engine: Engine) -> list[Node]:
+def alive(nodes: Iterable[Node], roster: Roster) -> list[Node]:
     """Those of `nodes` that are not down."""
-    return [node for node in nodes if not is_down(node, engine)]
+    return [node for node in nodes if not is_down(node, roster)]
 
 
-def is_down(node: Node, engine: Engine) -> bool:
+def is_down(node: Node, roster: Roster) -> bool:
     """Whether this node considers the other one down."""
-    peer = peer_of(node, engine)
+    peer = peer_of(node, roster)
     return peer is not None and peer.liveness is Liveness.DOWN
 
 
-def peer_of(node: Node, engine: Engine) -> Peer | None:
+def peer_of(node: Node, roster: Roster) -> Peer | None:
     """Return the peer for `node`; None for this node itself."""
-    return engine.roster.peers.get(node.name)
+    return roster.peers.get(node.name)
 
 
-def flag_of(node: Node, engine: Engine) -> str:
+def flag_of(node: Node, roster: Roster) -> str:
     """Return the health flag of CLUSTER NODES: "fail", "fail?" (disconnected) or ""."""
-    peer = peer_of(node, engine)
+    peer = peer_of(node, roster)
     if peer is None or peer.is_open:
         return ""
     return "fail" if peer.liveness is Liveness.DOWN else "fail?"
 
 
-def health_of(node: Node, engine: Engine) -> str:
+def health_of(node: Node, roster: Roster) -> str:
     """Return the health in CLUSTER SHARDS: online, loading or fail."""
-    peer = peer_of(node, engine)
+    peer = peer_of(node, roster)
     if peer is not None and peer.liveness is Liveness.DOWN:
         return "fail"
-    state = engine.own.state if peer is None else peer.state
+    state = roster.own.state if peer is None else peer.state
     return "online" if state is NodeState.NORMAL else "loading"
 
 
-def slot_map(engine: Engine) -> list[tuple[int, int, list[Node]]]:
+def slot_map(table: RouteTable, roster: Roster) -> list[tuple[int, int, list[Node]]]:
     """Return (first slot, last slot, live replicas with the primary first), in order of the slots.
 
     Neighbouring ranges with the same replicas are combined. Slots without live replicas are omitted.
     """
-    known = {id(route): alive(replicas_of(route, engine), engine) for route in engine.table.routes}
+    known = {id(route): alive(replicas_of(route, roster), roster) for route in table.routes}
     found: list[tuple[int, int, list[Node]]] = []
-    for part in engine.table.view.ranges:
-        nodes = known[id(engine.table.of_position(part.first))]
+    for part in table.view.ranges:
+        nodes = known[id(table.of_position(part.first))]
         if not nodes:
             continue
         first = part.first
@@ -182,24 +183,24 @@ def slot_map(engine: Engine) -> list[tuple[int, int, list[Node]]]:
     return found
 
 
-def shards(engine: Engine) -> list[Shard]:
+def shards(table: RouteTable, roster: Roster) -> list[Shard]:
     """Return a shard for each node that clients should use as a primary, in order of their first slots."""
     made: dict[str, Shard] = {}
-    members = {id(route): replicas_of(route, engine) for route in engine.table.routes}
-    for part in engine.table.view.ranges:
-        nodes = members[id(engine.table.of_position(part.first))]
-        living = alive(nodes, engine)
+    members = {id(route): replicas_of(route, roster) for route in table.routes}
+    for part in table.view.ranges:
+        nodes = members[id(table.of_position(part.first))]
+        living = alive(nodes, roster)
         if living:
             shard = made.setdefault(living[0].name, Shard(living[0]))
             shard.add(part.first, part.last, nodes)
     return list(made.values())
 
 
-def slots_served(engine: Engine) -> int:
+def slots_served(table: RouteTable) -> int:
     """Return how many slots have a live replica in this node's datacenter."""
-    return sum([part.size for part in engine.table.view.ranges if _is_served(part.first, engine)])
+    return sum([part.size for part in table.view.ranges if _is_served(part.first, table)])
 
 
-def _is_served(position: int, engine: Engine) -> bool:
-    route = engine.table.of_position(position)
+def _is_served(position: int, table: RouteTable) -> bool:
+    route = table.of_position(position)
     return any(peer is None or peer.liveness is not Liveness.DOWN for peer in route.order)

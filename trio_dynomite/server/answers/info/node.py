@@ -214,7 +214,7 @@ def replication_fields(server: Server) -> Fields:
         "master_failover_state": "no-failover",
         "master_replid": server.run_id,
         "master_replid2": "0" * 40,
-        "master_repl_offset": replication_offset(server.engine),
+        "master_repl_offset": replication_offset(server.engine.roster),
         "second_repl_offset": -1,
         "repl_backlog_active": 0,
         "repl_backlog_size": 0,
