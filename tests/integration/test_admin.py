@@ -197,6 +197,14 @@ def test_a_node_stops_though_connections_are_open(own_cluster: LocalCluster) -> 
     assert "stopped before it had finished" not in node.log_text()
 
 
+def test_shard_port_that_is_taken_is_a_problem(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster({"dc1": [1]}, start=False)
+    node = cluster["node1"]
+    with socket.create_server((HOST, node.shard_port)):
+        cluster.start()
+        assert 'problem{kind="shard_port_closed"' in get(node, "/metrics").text
+
+
 def test_a_port_that_is_taken_is_served_once_it_is_free(own_cluster: LocalCluster) -> None:
     node = own_cluster["node3"]
     node.stop()
@@ -206,5 +214,7 @@ def test_a_port_that_is_taken_is_served_once_it_is_free(own_cluster: LocalCluste
         other.listen()
         own_cluster.start()
         wait_logged(node, "no admin port yet")
+        wait_until(lambda: "admin_port_closed" in get(own_cluster["node1"], "/api/cluster").text, "a problem")
     wait_logged(node, "the admin port is served now")
     assert get(node, "/readyz").status_code == 200
+    assert "admin_port_closed" not in get(node, "/metrics").text

@@ -65,6 +65,7 @@ class Users:
     _skipped: dict[bytes, int] = field(factory=dict)
     """The timestamp of the newest change of each user that the file has replaced."""
     _serves_from: int | None = None
+    _digest: bytes = b""
 
     def __attrs_post_init__(self) -> None:
         self._known[DEFAULT] = self.default
@@ -135,7 +136,7 @@ class Users:
             raise CommandError(f"ERR there are {len(self._known)} users already: limits.users")
         user = self._known.get(name) or User(name)
         user.change(rules)
-        self._known[name] = user
+        self._known[name], self._digest = user, b""
         self._changes[name] = Change(since, user.definition)
         return user
 
@@ -145,6 +146,7 @@ class Users:
         if DEFAULT in names:
             raise CommandError("ERR The 'default' user cannot be removed")
         gone = [self._known.pop(name) for name in dict.fromkeys(names) if name in self._known]
+        self._digest = b""
         for user in gone:
             user.reset()
             self._changes[user.name] = Change(since)
@@ -166,6 +168,13 @@ class Users:
     def newest(self) -> int:
         """Return the largest timestamp of a change; 0 if there was none."""
         return max([*(change.since for change in self._changes.values()), *self._skipped.values()], default=0)
+
+    @property
+    def digest(self) -> bytes:
+        """Return a digest of all users. It is kept until one changes, since there can be thousands."""
+        if not self._digest:
+            self._digest = _digest([(user.name, user.definition) for user in self.everybody()])
+        return self._digest
 
     def merge(self, changes: Changes) -> list[User]:
         """Apply the newer changes of another node, and return the users that changed or were deleted.
@@ -195,7 +204,7 @@ class Users:
         return base == self._base(name) or (self._serves_from is not None and since > self._serves_from)
 
     def _take_over(self, name: bytes, definition: Definition | None) -> list[User]:
-        user = self._known.get(name)
+        user, self._digest = self._known.get(name), b""
         if definition is None:
             if user is None or user is self.default:
                 return []

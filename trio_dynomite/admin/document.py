@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 from trio_dynomite import __version__
 from trio_dynomite.admin.reports import FRESH_S, Received
 from trio_dynomite.model import NodeState
-from trio_dynomite.server.report.report import Report
+from trio_dynomite.server.report.report import PeerProgress, Report
 from trio_dynomite.server.statistics.history import POINTS, STEP_S
 
 if TYPE_CHECKING:
@@ -39,12 +39,18 @@ def cluster_of(server: Server) -> dict[str, Any]:
 def nodes_of(
     server: Server,
     heard: Mapping[str, Received],
+    reports: Mapping[str, Report],
     datacenters: list[dict[str, Any]],
     owned: Mapping[str, float],
 ) -> list[dict[str, Any]]:
-    """Every member; this node's datacenter first. `owned`: the part of its keys that each has."""
+    """Every member; this node's datacenter first.
+
+    `reports` are the current ones among `heard`. `owned`: the part of its keys that each has."""
     view, own = server.engine.table.view, server.engine.node.datacenter
     shares = primary_ratios(datacenters, view.partitioner.ring_size)
+    lags: dict[str, float] = {}
+    for one in [one for report in reports.values() for one in report.peers or ()]:
+        lags[one.peer] = max(lags.get(one.peer, 0.0), round(one.lag_s, 1))
     members = sorted(
         view.nodes.values(), key=lambda node: (node.datacenter != own, node.datacenter, node.rack, node.name)
     )
@@ -54,9 +60,24 @@ def nodes_of(
             **_reported(server, heard.get(node.name)),
             "owned_ratio": round(owned.get(node.name, 0.0), 6),
             "led_ratio": round(shares.get(node.name, 0.0), 6),
+            "lag_seconds": lags.get(node.name, 0.0),
         }
         for node in members
     ]
+
+
+def lag_of(nodes: Sequence[Mapping[str, Any]], datacenter: str) -> float:
+    """The lag of a datacenter: that of its slowest node. Nodes that are down count only if all are."""
+    there = [node for node in nodes if node["datacenter"] == datacenter]
+    up = [node for node in there if node["liveness"] == "up"]
+    return max([float(node["lag_seconds"]) for node in up or there], default=0.0)
+
+
+def with_other_users(own: str, reports: Mapping[str, Report]) -> list[str]:
+    """The nodes that know the same changes of users as the node `own`, and still have other users."""
+    mine = reports[own].users
+    known = {name: report.users for name, report in reports.items() if report.users is not None}
+    return [name for name, users in sorted(known.items()) if mine and users[0] == mine[0] and users != mine]
 
 
 def primary_ratios(datacenters: list[dict[str, Any]], ring_size: int) -> dict[str, float]:
@@ -119,7 +140,9 @@ def _reported(server: Server, heard: Received | None) -> dict[str, Any]:
         _seconds(report.turn_max_s),
         report.clock_ahead_s,
         report.clock_is_off,
-        None if report.agreed_s is None else round(report.agreed_s, 1),
+        _tenths(report.agreed_s),
+        None if report.peers is None else list(map(_replica, report.peers)),
+        report.saved,
     )
     return {
         **dict(zip(_FIGURES, figures, strict=True)),
@@ -143,6 +166,8 @@ _FIGURES = (
     "clock_ahead_seconds",
     "clock_is_off",
     "agreed_seconds",
+    "replicas",
+    "saved",
 )
 """The fields of a node that come from its report."""
 
@@ -156,6 +181,14 @@ def _history(points: Sequence[list[Any]], age: int = 0) -> dict[str, Any]:
         "latency_p50_seconds": [None if usec is None else usec / 1e6 for usec in p50],
         "latency_p99_seconds": [None if usec is None else usec / 1e6 for usec in p99],
     }
+
+
+def _replica(progress: PeerProgress) -> dict[str, Any]:
+    return {"peer": progress.peer, "agreed_seconds": _tenths(progress.agreed_s)}
+
+
+def _tenths(value: float | None) -> float | None:
+    return None if value is None else round(value, 1)
 
 
 def _seconds(value: float | None) -> float | None:

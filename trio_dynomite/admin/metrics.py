@@ -13,7 +13,9 @@ from prometheus_client import CollectorRegistry, generate_latest
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.registry import Collector
 
+from trio_dynomite.admin.document import lag_of
 from trio_dynomite.model import NodeState
+from trio_dynomite.server.report.troubles import incident_totals
 from trio_dynomite.server.statistics.durations import BUCKETS, lower_s
 from trio_dynomite.server.statistics.tallies import FAILURES
 
@@ -98,6 +100,11 @@ class NodeCollector(Collector):
         for name, help_text in _OWN.items():
             yield _gauge(name, help_text, [({}, own[name])])
         states = [({"state": state}, state == own["state"]) for state in _STATES]
+        yield _gauge(
+            "saved_timestamp_seconds", "When the newest snapshot or backup began", [({}, own["saved"])]
+        )
+        incidents = [({"kind": kind}, total) for kind, total in incident_totals(self.server).items()]
+        yield _counter("incidents", "Conflicts, refused clients and internal errors, by kind", incidents)
         yield _gauge("state", "1 for the state of this node", states)
 
     def _requests(self) -> Iterator[Metric]:
@@ -120,6 +127,11 @@ class NodeCollector(Collector):
         yield _gauge("peer_up", "Whether a peer is connected", ups)
         since = [({"peer": node["name"]}, node["since"]) for node in peers]
         yield _gauge("peer_since_timestamp_seconds", "When a peer's liveness or state changed last", since)
+        lags = [({"peer": node["name"]}, node["lag_seconds"]) for node in peers]
+        yield _gauge("peer_lag_seconds", "Age of the oldest write that a peer has not acknowledged", lags)
+        places = sorted({node["datacenter"] for node in peers})
+        lags = [({"datacenter": place}, lag_of(peers, place)) for place in places]
+        yield _gauge("datacenter_lag_seconds", "The longest lag of a datacenter's peers", lags)
         found = engine.repair.agreed_s.items()
         agreed = [({"peer": name}, round(engine.turn.mono_s - agreed_s, 1)) for name, agreed_s in found]
         yield _gauge("peer_agreed_seconds", "Time since a peer was last found to have equal data", agreed)

@@ -14,6 +14,7 @@ from trio_dynomite.admin.events import merged
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
 from trio_dynomite.admin.reports import Reports
 from trio_dynomite.data.databases import name_of
+from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.topology.view import owned_share
 
 if TYPE_CHECKING:
@@ -62,9 +63,16 @@ class Observer:
             "problems": [],
             "work": document.work_of(reports),
             "hints": document.hints_of(reports),
-            "nodes": document.nodes_of(server, self.reports.heard, datacenters, self._owned_ratios()),
+            "nodes": document.nodes_of(
+                server, self.reports.heard, reports, datacenters, self._owned_ratios()
+            ),
         }
+        for datacenter in datacenters:
+            datacenter["lag_seconds"] = document.lag_of(result["nodes"], datacenter["name"])
         troubles = {name: report.troubles for name, report in reports.items()}
+        if others := document.with_other_users(engine.node.name, reports):
+            differ = Trouble("users_differ", result["time"], others)
+            troubles[engine.node.name] = [*troubles[engine.node.name], differ]
         result["problems"] = find_problems(result, troubles, Settings(server.settings.hints.max_window))
         result["status"] = status_of(result["problems"])
         return result

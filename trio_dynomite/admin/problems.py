@@ -7,26 +7,33 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
+from math import inf
 from typing import Any
 
-from attrs import frozen
+import msgspec
+from attrs import astuple, frozen
 
 from trio_dynomite.admin import words
+from trio_dynomite.admin.advice import ADVICE, CRITICAL, NOTICE, WARNING, advice_for, sentence
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.troubles import Trouble
 
-CRITICAL, WARNING, NOTICE = "critical", "warning", "notice"
 STATUS = {CRITICAL: "critical", WARNING: "warning"}
 """By the worst severity; notices go away by themselves, and all is ok."""
 _ORDER = (CRITICAL, WARNING, NOTICE)
-_SYNCING = frozenset({"JOINING", "WRITES_ONLY", "RESUMING"})
-_GRACE_S = {"rings_differ": 30.0, "tombstones_held": 86_400.0}
+_SYNCING = frozenset({"WRITES_ONLY", "RESUMING"})
+_GRACE_S = {"link_down": 10.0, "rings_differ": 30.0, "tombstones_held": 86_400.0}
 """These problems are reported only after this many seconds."""
-
-_DAYS_TO_ACT = 3
-"""A certificate that expires within this many days is critical."""
+_SHARED = frozenset({"rings_differ", "peers_behind"})
+"""Several nodes report the same problem: the worst is shown."""
+_OF_OTHERS = frozenset({"hints_lost", "tombstones_held", "peers_behind"})
+"""These are not about the node that reports them."""
+_STORAGE = frozenset({"disk_full", "storage_fails", "memory_full"})
+_JOINING_S = 60.0
+"""A node that has found no other to copy from after this time needs an operator."""
 
 _UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
+_NO_ROOM = "Replicas cannot store them, so clients get MISCONF, OOM or NOREPLICAS. Reads continue."
 _TAKEOVER = "Another node is becoming primary for these keys. That takes about two seconds; reads continue."
 
 Document = Mapping[str, Any]
@@ -52,9 +59,9 @@ def find_problems(
 ) -> list[Problem]:
     """All that is wrong, the worst first; of the same severity what began last."""
     found = [
-        *_unavailable(document),
+        *_unavailable(document, troubles),
         *_unreachable(document, settings),
-        *_syncing(document),
+        *_not_serving(document, troubles),
         *_troubles(document, troubles),
     ]
     return sorted(found, key=lambda problem: (_ORDER.index(problem["severity"]), -problem["since"]))
@@ -85,7 +92,7 @@ def _problem(
 # Unavailable keys
 
 
-def _unavailable(document: Document) -> Iterator[Problem]:
+def _unavailable(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
     nodes = {node["name"]: node for node in document["nodes"]}
     for datacenter in document["datacenters"]:
         lost = [part for part in datacenter["ranges"] if not (part["is_readable"] and part["is_writable"])]
@@ -93,12 +100,16 @@ def _unavailable(document: Document) -> Iterator[Problem]:
             continue
         names = dict.fromkeys(name for part in lost for name in part["replicas"])
         missing = [name for name in names if not _serves(nodes[name])]
-        since = max([nodes[name]["since"] for name in missing], default=document["time"])
+        full = {name: one.since for name in names for one in troubles.get(name, ()) if one.kind in _STORAGE}
+        since = max([*(nodes[name]["since"] for name in missing), *full.values()], default=document["time"])
         where = f" in {datacenter['name']}" if len(document["datacenters"]) > 1 else ""
         needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
         here = [node for node in nodes.values() if node["datacenter"] == datacenter["name"]]
         if where and not any([node["liveness"] == "up" for node in here]):
             text, details = f"No node{where} can be reached", (_UNREACHABLE, *_start(missing))
+        elif full and all([part["is_readable"] for part in lost]):
+            missing = list(dict.fromkeys([*full, *missing]))
+            text, details = f"Writes fail{where}", (_NO_ROOM, f"Make room on {words.names(list(full))}.", "")
         elif all([part["is_readable"] and part["serving"] >= needed for part in lost]):
             text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
@@ -145,7 +156,7 @@ def _way_out(
     )
 
 
-# Nodes that are down or syncing
+# Nodes that do not serve
 
 
 def _unreachable(document: Document, settings: Settings) -> Iterator[Problem]:
@@ -167,7 +178,7 @@ def _unreachable(document: Document, settings: Settings) -> Iterator[Problem]:
 def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, settings: Settings) -> Problem:
     names = [node["name"] for node in nodes]
     since = max([node["since"] for node in nodes])
-    reasons = list(dict.fromkeys(_sentence(node["reason"]) for node in nodes if node["reason"]))
+    reasons = list(dict.fromkeys(sentence(node["reason"]) for node in nodes if node["reason"]))
     kept = sum([hint["hints"] for hint in document["hints"] if hint["peer"] in names])
     whom = "it" if len(names) == 1 else "them"
     if kept:
@@ -187,25 +198,36 @@ def _silent(node: Mapping[str, Any]) -> Problem:
         [node["name"]],
         node["since"],
         f"{node['name']} does not answer",
-        _sentence(node["reason"]),
+        sentence(node["reason"]),
         "Unless it reconnects, other nodes take over within seconds.",
     )
 
 
-def _syncing(document: Document) -> Iterator[Problem]:
+def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
     for node in document["nodes"]:
-        if node["liveness"] == "up" and node["state"] in _SYNCING and not node["clock_is_off"]:
-            is_alone = node["state"] == "JOINING"
-            yield _problem(
-                "node_warming",
-                NOTICE,
-                [node["name"]],
-                node["since"],
-                f"{node['name']} {'is joining' if is_alone else 'is syncing'}",
-                "It has found no node yet to copy from."
-                if is_alone
-                else "It accepts writes, and serves reads after its initial sync.",
+        name, state, since = node["name"], node["state"], node["since"]
+        is_explained = node["clock_is_off"] or any(
+            one.kind == "data_missing" for one in troubles.get(name, ())
+        )
+        if node["liveness"] != "up" or is_explained:
+            continue
+        if state == "STANDBY":
+            detail = "It serves no keys, so each of them has one replica less."
+            advice, command = (
+                "If it is not about to stop, let it serve again:",
+                f"trio-dynomite drain {name} --undo",
             )
+            yield _problem(
+                "node_drained", WARNING, [name], since, f"{name} is drained", detail, advice, command
+            )
+        elif state == "JOINING":
+            is_stuck = _lasted(document, node) > _JOINING_S
+            severity, advice = (WARNING, "Start or reconnect its peers.") if is_stuck else (NOTICE, "")
+            detail = "It has found no node yet to copy from."
+            yield _problem("node_warming", severity, [name], since, f"{name} is joining", detail, advice)
+        elif state in _SYNCING:
+            detail = "It accepts writes, and serves reads after its initial sync."
+            yield _problem("node_warming", NOTICE, [name], since, f"{name} is syncing", detail)
 
 
 # Problems that nodes report
@@ -213,149 +235,33 @@ def _syncing(document: Document) -> Iterator[Problem]:
 
 def _troubles(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
     can_all = all([each["readable_ratio"] == each["writable_ratio"] == 1 for each in document["datacenters"]])
-    has_rings = False
-    for name, reported in troubles.items():
-        for trouble in reported:
-            if document["time"] - trouble.since < _GRACE_S.get(trouble.kind, 0.0):
+    up = {node["name"]: node for node in document["nodes"] if node["liveness"] == "up"}
+    found = [(name, trouble) for name, reported in troubles.items() for trouble in reported]
+    shown: set[str] = set()
+    for name, reported in sorted(found, key=lambda one: -one[1].figure):
+        kind, trouble = reported.kind, reported
+        if kind not in ADVICE or document["time"] - trouble.since < _GRACE_S.get(kind, -inf):
+            continue
+        if kind == "requests_fail" and not can_all:
+            continue  # keys_unavailable reports it, with its cause
+        if kind == "link_down":  # node_down reports the others
+            older = [
+                peer for peer in trouble.nodes if peer in up and _lasted(document, up[peer]) > _GRACE_S[kind]
+            ]
+            trouble = msgspec.structs.replace(trouble, nodes=older)
+            if not older:
                 continue
-            if trouble.kind == "requests_fail" and not can_all:
-                continue  # keys_unavailable reports it, with its cause
-            if trouble.kind == "rings_differ":
-                if has_rings:
-                    continue  # each side says so of the other
-                has_rings = True
-            if (make := _TEXTS.get(trouble.kind)) is not None:
-                yield make(name, trouble)
+        if kind in _SHARED and kind in shown:
+            continue
+        shown.add(kind)
+        severity, *texts = astuple(advice_for(name, trouble))
+        nodes = trouble.nodes if kind in _OF_OTHERS else [name, *trouble.nodes]
+        yield _problem(kind, severity, nodes, trouble.since, *texts)
 
 
-def _clock_off(name: str, trouble: Trouble) -> Problem:
-    by = f"{abs(trouble.figure):.1f} s {'behind' if trouble.figure < 0 else 'ahead of'}"
-    return _problem(
-        "clock_off",
-        WARNING,
-        [name],
-        trouble.since,
-        f"The clock of {name} is off",
-        f"It is {by} most others, so the node accepts writes, but is never primary and serves no reads.",
-        "Set it, and see why time synchronisation does not work there:",
-        "chronyc tracking",
-    )
-
-
-def _storage_fails(name: str, trouble: Trouble) -> Problem:
-    return _problem(
-        "storage_fails",
-        WARNING,
-        [name],
-        trouble.since,
-        f"{name} cannot write to its storage",
-        _sentence(trouble.reason),
-        "It refuses writes until that is fixed. See its log for details.",
-    )
-
-
-def _disk_full(name: str, trouble: Trouble) -> Problem:
-    return _problem(
-        "disk_full",
-        WARNING,
-        [name],
-        trouble.since,
-        f"The disk of {name} is full",
-        _sentence(trouble.reason),
-        "Free some space. The node refuses writes until then, and recovers by itself.",
-    )
-
-
-def _hints_lost(name: str, trouble: Trouble) -> Problem:
-    return _problem(
-        "hints_lost",
-        NOTICE,
-        trouble.nodes,
-        trouble.since,
-        f"{name} dropped hints for {words.names(trouble.nodes)}",
-        "There were too many, or they were kept for too long.",
-        "Anti-entropy repairs the missed writes when the nodes are reachable again.",
-    )
-
-
-def _rings_differ(name: str, trouble: Trouble) -> Problem:
-    return _problem(
-        "rings_differ",
-        WARNING,
-        [name, *trouble.nodes],
-        trouble.since,
-        f"{words.names([name, *trouble.nodes])} have different rings",
-        "They know different nodes, or different tokens.",
-        "Give all of them the same configuration. To see the ring of each:",
-        "CLUSTER NODES",
-    )
-
-
-def _tombstones_held(name: str, trouble: Trouble) -> Problem:
-    whom = "it" if len(trouble.nodes) == 1 else "them"
-    return _problem(
-        "tombstones_held",
-        NOTICE,
-        trouble.nodes,
-        trouble.since,
-        f"{name} cannot collect tombstones",
-        f"{words.names(trouble.nodes)} must receive the deletions first. Until then, tombstones use memory.",
-        f"Start {whom}, or take {whom} out of the cluster permanently.",
-    )
-
-
-def _memory_nearly_full(name: str, trouble: Trouble) -> Problem:
-    return _problem(
-        "memory_nearly_full",
-        WARNING,
-        [name],
-        trouble.since,
-        f"The memory of {name} is nearly full",
-        f"Its keys take {trouble.figure:.0%} of limits.max_memory; beyond, writes are refused.",
-        "Raise the limit, add nodes, or let old keys be evicted:",
-        "CONFIG SET maxmemory-policy allkeys-lru",
-    )
-
-
-def _certificate_expires(name: str, trouble: Trouble) -> Problem:
-    days = int(trouble.figure)
-    when = "has expired" if trouble.figure <= 0 else f"expires in {words.many(days, 'day')}"
-    return _problem(
-        "certificate_expires",
-        CRITICAL if trouble.figure <= _DAYS_TO_ACT else WARNING,
-        [name],
-        trouble.since,
-        f"A certificate of {name} {when}",
-        "Then clients and other nodes refuse to connect to it with TLS.",
-        "`trio-dynomite certs` shows which one. To replace the node's own, without a restart:",
-        f"trio-dynomite certs node {name} --renew",
-    )
-
-
-def _requests_fail(name: str, trouble: Trouble) -> Problem:
-    return _problem(
-        "requests_fail",
-        WARNING,
-        [name],
-        trouble.since,
-        f"Requests fail on {name}",
-        f"{_share(trouble.figure)} of the last minute, though every key can be reached.",
-        "See which errors clients get:",
-        "INFO errorstats",
-    )
-
-
-_TEXTS = {
-    "clock_off": _clock_off,
-    "storage_fails": _storage_fails,
-    "disk_full": _disk_full,
-    "hints_lost": _hints_lost,
-    "rings_differ": _rings_differ,
-    "tombstones_held": _tombstones_held,
-    "certificate_expires": _certificate_expires,
-    "memory_nearly_full": _memory_nearly_full,
-    "requests_fail": _requests_fail,
-}
+def _lasted(document: Document, node: Mapping[str, Any]) -> float:
+    """The seconds since a node's liveness or state last changed."""
+    return float(document["time"] - node["since"])
 
 
 # Words
@@ -363,14 +269,6 @@ _TEXTS = {
 
 def _count(number: float) -> str:
     return f"{number:,.0f}" if number >= 10 or number == int(number) else f"{number:.1f}"
-
-
-def _share(ratio: float) -> str:
-    return f"{ratio:.0%}" if ratio >= 0.01 else f"{ratio * 1000:.0f} in 1,000"
-
-
-def _sentence(text: str) -> str:
-    return text and f"{text[0].upper()}{text[1:].rstrip('.')}."
 
 
 def _clock(time: float) -> str:

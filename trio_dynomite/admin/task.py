@@ -14,7 +14,7 @@ from importlib import import_module
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 import trio
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.logs import get_logger
 from trio_dynomite.server.listener import endpoint
@@ -50,9 +50,12 @@ class AdminTask:
     """Needed for ports with TLS."""
     is_stopping: bool = False
     """The node stops: nothing changes its state any more."""
+    _closed: dict[str, str] = field(factory=dict)
+    """Why a port is not open, by its setting."""
 
     async def run(self) -> None:
         """Serve until cancelled."""
+        self.observer.server.troubles.reasons["admin_port_closed"] = lambda: "; ".join(self._closed.values())
         async with trio.open_nursery() as ports:
             for port in self.ports:
                 ports.start_soon(self._keep_serving, port)
@@ -82,20 +85,18 @@ class AdminTask:
             try:
                 sock = await _listening(*address)
             except OSError as why:
+                taken = why.errno == errno.EADDRINUSE
+                reason = f"another program has it; set {port.setting}" if taken else str(why.strerror or why)
+                self._closed[port.setting] = f"{endpoint(address)}: {reason}"
                 if not has_warned:
-                    taken = why.errno == errno.EADDRINUSE
-                    log.warning(
-                        "no admin port yet: it is tried again from time to time",
-                        address=endpoint(address),
-                        reason=f"another program has it; set {port.setting}"
-                        if taken
-                        else why.strerror or why,
-                    )
+                    event = "no admin port yet: it is tried again from time to time"
+                    log.warning(event, address=endpoint(address), reason=reason)
                 has_warned = True
                 await trio.sleep(pause_s)
                 pause_s = min(2 * pause_s, _AGAIN_MOST_S)
                 continue
             if has_warned:
+                del self._closed[port.setting]
                 log.info("the admin port is served now", address=endpoint(address))
             return sock
 

@@ -1,6 +1,7 @@
-"""A progress line, shown only on a terminal."""
+"""A progress line for a terminal."""
 
 import sys
+import time
 from types import TracebackType
 
 from trio_dynomite.admin import words
@@ -13,6 +14,7 @@ class Progress:
     def __init__(self, when_interrupted: str) -> None:
         self._when_interrupted = when_interrupted
         self._is_shown = sys.stderr.isatty()
+        self._logged_s = time.monotonic()
 
     def __enter__(self) -> "Progress":
         return self
@@ -24,8 +26,11 @@ class Progress:
         if kind is KeyboardInterrupt:
             sys.stderr.write(self._when_interrupted + "\n")
 
-    def say(self, text: str) -> None:
-        """Replace the line with `text`."""
+    def say(self, text: str, *, logged_every_s: float | None = None) -> None:
+        """Replace the line with `text`. Without a terminal, write it as a line at this interval, if any."""
         if self._is_shown:
             sys.stderr.write("\r\x1b[K" + words.cut(text, _options.width() - 1))
             sys.stderr.flush()
+        elif logged_every_s is not None and time.monotonic() - self._logged_s >= logged_every_s:
+            self._logged_s = time.monotonic()
+            sys.stderr.write(text + "\n")

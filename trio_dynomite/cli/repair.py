@@ -1,18 +1,20 @@
 """`trio-dynomite repair`: what is being compared and copied. `repair now` begins it at once."""
 
+import sys
 import time
 from argparse import ArgumentParser, Namespace
+from collections.abc import Callable
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
-from trio_dynomite.cli._document import Document, state_phrase
+from trio_dynomite.cli._document import Document, sign, state_phrase
 from trio_dynomite.cli._http import cluster, fetch
 from trio_dynomite.cli._lines import paragraph
 from trio_dynomite.cli._nodes import token
 from trio_dynomite.cli._problems import job_lines
 from trio_dynomite.cli._progress import Progress
-from trio_dynomite.cli._running import DONE, MISUSE, RefusedError
-from trio_dynomite.cli._style import Style
+from trio_dynomite.cli._running import DONE, FAILED, MISUSE, RefusedError
+from trio_dynomite.cli._style import SERVES, Style
 
 SUMMARY = "show running syncs and comparisons, or compare all replicas now"
 
@@ -21,6 +23,12 @@ _NOW = "now"
 _POLL_S = 1.0
 _SILENT_S = 10.0
 """How long to wait for nodes without a report; older versions never send one."""
+_QUIET_S = 10.0
+"""A round is over after this time without a comparison or a result."""
+_ROUNDS = 3
+_PAIRS_SHOWN = 5
+
+Pair = tuple[str, str]
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -71,48 +79,77 @@ def parse(typed: list[str]) -> tuple[bool, tuple[int, int] | None, str]:
 
 def _compare(options: Namespace, slots: tuple[int, int] | None) -> int:
     place, document = cluster(options)
-    began = document["time"]
     body = {} if slots is None else dict(zip(("first", "last"), slots, strict=True))
-    fetch(place, "/api/repair", body, token(options))
-    if slots is None:
-        _show(options, _wait(options, began))
-    elif _options.is_for_people(options):
-        _options.write([f"Every node compares slots {slots[0]} to {slots[1]} now."])
+
+    def ask() -> None:
+        fetch(place, "/api/repair", body, token(options))
+
+    ask()
+    if slots is not None:
+        if _options.is_for_people(options):
+            _options.write([f"Every node compares slots {slots[0]} to {slots[1]} now."])
+        return DONE
+    document, late = _wait(options, document["time"], ask)
+    _show(options, document)
+    for node in document["nodes"]:
+        if sign(node) != SERVES:
+            sys.stderr.write(f"{node['name']} was not compared: it {state_phrase(node)}.\n")
+    if late:
+        raise RefusedError(f"not found equal in {_ROUNDS} rounds: {_pairs(late)}", FAILED)
     return DONE
 
 
-def _wait(options: Namespace, began: float) -> Document:
-    """Wait until all replicas were found equal after `began`."""
-    asked_s = time.monotonic()
+def _wait(options: Namespace, began: float, ask: Callable[[], None]) -> tuple[Document, list[Pair]]:
+    """Wait until all serving replicas were found equal after `began`. Return those that were not.
+
+    A comparison that repairs something does not find them equal, so they are asked again."""
+    first_s = quiet_s = time.monotonic()
+    before: list[Pair] = []
+    rounds = 1
     with Progress("Interrupted: the nodes continue comparing.") as progress:
         while True:
             _, document = cluster(options)
-            is_patient = time.monotonic() - asked_s < _SILENT_S
-            late = unequal(document, began, has_silent=is_patient)
-            if not late:
-                return document
+            now_s = time.monotonic()
+            late = unequal(document, began, has_silent=now_s - first_s < _SILENT_S)
             jobs = [job for job in document["work"] if job["kind"] == "comparison"]
-            all_of_them = len(late) == len(document["nodes"])
-            who = "All nodes compare" if all_of_them else f"Still comparing: {words.names(late)}"
+            if jobs or late != before:
+                quiet_s, before = now_s, late
+            is_stuck = now_s - quiet_s >= _QUIET_S
+            if not late or (is_stuck and rounds == _ROUNDS):
+                return document, late
+            if is_stuck:
+                ask()
+                quiet_s, rounds = now_s, rounds + 1
             left = [job["remaining_seconds"] for job in jobs if job["remaining_seconds"] is not None]
-            progress.say(f"{who}{f', {words.span(max(left))} left' if left else ''}")
+            text = f"Waiting for {_pairs(late)}{f', {words.span(max(left))} left' if left else ''}"
+            progress.say(text, logged_every_s=_QUIET_S)
             time.sleep(_POLL_S)
 
 
-def unequal(document: Document, began: float, *, has_silent: bool = True) -> list[str]:
-    """The nodes that serve and were not found equal with all their peers since `began`.
+def unequal(document: Document, began: float, *, has_silent: bool = True) -> list[Pair]:
+    """The serving nodes that have not found a serving replica equal since `began`, each with that replica.
 
-    Those of which nothing is known are among them with `has_silent`."""
+    Those without a report are among them with `has_silent`."""
+    serving = {node["name"]: node for node in document["nodes"] if sign(node) == SERVES}
     late = []
-    for node in document["nodes"]:
-        if node["liveness"] != "up" or len(document["nodes"]) == 1:
-            continue
+    for name, node in serving.items():
         if node["heard_seconds"] is None and not has_silent:
             continue
-        agreed = node["agreed_seconds"]
-        if agreed is None or document["time"] - (node["heard_seconds"] or 0) - agreed < began:
-            late.append(node["name"])
+        replicas = node.get("replicas")
+        if replicas is None:  # it has no report, or only one figure for all replicas
+            replicas = [{**node, "peer": peer} for peer in serving if peer != name]
+        for one in replicas:
+            agreed = one["agreed_seconds"]
+            is_old = agreed is None or document["time"] - (node["heard_seconds"] or 0) - agreed < began
+            if is_old and one["peer"] in serving:
+                late.append((name, one["peer"]))
     return late
+
+
+def _pairs(late: list[Pair]) -> str:
+    pairs = sorted({" with ".join(sorted(pair)) for pair in late})
+    more = len(pairs) - _PAIRS_SHOWN
+    return ", ".join(pairs[:_PAIRS_SHOWN]) + (f" and {more} more pairs" if more > 0 else "")
 
 
 def lines(document: Document, width: int, style: Style) -> list[str]:
@@ -132,6 +169,14 @@ def lines(document: Document, width: int, style: Style) -> list[str]:
     return [*answer, *([""] if answer else []), *_equal(document, width, style)]
 
 
+def _agreed(document: Document, node: Document) -> float | None:
+    """The time since a node has found all its replicas equal, except those that do not serve."""
+    serving = {other["name"] for other in document["nodes"] if sign(other) == SERVES}
+    replicas = [one for one in node.get("replicas") or () if one["peer"] in serving]
+    found = [one["agreed_seconds"] for one in replicas or [node]]
+    return None if None in found else float(max(found))
+
+
 def _equal(document: Document, width: int, style: Style) -> list[str]:
     """Who was found equal, and when."""
     now = document["time"]
@@ -140,6 +185,7 @@ def _equal(document: Document, width: int, style: Style) -> list[str]:
     busy = {name for job in document["work"] for name in (job["node"], *job["peers"])}
     others = [node for node in document["nodes"] if node["name"] not in busy]
     up = [node for node in others if node["liveness"] == "up"]
+    up = [{**node, "agreed_seconds": _agreed(document, node)} for node in up]
     known = [node["agreed_seconds"] for node in up if node["agreed_seconds"] is not None]
     answer = []
     if known:

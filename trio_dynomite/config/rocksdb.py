@@ -30,3 +30,5 @@ class RocksDB:
     """The directory of backups, with a subdirectory for each node."""
     backups: kinds.Count = 2
     """Number of backups to keep per node."""
+    backup_max_age: kinds.SecondsOrZero = 8 * 86400.0
+    """If a node has backups and the newest is older, `status` warns; 0: never."""

@@ -26,6 +26,7 @@ WARNINGS = {
     "data.given_up": "remove storage.accept_loss before the next start",
     "members.file_failed": _CHECK_DISK,
     "digest.drifted": "check this machine's memory, and report this line",
+    "write.discarded": "write each list and stream in one datacenter only, and at DC_QUORUM",
     "command.failed": _REPORT,
     "disk.full": _CHECK_DISK,
     "memory.full": "delete keys, or give the storage server more memory (redis.memory)",

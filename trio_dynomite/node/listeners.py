@@ -103,6 +103,7 @@ class Listeners:
             for listener in self.shards:
                 if why := listener.open_if_free():
                     self.server.engine.own.abilities &= ~Ability.SHARDS
+                    self.server.troubles.reasons["shard_port_closed"] = partial(str, why)
                     log.warning("cluster clients are served at client_port: set shard_port", reason=why)
             task_status.started()
             await trio.sleep_forever()

@@ -110,6 +110,8 @@ class NodeProcess:
         self.engine, self.server = engine, server = raw.engine, raw.server
         self.settings = settings = server.settings
         self.keeper = raw.keeper = store_factory.make_keeper(settings, engine)
+        if self.keeper is not None:
+            server.troubles.reasons["hints_unstored"] = self.keeper.failure
         self.hub = make_hub(raw, self._on_error)
         self.alarm = Alarm(self.hub)
         raw.pulse.set_alarm = self.alarm.set

@@ -201,5 +201,6 @@ def make_disk_tasks(
     store = engine.store
     assert isinstance(store, RocksStore)
     folder = backups_of(settings, engine.node.name)
-    backups = Backups(store=store, folder=folder, kept=settings.rocksdb.backups, turn=turn, log=log_event)
+    kept, max_age_s = settings.rocksdb.backups, settings.rocksdb.backup_max_age
+    backups = Backups(store=store, folder=folder, kept=kept, max_age_s=max_age_s, turn=turn, log=log_event)
     return Syncing(store, turn), Tidying(store.disk), backups

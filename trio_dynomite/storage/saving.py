@@ -49,6 +49,14 @@ class Saver:
         """Make a copy or raise one of `failures`. Return facts for the log."""
         raise NotImplementedError
 
+    def is_overdue(self, now_ms: int, started_ms: int) -> bool:
+        """Whether the newest copy is much older than it should be, on a node that started then."""
+        raise NotImplementedError
+
+    def damaged(self) -> str:
+        """Return the path of a copy that could not be read at a start; "" if there is none."""
+        return ""
+
     async def run(self) -> None:
         """Make copies when they are due or requested, until cancelled."""
         while True:

@@ -10,6 +10,7 @@ beside it: their checksum (CRC-32, 4 bytes), then the members.
 from __future__ import annotations
 
 import gc
+import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
@@ -30,6 +31,7 @@ from trio_dynomite.storage.store import Store
 
 MEMBERS = "members"
 DAMAGED = "snapshot.damaged"
+_PATIENCE_S = 60.0
 _SLICE_S = 0.002
 _LAST_SLICE_S = 0.1
 """For the last snapshot, when no client is served any more."""
@@ -46,11 +48,22 @@ class Snapshotter(Saver):
     node: str
     partitioner: str
     _is_last: bool = False
+    _has_damaged: bool = True
 
     def __attrs_post_init__(self) -> None:
         path = self.folder / SNAPSHOT
         if path.exists():
             self.saved_ms = int(path.stat().st_mtime * 1000)
+
+    def is_overdue(self, now_ms: int, started_ms: int) -> bool:
+        """Whether two snapshots should have been made since the newest, or since the start."""
+        waited_s = (now_ms - max(self.saved_ms, started_ms)) / 1000
+        return waited_s > 2 * (self.every_s + max(self.took_s, 0.0)) + _PATIENCE_S
+
+    def damaged(self) -> str:
+        """As in `Saver`. Only a start makes that file, so the disk is not asked once it is gone."""
+        self._has_damaged = self._has_damaged and os.path.exists(self.folder / DAMAGED)
+        return str(self.folder / DAMAGED) if self._has_damaged else ""
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Write the file, slice by slice."""

@@ -21,13 +21,25 @@ from trio_dynomite.data import effect, elements
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.digests import digests_of, joint
-from trio_dynomite.data.effect import COUNT, EXPIRE, FIELDS, FLUSH, PUT, RECORD, Flat, unpack_record
+from trio_dynomite.data.effect import (
+    COUNT,
+    EXPIRE,
+    FIELDS,
+    FLUSH,
+    PATCH,
+    PUT,
+    RECORD,
+    WHOLE,
+    Flat,
+    unpack_record,
+)
 from trio_dynomite.data.elements import CELLS
 from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
     EXPIRES,
+    STAMP,
     VALUE,
     Record,
     digest,
@@ -76,6 +88,10 @@ class Store(Listing):
     """Called with `expired` (a key), `hexpired` (a field) or `del` (its last field expired), and the key."""
     on_new: Callable[[bytes], None] | None = None
     """Called with each key that did not exist before its write."""
+    on_overtaken: Callable[[bytes, int, int], None] = lambda key, mine, theirs: None
+    """Called with a key, its timestamp, and that of an older patch or whole value that is dropped."""
+    on_versions: Callable[[bytes, int, int], None] = lambda key, mine, theirs: None
+    """Called with a key, its timestamp, and that of another replica's list or stream, before their merge."""
     is_restored: bool = False
     """Whether it was opened with records of an earlier run."""
     may_lack_writes: bool = False
@@ -266,6 +282,8 @@ class Store(Listing):
             self.put(slot, key, stamp, value, 0)  # most of what an empty node learns
             return True
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
+        if type(value) is str and type(extra) is not Cells:
+            self.on_versions(key, old[STAMP], stamp)
         if cutoff_there < cutoff:
             drop_collected(record, old, cutoff)
         elif key not in self.records[slot]:
@@ -356,6 +374,8 @@ class Store(Listing):
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
         if stamp <= cutoff or (stamp <= self.floors[slot] and kind in (PUT, EXPIRE, COUNT)):
             return True
+        if old[STAMP] > stamp and kind in (PATCH, WHOLE):
+            self.on_overtaken(key, old[STAMP], stamp)
         before = self.digest_here(slot, key)
         new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff)
         if new is None:

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from trio_dynomite.admin.advice import ADVICE
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
 from trio_dynomite.server.report.troubles import Trouble
 
@@ -119,9 +120,25 @@ def test_a_silent_node() -> None:
     ],
 )
 def test_a_node_that_comes_back_is_no_warning(state: str, text: str) -> None:
-    found = find_problems(document([node("a1", "a"), node("b1", "b", state=state)]), {}, SETTINGS)
+    found = find_problems(
+        document([node("a1", "a"), node("b1", "b", state=state, since=NOW - 50)]), {}, SETTINGS
+    )
     assert only(found, "node_warming")["text"] == text
     assert status_of(found) == "ok"
+
+
+def test_node_that_joins_for_minutes_is_a_warning() -> None:
+    found = find_problems(document([node("a1", "a"), node("b1", "b", state="JOINING")]), {}, SETTINGS)
+    assert status_of(found) == "warning"
+
+
+@pytest.mark.parametrize("kind", ADVICE)
+def test_every_trouble_has_whole_sentences(kind: str) -> None:
+    trouble = Trouble(kind, NOW - 90_000, ["b1"], "it broke", 2.0)
+    (problem,) = find_problems(document(), {"a1": [trouble]}, SETTINGS)
+    assert "a1" in problem["text"]
+    assert problem["detail"].endswith(".")
+    assert problem["advice"].endswith(":" if problem["command"] else ".")
 
 
 TROUBLES = [
@@ -150,6 +167,10 @@ def test_what_a_node_tells_of_itself(trouble: Trouble, severity: str, text: str)
     assert problem["since"] == trouble.since
     assert problem["detail"].endswith(".")
     assert problem["advice"]
+
+
+def test_trouble_that_has_just_begun_is_shown_although_the_time_is_rounded_down() -> None:
+    assert find_problems(document(), {"a1": [Trouble("disk_full", NOW + 0.04)]}, SETTINGS)
 
 
 def test_what_passes_soon_is_not_told() -> None:

@@ -89,6 +89,23 @@ def test_repair_now_ends_when_all_were_found_equal_since(
     ]
 
 
+def test_repair_now_names_who_was_left_out_and_who_stays_unequal(
+    typed: Typed, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(repair, "_POLL_S", 0.0)
+    monkeypatch.setattr(repair, "_QUIET_S", 0.0)
+    replicas = [{"peer": name, "agreed_seconds": None} for name in ("n2", "n3")]
+    told = document(node("n1", replicas=replicas), DOWN, node("n3", rack="c", replicas=[]))
+    with serving({"/api/cluster": told, "/api/repair": {}}) as admin:
+        code, _, errors = typed("repair", "now", "--at", admin.at)
+    assert (code, len(admin.posted)) == (1, 3)
+    assert errors.splitlines()[0] == "Waiting for n1 with n3"
+    assert errors.splitlines()[-2:] == [
+        "n2 was not compared: it is down.",
+        "not found equal in 3 rounds: n1 with n3",
+    ]
+
+
 def test_what_the_node_refuses_is_said(typed: Typed) -> None:
     answers = {"/api/cluster": document(), "/api/repair": (401, {"error": "that is not the token"})}
     with serving(answers) as admin:

@@ -41,3 +41,14 @@ async def test_a_backup_has_what_was_committed_and_nothing_is_left_beside(
     copy = open_store(str(kept[-1]), lambda key: 7, "slots")
     assert copy.records[7][b"key"][1] == b"2"
     copy.close()
+
+
+def test_backup_is_overdue_only_if_there_is_an_old_one(tmp_path: Path) -> None:
+    store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
+    backups = Backups(store=store, folder=tmp_path / "none", kept=2, max_age_s=10, turn=print, log=print)
+    assert not backups.is_overdue(60_000, 0)
+    backups.saved_ms = 1000
+    assert [backups.is_overdue(now_ms, now_ms) for now_ms in (11_000, 11_001)] == [False, True]
+    backups.max_age_s = 0
+    assert not backups.is_overdue(60_000, 0)
+    store.close()

@@ -258,6 +258,8 @@ function facts(node) {
       ahead == null ? DASH : `${duration(Math.abs(ahead))} ${ahead < 0 ? "behind" : "ahead"}`,
     ],
     !isDown && ["Longest pause", duration(node.turn_max_seconds)],
+    node.lag_seconds >= 1 && ["Behind by", duration(node.lag_seconds)],
+    node.saved != null && ["Last snapshot or backup", `${ago(node.saved)} ago`],
     hints > 0 && ["Hints for it", count(hints)],
     ["Version", node.version ?? DASH],
   ].filter(Boolean);

@@ -43,6 +43,10 @@ class HintKeeper:
             "hints_log_unread_bytes": lambda: self.unread,
         }
 
+    def failure(self) -> str:
+        """Return why a log cannot be written; "" if all can."""
+        return next((log.failure for log in self.logs.values() if log.failure), "")
+
     @property
     def write_errors(self) -> int:
         """Number of failed writes."""

@@ -75,7 +75,8 @@ class HintLog:
     """Whether the next block goes to a new segment."""
     _retry_ms: int = 0
     _wait_ms: int = 0
-    _has_failed: bool = False
+    failure: str = ""
+    """Why the files cannot be written."""
 
     @property
     def size(self) -> int:
@@ -187,8 +188,8 @@ class HintLog:
     def _failed(self, why: OSError) -> None:
         self.is_whole = False
         self.write_errors += 1
-        if not self._has_failed:
-            self._has_failed = True
+        if not self.failure:
+            self.failure = str(why)
             consequence = "hints are kept in memory only until it can be written again"
             self.log("hints.log_failed", target=self.target, reason=str(why), told=consequence)
         self._wait_ms = min(2 * self._wait_ms or 500, _RETRY_MS_MAX)
@@ -238,8 +239,8 @@ class HintLog:
             self._failed(why)
         elif self.is_whole:
             self._wait_ms = 0
-            if self._has_failed:
-                self._has_failed = False
+            if self.failure:
+                self.failure = ""
                 self.log("hints.log_healed", target=self.target, hints=len(self.queue))
             if not len(self.queue):
                 self._clear()

@@ -136,8 +136,8 @@ class Link:
     _asked_s: deque[float] = field(factory=deque)
     """When the unanswered HELLO and pings were sent."""
     _reader: FrameReader = field(factory=lambda: FrameReader(read_entries=entries_reader()))
-    _unacked: deque[tuple[Batch, Flat, int, int]] = field(factory=deque)
-    """(batch, effects, origin, bytes) of unacknowledged frames."""
+    _unacked: deque[tuple[Batch, Flat, int, int, float]] = field(factory=deque)
+    """(batch, effects, origin, bytes, monotonic time) of unacknowledged frames."""
     _acked: int = 0
     _asked: dict[int, Asked] = field(factory=dict)
     _next_id: int = 1
@@ -182,7 +182,7 @@ class Link:
             self.pipe.write(body)
         else:
             self.pipe.write(head + body)
-        self._unacked.append((batch, effects, origin, len(body)))
+        self._unacked.append((batch, effects, origin, len(body), self.roster.turn.mono_s))
         self.unacked_bytes += len(body)
         batch.outstanding += 1
 
@@ -195,6 +195,10 @@ class Link:
     def oldest_bytes(self) -> int:
         """Bytes of the oldest unacknowledged frame, which may be long."""
         return self._unacked[0][3] if self._unacked else 0
+
+    def lag_s(self, now_s: float) -> float:
+        """The age of the oldest unacknowledged frame."""
+        return now_s - self._unacked[0][4] if self._unacked else 0.0
 
     def look_at_pipe(self) -> None:
         """Count reading a long frame as a heartbeat, since pings wait behind that frame."""
@@ -368,7 +372,7 @@ class Link:
     def _on_ack(self, ack: Ack) -> None:
         while self._acked < ack.frames:
             self._acked += 1
-            batch, _, _, size = self._unacked.popleft()
+            batch, _, _, size, _ = self._unacked.popleft()
             self.unacked_bytes -= size
             if self._acked in ack.rejected:
                 # It merged them, but may have followed another primary that did not have them.
@@ -399,7 +403,7 @@ class Link:
         self.roster.link_lost(self.peer, self, reason)
         lost = list(self._unacked)
         self._unacked.clear()
-        for batch, effects, origin, _ in lost:
+        for batch, effects, origin, *_ in lost:
             if not batch.is_hinted:
                 self.peer.hints.append(origin, effects)
             batch.lost()

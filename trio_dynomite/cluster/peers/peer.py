@@ -171,6 +171,10 @@ class Peer:
         """Whether it can serve reads now."""
         return self.is_open and self.state == NodeState.NORMAL
 
+    def lag_s(self, now_s: float) -> float:
+        """The age of the oldest write that it has not acknowledged to this node."""
+        return max(self.hints.age_s, 0.0 if self.link is None else self.link.lag_s(now_s))
+
     def agrees(self, number: int) -> bool:
         """Whether it accepts this node as primary of route `number`, and this node has all of its data."""
         return self.synced and self.grants_lease and number in self.agreed

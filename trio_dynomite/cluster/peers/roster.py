@@ -20,6 +20,7 @@ from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
 from trio_dynomite.cluster.peers import initial_sync
 from trio_dynomite.cluster.peers.acceptor import Acceptor
 from trio_dynomite.cluster.peers.clocks import PROMPT_S, Clocks
+from trio_dynomite.cluster.peers.conflicts import Conflicts
 from trio_dynomite.cluster.peers.delivery import Delivery
 from trio_dynomite.cluster.peers.gossip_view import NoGossip
 from trio_dynomite.cluster.peers.holdings import Holdings
@@ -95,6 +96,7 @@ class Roster:
     delivery: Delivery = field(init=False)
     clocks: Clocks = field(init=False)
     rhythm: Rhythm = field(init=False)
+    conflicts: Conflicts = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self.identity = Identity(self)
@@ -102,6 +104,8 @@ class Roster:
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)
+        self.conflicts = Conflicts(self.keyspace.clock, self.turn, self.log)
+        self.store.on_overtaken, self.store.on_versions = self.conflicts.overtaken, self.conflicts.versions
         self.syncs = Syncs(self)
         self.strangers = Strangers(
             Refusals(self.turn, self.log), self.settings.down_after_s, STRANGERS_MAX + len(self.peers)
@@ -160,6 +164,7 @@ class Roster:
     def link_opened(self, peer: Peer) -> None:
         """Mark the peer as up, and exchange what both have missed."""
         self._become(peer, Liveness.UP, "connected")
+        self.conflicts.met(peer.node.id)
         peer.synced, peer.agreed = False, frozenset()
         self.coordinator.peer_back(peer)
         self.members.exchange(peer)
@@ -175,6 +180,8 @@ class Roster:
         self.coordinator.peer_gone(peer)
         if peer.liveness is Liveness.UP:
             self._become(peer, Liveness.LIMBO, reason)
+            # Until its next heartbeat was due, writes may have reached it.
+            self.conflicts.parted(peer.node.id, link.heard_s + self.settings.heartbeat_s)
             self.coordinator.routes_changed()
 
     def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:

@@ -13,13 +13,14 @@ import msgspec
 
 from trio_dynomite import __version__, logs
 from trio_dynomite.commands.table import find
+from trio_dynomite.data.stamp import pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import AskReport
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.redaction import REDACTED
 from trio_dynomite.server.report.events import Event, events_of
-from trio_dynomite.server.report.troubles import Trouble
+from trio_dynomite.server.report.troubles import Trouble, refuses_writes
 from trio_dynomite.server.report.work import Job
 from trio_dynomite.storage.contract import SLOTS
 
@@ -39,7 +40,7 @@ class Standing(msgspec.Struct, array_like=True, frozen=True):
     primary: int
     """The index of the primary among the replicas there, or NO_PRIMARY."""
     serving: int
-    """Copies that may be read."""
+    """Copies that may be read, without those of peers that store no writes."""
     readable: int
     """A bit for each consistency level that reads can reach."""
     writable: int
@@ -53,6 +54,16 @@ class PeerHints(msgspec.Struct, array_like=True, frozen=True):
     bytes: int
     oldest_s: int
     refused: int
+
+
+class PeerProgress(msgspec.Struct, array_like=True, frozen=True):
+    """How current another replica is."""
+
+    peer: str
+    lag_s: float
+    """The age of the oldest write of this node that it has not acknowledged."""
+    agreed_s: float | None
+    """The time since it was found to have equal data; None if it never was."""
 
 
 class SlowCommand(msgspec.Struct, array_like=True, frozen=True):
@@ -92,7 +103,7 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     write_level: int
     ring: int
     unready: list[int]
-    """The routes of which it is primary but cannot write yet."""
+    """The routes of which it is primary but cannot write."""
     standings: list[Standing]
     """By number of the route, in its datacenter; empty unless requested."""
     jobs: list[Job]
@@ -100,13 +111,21 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     troubles: list[Trouble]
     slow: list[SlowCommand]
     events: list[Event]
+    peers: list[PeerProgress] | None = None
+    """The other replicas of its keys; None from older nodes."""
+    saved: float | None = None
+    """The Unix time of its newest snapshot or backup."""
+    users: tuple[bytes, bytes] | None = None
+    """The timestamp of the last change of users, and a digest of all users."""
 
 
 def listen(server: Server) -> None:
     """Answer requests for the report from now on."""
 
     def answer(call: AskReport) -> Any:
-        return msgspec.to_builtins(report_of(server, with_standings=call.with_standings))
+        return msgspec.to_builtins(
+            report_of(server, with_standings=call.with_standings), builtin_types=[bytes]
+        )
 
     server.engine.broadcasts.listen(AskReport, answer)
 
@@ -124,7 +143,9 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
     engine, history = server.engine, server.statistics.history
     server.catch_up()
     now, routes, eviction = history.now(), engine.table.routes, engine.eviction
-    points = list(history.points)
+    points, peers, is_full = list(history.points), _progress(server), refuses_writes(engine)
+    agreed = [one.agreed_s for one in peers if one.agreed_s is not None]
+    saved_ms = 0 if server.snapshots is None else server.snapshots.saved_ms
     return Report(
         version=__version__,
         engine=server.settings.storage.engine,
@@ -141,7 +162,7 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         turn_max_s=history.turn_max_s,
         clock_ahead_s=engine.roster.clocks.beyond_ms / 1000,
         clock_is_off=engine.roster.clocks.is_off,
-        agreed_s=_agreed_s(server),
+        agreed_s=max(agreed) if agreed and len(agreed) == len(peers) else None,
         history=(
             [None if point is None else round(point.requests_per_s) for point in points],
             [_microseconds(point, 0) for point in points],
@@ -150,13 +171,16 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         read_level=server.read_level,
         write_level=server.write_level,
         ring=engine.table.view.ring,
-        unready=[route.number for route in routes if route.is_primary and not route.is_ready],
+        unready=[route.number for route in routes if route.is_primary and (is_full or not route.is_ready)],
         standings=[standing(route, engine.node.datacenter) for route in routes] if with_standings else [],
         jobs=server.work.jobs(),
         peer_hints=_peer_hints(server),
         troubles=server.troubles.look(),
         slow=[_slow(entry) for entry in list(server.statistics.slowlog.entries)[:_SLOW]],
         events=events_of(engine.node.name, logs.recent()),
+        peers=peers,
+        saved=saved_ms / 1000 or None,
+        users=(pack(server.users.newest), server.users.digest),
     )
 
 
@@ -166,9 +190,10 @@ def standing(route: Route, datacenter: str) -> Standing:
         primary, has_primary = route.order.index(None), route.is_ready
     elif route.primary is not None:
         primary, has_primary = route.order.index(route.primary), route.primary.is_open
+        has_primary &= not route.primary.handicap
     else:
         primary, has_primary = NO_PRIMARY, False
-    serving = int(route.serves) + sum(map(route.knows, route.copies))
+    serving = int(route.serves) + sum([route.knows(peer) and peer.acknowledges for peer in route.copies])
     return Standing(
         primary,
         serving,
@@ -186,13 +211,11 @@ def _microseconds(point: Point | None, which: int) -> int | None:
     return None if seconds is None else round(seconds * 1e6)
 
 
-def _agreed_s(server: Server) -> float | None:
-    """Return the time since the oldest agreement with a peer; None if one was never compared."""
-    engine = server.engine
-    shared = [name for name, peer in engine.roster.peers.items() if engine.replica.slots_shared_with(peer)]
-    found = [engine.repair.agreed_s.get(name) for name in shared]
-    known = [when_s for when_s in found if when_s is not None]
-    return engine.turn.mono_s - min(known) if known and len(known) == len(found) else None
+def _progress(server: Server) -> list[PeerProgress]:
+    engine, now_s = server.engine, server.engine.turn.mono_s
+    agreed = {name: now_s - when_s for name, when_s in engine.repair.agreed_s.items()}
+    shared = [peer for peer in engine.roster.peers.values() if engine.replica.slots_shared_with(peer)]
+    return [PeerProgress(peer.name, peer.lag_s(now_s), agreed.get(peer.name)) for peer in shared]
 
 
 def _peer_hints(server: Server) -> list[PeerHints]:

@@ -1,25 +1,34 @@
 """Find what is wrong on one node, and since when.
 
-`admin/problems.py` explains what it means for the cluster and what to do.
+`admin/advice.py` explains what it means for the cluster and what to do.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 import msgspec
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
 from trio_dynomite.coordinator.limits.eviction import NO_EVICTION
+from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.server import Server
 
 FAILING_RATIO = 0.001
 """A larger fraction of failed requests is reported."""
 FULL_RATIO = 0.9
 """A larger fraction of the memory limit is reported."""
+LAG_S = 5.0
+"""A serving peer that lacks older writes is reported."""
+RECENT_S = 300.0
+"""For how long an incident is reported after it last happened."""
 _NO_ROOM = ("No space left", "storage.reserve")
 """Parts of the errors of a full disk, and of a node that keeps some space free."""
 
@@ -28,7 +37,7 @@ class Trouble(msgspec.Struct, array_like=True, frozen=True):
     """One problem."""
 
     kind: str
-    since: float
+    since: float = 0.0
     """Unix time."""
     nodes: list[str] = []
     """Other nodes that it is about."""
@@ -37,46 +46,141 @@ class Trouble(msgspec.Struct, array_like=True, frozen=True):
     """The amount; its meaning depends on the kind."""
 
 
+@define
+class Incidents:
+    """The recent growth of a counter."""
+
+    total: int = 0
+    recent: int = 0
+    """The growth since it last stood still for `RECENT_S`, or was reset."""
+    grown_s: float = 0.0
+
+    def look(self, total: int, now_s: float) -> int:
+        """Return `recent`, given the counter's value."""
+        if total < self.total or now_s - self.grown_s > RECENT_S:
+            self.total, self.recent = min(total, self.total), 0
+        if total > self.total:
+            self.total, self.recent, self.grown_s = total, self.recent + total - self.total, now_s
+        return self.recent
+
+
 @define(eq=False)
 class Troubles:
     """Tracks the problems of one node."""
 
     server: Server
+    reasons: dict[str, Callable[[], str]] = field(factory=dict)
+    """By kind, the checks of the parts around the server, such as ports and files. "" means no problem."""
     _since: dict[str, float] = field(factory=dict)
+    _incidents: dict[str, Incidents] = field(factory=dict)
 
     def look(self) -> list[Trouble]:
         """Return the current problems. Called every few seconds, to know when each began."""
-        now = self.server.engine.turn.now_ms / 1000
-        found = _find(self.server)
+        server, engine = self.server, self.server.engine
+        now = engine.turn.now_ms / 1000
+        found = [
+            *_of_node(server),
+            *_of_storage(engine),
+            *_of_copies(server),
+            *_of_peers(engine),
+            *self._of_counters(),
+            *[Trouble(kind, reason=reason) for kind, why in self.reasons.items() if (reason := why())],
+        ]
         self._since = {trouble.kind: self._since.get(trouble.kind, now) for trouble in found}
         return [msgspec.structs.replace(trouble, since=self._since[trouble.kind]) for trouble in found]
 
+    def _of_counters(self) -> Iterator[Trouble]:
+        for kind, total in incident_totals(self.server).items():
+            if recent := self._incidents.setdefault(kind, Incidents()).look(
+                total, self.server.engine.turn.mono_s
+            ):
+                yield Trouble(kind, figure=recent)
 
-def _find(server: Server) -> list[Trouble]:
-    engine = server.engine
-    roster, store, eviction = engine.roster, engine.store, engine.eviction
-    found: list[Trouble] = []
 
-    def add(kind: str, nodes: list[str] | None = None, reason: str = "", figure: float = 0.0) -> None:
-        found.append(Trouble(kind, 0.0, nodes or [], reason, figure))
+def incident_totals(server: Server) -> dict[str, int]:
+    """Return how often each kind of incident has happened."""
+    engine, statistics = server.engine, server.statistics
+    return {
+        "writes_discarded": engine.roster.conflicts.count,
+        "clients_refused": statistics.rejected,
+        "clients_cut_off": statistics.cut_off + statistics.too_much_input,
+        "internal_errors": engine.counters.internal_errors,
+        "digests_drifted": engine.repair.drifted,
+    }
 
+
+def refuses_writes(engine: Engine) -> bool:
+    """Whether this node, as a primary, refuses writes for lack of disk or memory."""
+    return bool(engine.store.failure or engine.store.shortage) or _is_out_of_memory(engine)
+
+
+def _is_out_of_memory(engine: Engine) -> bool:
+    eviction = engine.eviction
+    return 0 < eviction.limit < eviction.used and (eviction.policy == NO_EVICTION or eviction.is_full)
+
+
+def _of_node(server: Server) -> Iterator[Trouble]:
+    engine, roster = server.engine, server.engine.roster
     if roster.clocks.is_off:
-        add("clock_off", figure=roster.clocks.beyond_ms / 1000)
-    if (failure := store.failure or store.shortage) is not None:
-        is_full = any([words in failure for words in _NO_ROOM])
-        add("disk_full" if is_full else "storage_fails", reason=failure)
-    if lost := [name for name, peer in roster.peers.items() if peer.hints.is_incomplete]:
-        add("hints_lost", lost)
-    if strangers := [name for name, peer in roster.peers.items() if peer.is_open and not peer.has_same_ring]:
-        add("rings_differ", strangers)
-    if engine.repair.tombstones.held_by:
-        add("tombstones_held", engine.repair.tombstones.held_by)
-    # A cache that evicts is always full.
-    is_cache = eviction.policy != NO_EVICTION and not eviction.is_full
-    if eviction.limit and not is_cache and eviction.used >= FULL_RATIO * eviction.limit:
-        add("memory_nearly_full", figure=eviction.used / eviction.limit)
+        yield Trouble("clock_off", figure=roster.clocks.beyond_ms / 1000)
+    if roster.holdings.waits_for:
+        yield Trouble("data_missing", reason=roster.holdings.waits_for)
+    if engine.own.no_quorum:
+        yield Trouble("no_quorum", reason=f"a quorum {engine.own.no_quorum}")
+    if roster.has_served and roster.members.may_lack_others:
+        yield Trouble("members_unknown")
+    if roster.settings.accepts_loss:
+        yield Trouble("loss_accepted")
     if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
-        add("requests_fail", figure=ratio)
+        yield Trouble("requests_fail", figure=ratio)
     if (days := server.certificate_days(engine.turn.now_ms / 1000)) < CERTIFICATE_DAYS:
-        add("certificate_expires", figure=days)
-    return found
+        yield Trouble("certificate_expires", figure=days)
+
+
+def _of_storage(engine: Engine) -> Iterator[Trouble]:
+    store, eviction = engine.store, engine.eviction
+    if store.failure is not None:
+        is_full = any([words in store.failure for words in _NO_ROOM])
+        yield Trouble("disk_full" if is_full else "storage_fails", reason=store.failure)
+    elif store.capabilities.is_remote and engine.own.state is NodeState.INIT:
+        yield Trouble("storage_fails", reason="it has not read its storage server yet")
+    if store.shortage is not None:
+        yield Trouble("memory_full", reason=store.shortage)
+    elif _is_out_of_memory(engine):
+        yield Trouble("memory_full", reason="its keys exceed limits.max_memory, and none can be evicted")
+    elif eviction.policy == NO_EVICTION and 0 < FULL_RATIO * eviction.limit <= eviction.used:
+        yield Trouble("memory_nearly_full", figure=eviction.used / eviction.limit)
+
+
+def _of_copies(server: Server) -> Iterator[Trouble]:
+    saver = server.snapshots
+    if saver is None:
+        return
+    if saver.failure is not None:
+        yield Trouble(f"{saver.what}_fails", reason=saver.failure)
+    elif saver.is_overdue(server.engine.turn.now_ms, server.started_ms):
+        age_ms = server.engine.turn.now_ms - (saver.saved_ms or server.started_ms)
+        yield Trouble(f"{saver.what}_old", figure=age_ms / 1000)
+    if damaged := saver.damaged():
+        yield Trouble("snapshot_damaged", reason=damaged)
+
+
+def _of_peers(engine: Engine) -> Iterator[Trouble]:
+    peers = engine.roster.peers
+    if down := [name for name, peer in peers.items() if peer.liveness is Liveness.DOWN]:
+        yield Trouble("link_down", nodes=down)
+    if lags := _lags(engine.roster):
+        yield Trouble("peers_behind", nodes=sorted(lags), figure=max(lags.values()))
+    if lost := [name for name, peer in peers.items() if peer.hints.is_incomplete]:
+        yield Trouble("hints_lost", nodes=lost)
+    if strangers := [name for name, peer in peers.items() if peer.is_open and not peer.has_same_ring]:
+        yield Trouble("rings_differ", nodes=strangers)
+    if engine.repair.tombstones.held_by:
+        yield Trouble("tombstones_held", nodes=engine.repair.tombstones.held_by)
+
+
+def _lags(roster: Roster) -> dict[str, float]:
+    """The lag of each peer that serves outdated data. One that has just returned has time for its hints."""
+    now_s = roster.turn.mono_s
+    settled = [peer for peer in roster.peers.values() if peer.is_serving and now_s - peer.since_s > LAG_S]
+    return {peer.name: lag_s for peer in settled if (lag_s := peer.lag_s(now_s)) > LAG_S}

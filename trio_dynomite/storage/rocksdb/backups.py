@@ -51,10 +51,16 @@ class Backups(Saver):
     store: RocksStore
     folder: Path
     kept: int
+    max_age_s: float = 0.0
+    """0: no backup is too old."""
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
             self.saved_ms = int(path.stat().st_mtime * 1000)
+
+    def is_overdue(self, now_ms: int, started_ms: int) -> bool:
+        """Whether the newest backup is too old. Without any, the operator does not use backups."""
+        return self.saved_ms > 0 and 0 < self.max_age_s < (now_ms - self.saved_ms) / 1000
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a checkpoint in a thread."""

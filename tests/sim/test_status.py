@@ -1,0 +1,216 @@
+"""The cluster document and the metrics show the conditions in which clients get errors or data is at risk."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+import trio
+import trio.testing
+from attrs import evolve
+
+from tests.sim.test_full_storage import NAMES, A, B, C, become, started
+from tests.sim.test_shared_data import edit, restart, say, with_file
+from trio_dynomite.admin.observer import Observer
+from trio_dynomite.cli.repair import unequal
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.model import Level, NodeState
+from trio_dynomite.server.report.troubles import RECENT_S
+from trio_dynomite.storage.snapshotter import DAMAGED, Snapshotter
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+FAR = "d2r1n1"
+
+
+def observer(simulation: Simulation, name: str) -> Observer:
+    node = simulation.nodes[name]
+    return Observer(node.front, node.turn)
+
+
+def document(simulation: Simulation, name: str = A) -> dict[str, Any]:
+    """The document of a node, with the reports of its peers."""
+    seeing = observer(simulation, name)
+    trio.run(seeing.document, clock=trio.testing.MockClock(autojump_threshold=0))
+    simulation.run_for(0.1)
+    return trio.run(seeing.document)
+
+
+def problems(simulation: Simulation, name: str = A) -> dict[str, str]:
+    return {problem["kind"]: problem["text"] for problem in document(simulation, name)["problems"]}
+
+
+def metric(simulation: Simulation, name: str, sample: str) -> float:
+    lines = observer(simulation, name).metrics().decode().splitlines()
+    (found,) = [line for line in lines if line.startswith(f"trio_dynomite_{sample}")]
+    return float(found.split()[-1])
+
+
+def two_datacenters() -> Simulation:
+    simulation = Simulation(layout([1], [1]), 1)
+    simulation.start()
+    return simulation
+
+
+def test_full_disks_are_a_warning_until_writes_fail() -> None:
+    simulation = started()
+    assert problems(simulation) == {}
+    become(simulation, "full", [B])
+    assert problems(simulation) == {"disk_full": f"The disk of {B} is full"}
+    assert metric(simulation, A, "writable_ratio") == 1
+    become(simulation, "full", NAMES)
+    assert problems(simulation)["keys_unavailable"] == "Writes fail"
+    assert metric(simulation, A, "writable_ratio") == 0
+
+
+def test_replica_that_stores_nothing_is_no_spare() -> None:
+    simulation = started()
+    become(simulation, "failing", [B])
+    assert metric(simulation, A, "spare_replicas") == 1
+
+
+def test_full_memory_makes_keys_unwritable() -> None:
+    simulation = started()
+    say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")
+    simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v" * 2000)
+    found = problems(simulation)
+    assert found == {"keys_unavailable": "Writes fail", "memory_full": f"The memory of {B} is full"}
+    assert 0 < metric(simulation, B, "writable_ratio") < 1
+
+
+def test_drained_node_is_a_warning() -> None:
+    simulation = started()
+    node = simulation.nodes[C]
+    node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
+    simulation.run_for(0.5)
+    assert problems(simulation) == {"node_drained": f"{C} is drained"}
+
+
+def test_snapshots_that_fail_are_late_or_were_damaged(tmp_path: Path) -> None:
+    simulation = started()
+    node = simulation.nodes[B]
+    (tmp_path / DAMAGED).touch()
+    node.front.snapshots = saver = Snapshotter(
+        store=node.engine.store, folder=tmp_path, node=B, partitioner="", every_s=1, turn=node.turn, log=print
+    )
+    assert problems(simulation).keys() == {"snapshot_damaged"}
+    (tmp_path / DAMAGED).unlink()
+    node.front.started_ms -= 120_000
+    assert problems(simulation) == {"snapshot_old": f"{B} has made no snapshot for 2 min"}
+    saver.saved_ms = node.wall_ms()
+    assert problems(simulation) == {}
+    assert metric(simulation, B, "saved_timestamp_seconds") == saver.saved_ms / 1000
+    saver.failure = "Not a directory"
+    assert problems(simulation) == {"snapshot_fails": f"{B} cannot write its snapshot"}
+
+
+def test_lag_of_a_datacenter_is_shown_until_it_has_caught_up() -> None:
+    simulation = two_datacenters()
+    store = simulation.nodes[FAR].engine.store
+    store.is_behind = True  # it acknowledges nothing
+    simulation.ask(A, Level.DC_ONE, b"SET", b"k", b"v")
+    simulation.run_for(8.0)
+    assert problems(simulation, FAR) == {"peers_behind": f"{FAR} is 8 s behind {A}"}
+    assert [round(each["lag_seconds"]) for each in document(simulation)["datacenters"]] == [0, 8]
+    assert round(metric(simulation, A, 'datacenter_lag_seconds{datacenter="dc2"}')) == 8
+    store.is_behind = False
+    simulation.run_for(0.5)
+    assert (problems(simulation), metric(simulation, A, "peer_lag_seconds")) == ({}, 0)
+
+
+WRITES = [(b"RPUSH", b"k", b"v"), (b"XADD", b"k", b"*", b"f", b"v")]
+
+
+@pytest.mark.parametrize("write", WRITES)
+@pytest.mark.parametrize("exists", [False, True])
+@pytest.mark.parametrize("is_cut", [False, True])
+def test_concurrent_appends_are_a_conflict(write: tuple[bytes, ...], exists: bool, is_cut: bool) -> None:
+    simulation = two_datacenters()
+    if exists:
+        simulation.ask(A, Level.DC_EACH_SAFE_QUORUM, *write)
+    if is_cut:
+        simulation.isolate([FAR])
+        simulation.run_for(2.0)
+    for name in (A, FAR):
+        simulation.call(name, Level.DC_ONE, list(write), lambda reply: None)
+    simulation.network.heal()
+    simulation.run_for(2.0)
+    assert problems(simulation).keys() == {"writes_discarded"}
+    assert any("write.discarded {'key': 'k'" in note for note in simulation.notes)
+
+
+@pytest.mark.parametrize("write", WRITES)
+def test_appends_in_turns_are_no_conflict_also_across_a_partition(write: tuple[bytes, ...]) -> None:
+    simulation = two_datacenters()
+    for writer, other in ((A, FAR), (FAR, A)):
+        simulation.ask(other, Level.DC_EACH_SAFE_QUORUM, *write)
+        simulation.isolate([FAR])
+        simulation.run_for(2.0)
+        simulation.ask(writer, Level.DC_ONE, *write)
+        simulation.network.heal()
+        simulation.run_for(2.0)
+    assert problems(simulation) == {}
+
+
+def test_incident_is_a_problem_until_it_is_old_or_reset() -> None:
+    simulation = Simulation(layout([1]), 1)
+    simulation.start()
+    statistics = simulation.nodes[A].front.statistics
+    statistics.rejected += 2
+    assert problems(simulation) == {"clients_refused": f"{A} has refused 2 clients"}
+    simulation.run_for(RECENT_S + 1)
+    assert problems(simulation) == {}
+    statistics.rejected += 1
+    assert problems(simulation) == {"clients_refused": f"{A} has refused 1 client"}
+    say(simulation, A, "CONFIG", "RESETSTAT")
+    assert problems(simulation) == {}
+
+
+def test_nodes_that_cannot_reach_each_other_are_seen_by_a_third() -> None:
+    simulation = started()
+    simulation.network.cut(B, C)
+    simulation.network.cut(C, B)
+    simulation.run_for(20.0)
+    assert "cannot reach" in problems(simulation)["link_down"]
+
+
+def test_nodes_with_other_users_are_a_warning() -> None:
+    simulation = with_file("first")
+    edit(simulation, "third")
+    restart(simulation, [A])
+    simulation.run_for(0.5)
+    assert problems(simulation) == {"users_differ": f"{A} has other users or passwords than {B} and {C}"}
+    restart(simulation, [B, C])
+    simulation.run_for(0.5)
+    assert problems(simulation) == {}
+
+
+def test_empty_node_that_waits_for_a_replica_does_not_count_for_quorums() -> None:
+    simulation = started()
+    simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v")
+    simulation.isolate([C])
+    simulation.crash(B)
+    simulation.restart(B)
+    simulation.run_for(6.0)
+    assert problems(simulation)["no_quorum"] == f"{B} does not count for quorums"
+
+
+def test_empty_node_whose_replicas_hang_waits_for_its_data() -> None:
+    simulation = started()
+    simulation.isolate([A])
+    simulation.crash(A)
+    simulation.restart(A)
+    simulation.run_for(6.0)
+    assert problems(simulation)["data_missing"] == f"{A} waits for data that it lacks"
+
+
+@pytest.mark.parametrize("racks", [[1, 1, 1], [3]])
+def test_repair_waits_only_for_replicas_that_serve(racks: list[int]) -> None:
+    simulation = Simulation(evolve(layout(racks), repair=Repair(interval=0)), 1)
+    simulation.start()
+    simulation.crash(list(simulation.nodes)[-1])
+    simulation.run_for(2.0)
+    before = document(simulation)
+    assert unequal(before, before["time"]) == ([(A, B), (B, A)] if len(racks) > 1 else [])
+    say(simulation, A, "CLUSTER", "REPAIR", "NOW")
+    simulation.run_for(1.0)
+    assert unequal(document(simulation), before["time"]) == []

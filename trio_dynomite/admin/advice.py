@@ -1,0 +1,264 @@
+"""What each trouble that a node reports (`server/report/troubles.py`) means, and what to do about it."""
+
+from collections.abc import Mapping
+from types import MappingProxyType
+
+from attrs import astuple, evolve, frozen
+
+from trio_dynomite.admin import words
+from trio_dynomite.server.report.troubles import Trouble
+
+CRITICAL, WARNING, NOTICE = "critical", "warning", "notice"
+_DAYS_TO_ACT = 3
+"""A certificate that expires within this many days is critical."""
+_PASSED_OVER = "Until then, its keys can be written only if another replica has room."
+_CHECK_DISK = "Check the free space, permissions and health of its disk."
+_LOG = "Its log has the details."
+
+
+@frozen
+class Advice:
+    """The texts of a problem. In `ADVICE`, names in braces are those of `_facts`."""
+
+    severity: str
+    text: str
+    detail: str
+    advice: str
+    command: str = ""
+
+
+ADVICE: Mapping[str, Advice] = MappingProxyType(
+    {
+        # The node
+        "clock_off": Advice(
+            WARNING,
+            "The clock of {name} is off",
+            "It is {offset} most others, so it accepts writes, but is never primary and serves no reads.",
+            "Set it, and see why time synchronisation does not work there:",
+            "chronyc tracking",
+        ),
+        "data_missing": Advice(
+            WARNING,
+            "{name} waits for data that it lacks",
+            "{reason}",
+            "Start the nodes that have it. If it is lost, start {name} once without it:",
+            "trio-dynomite cluster.toml --node {name} --set storage.accept_loss=true",
+        ),
+        "no_quorum": Advice(
+            WARNING,
+            "{name} does not count for quorums",
+            "{reason}",
+            "Start or reconnect the other nodes. If one is lost, take it out of the cluster.",
+        ),
+        "members_unknown": Advice(
+            WARNING,
+            "{name} has not found its cluster",
+            "It knows no other node, and its seeds do not answer. It may have the only copy of its writes.",
+            "Start the other nodes, or correct cluster.seeds.",
+        ),
+        "loss_accepted": Advice(
+            WARNING,
+            "{name} runs with storage.accept_loss",
+            "If it starts without some of its data, those keys read as absent.",
+            "Once it serves, restart it without the setting.",
+        ),
+        "certificate_expires": Advice(
+            WARNING,
+            "A certificate of {name} {expires}",
+            "Then clients and other nodes refuse to connect to it with TLS.",
+            "`trio-dynomite certs` shows which one. To replace the node's own, without a restart:",
+            "trio-dynomite certs node {name} --renew",
+        ),
+        "shard_port_closed": Advice(
+            WARNING,
+            "{name} cannot open its shard_port",
+            "{reason} Cluster clients use its client_port, and count keys more than once.",
+            "Set another shard_port, or stop the other program. Then restart the node.",
+        ),
+        "admin_port_closed": Advice(
+            WARNING,
+            "{name} cannot open its admin port",
+            "{reason} It serves no health checks and no metrics there.",
+            "Set another port, or stop the other program.",
+        ),
+        "internal_errors": Advice(
+            WARNING,
+            "{name} has had {count} internal error{s}",
+            "Each has failed a command or closed a connection.",
+            f"This is a bug: please report it. {_LOG}",
+        ),
+        # Clients
+        "requests_fail": Advice(
+            WARNING,
+            "Requests fail on {name}",
+            "{share} of the last minute, though every key can be reached.",
+            "See which errors clients get:",
+            "INFO errorstats",
+        ),
+        "clients_refused": Advice(
+            WARNING,
+            "{name} has refused {count} client{s}",
+            "It had as many connections as limits.clients allows.",
+            "Raise the limit, or see who holds them:",
+            "CLIENT LIST",
+        ),
+        "clients_cut_off": Advice(
+            WARNING,
+            "{name} has disconnected {count} client{s}",
+            "They left too many messages unread, or sent more than limits.client_input.",
+            "Let subscribers read faster, or raise the limit:",
+            "CONFIG GET client-*-buffer-limit",
+        ),
+        "users_differ": Advice(
+            WARNING,
+            "{name} has other users or passwords than {nodes}",
+            "Their files differ in [access], so a login may work on only some nodes.",
+            "Give all nodes the same file, and send them SIGHUP. To compare them:",
+            "ACL LIST",
+        ),
+        # Storage
+        "disk_full": Advice(
+            WARNING,
+            "The disk of {name} is full",
+            "{reason}",
+            f"Free some space, and the node recovers by itself. {_PASSED_OVER}",
+        ),
+        "storage_fails": Advice(
+            WARNING,
+            "{name} cannot write to its storage",
+            "{reason}",
+            f"{_LOG} It recovers by itself when the storage works again.",
+        ),
+        "memory_full": Advice(
+            WARNING,
+            "The memory of {name} is full",
+            "{reason}",
+            "Delete keys, raise the limit, or add nodes.",
+        ),
+        "memory_nearly_full": Advice(
+            WARNING,
+            "The memory of {name} is nearly full",
+            "Its keys take {share} of limits.max_memory; beyond, writes are refused.",
+            "Raise the limit, add nodes, or let old keys be evicted:",
+            "CONFIG SET maxmemory-policy allkeys-lru",
+        ),
+        "digests_drifted": Advice(
+            WARNING,
+            "{name} has corrected {count} digest{s}",
+            "Its data did not match its checksums: that is faulty memory, or a bug.",
+            "Check the machine's memory, and report digest.drifted from its log.",
+        ),
+        # Snapshots and backups
+        "snapshot_fails": Advice(
+            WARNING,
+            "{name} cannot write its snapshot",
+            "{reason} A restart loses its writes since the last one.",
+            f"{_CHECK_DISK} Then try again:",
+            "trio-dynomite backup --node {name}",
+        ),
+        "snapshot_old": Advice(
+            WARNING,
+            "{name} has made no snapshot for {span}",
+            "That is much longer than storage.snapshot_every. A restart loses its writes since then.",
+            "Check whether its disk is slow or hangs.",
+        ),
+        "snapshot_damaged": Advice(
+            WARNING,
+            "{name} could not read a snapshot",
+            "It started without that data, and has only what other replicas had.",
+            "See snapshot.refused in its log. If no data is missing, delete the file:",
+            "rm {raw_reason}",
+        ),
+        "backup_fails": Advice(
+            WARNING,
+            "The last backup of {name} has failed",
+            "{reason}",
+            f"{_CHECK_DISK} Then try again:",
+            "trio-dynomite backup --node {name}",
+        ),
+        "backup_old": Advice(
+            WARNING,
+            "{name} has made no backup for {span}",
+            "That is longer than rocksdb.backup_max_age.",
+            "See why backups no longer run, and make one:",
+            "trio-dynomite backup --node {name}",
+        ),
+        # Replicas
+        "link_down": Advice(
+            WARNING,
+            "{name} cannot reach {nodes}",
+            "Other nodes can, so requests may fail or be slow on only some nodes.",
+            "Check the network and the firewalls between them, at peer_port.",
+        ),
+        "peers_behind": Advice(
+            WARNING,
+            "{nodes} {are} {span} behind {name}",
+            "Reads there return older values, and newer writes have fewer copies.",
+            "The network or the storage there is too slow for the writes: check both, or write less.",
+        ),
+        "writes_discarded": Advice(
+            WARNING,
+            "Writes were discarded in {count} conflict{s} on {name}",
+            "Two primaries have changed a list or stream concurrently, and only the later version is kept.",
+            "Write each such key in one datacenter only, and at DC_QUORUM. Its log names a key.",
+        ),
+        "hints_unstored": Advice(
+            WARNING,
+            "{name} cannot store its hints",
+            "{reason} They are only in memory, so replicas take longer to catch up after its restart.",
+            _CHECK_DISK,
+        ),
+        "hints_lost": Advice(
+            NOTICE,
+            "{name} dropped hints for {nodes}",
+            "There were too many, or they were kept for too long.",
+            "Anti-entropy repairs the missed writes when the nodes are reachable again.",
+        ),
+        "rings_differ": Advice(
+            WARNING,
+            "{everybody} have different rings",
+            "They know different nodes, or different tokens.",
+            "Give all of them the same configuration. To see the ring of each:",
+            "CLUSTER NODES",
+        ),
+        "tombstones_held": Advice(
+            NOTICE,
+            "{name} cannot collect tombstones",
+            "{nodes} must receive the deletions first. Until then, tombstones use memory.",
+            "Start {them}, or take {them} out of the cluster permanently.",
+        ),
+    }
+)
+"""By the kind of trouble."""
+
+
+def advice_for(name: str, trouble: Trouble) -> Advice:
+    """Return the texts for a trouble of the node `name`. Its kind must be in `ADVICE`."""
+    facts = _facts(name, trouble)
+    advice = Advice(*[text.format_map(facts) for text in astuple(ADVICE[trouble.kind])])
+    is_urgent = trouble.kind == "certificate_expires" and trouble.figure <= _DAYS_TO_ACT
+    return evolve(advice, severity=CRITICAL) if is_urgent else advice
+
+
+def _facts(name: str, trouble: Trouble) -> dict[str, str]:
+    figure, is_one = trouble.figure, len(trouble.nodes) == 1
+    return {
+        "name": name,
+        "nodes": words.names(trouble.nodes),
+        "everybody": words.names([name, *trouble.nodes]),
+        "them": "it" if is_one else "them",
+        "are": "is" if is_one else "are",
+        "reason": sentence(trouble.reason),
+        "raw_reason": trouble.reason,
+        "count": f"{figure:,.0f}",
+        "s": "" if figure == 1 else "s",
+        "span": words.span(abs(figure)),
+        "share": f"{figure:.0%}" if figure >= 0.01 else f"{figure * 1000:.0f} in 1,000",
+        "offset": f"{abs(figure):.1f} s {'behind' if figure < 0 else 'ahead of'}",
+        "expires": "has expired" if figure <= 0 else f"expires in {words.many(int(figure), 'day')}",
+    }
+
+
+def sentence(text: str) -> str:
+    """Return a reason as a sentence."""
+    return text and f"{text[0].upper()}{text[1:].rstrip('.')}."
