@@ -13,6 +13,8 @@ class Gossip:
     """Time between two probes. A member that does not answer within it becomes a suspect."""
     probe_timeout: kinds.Seconds = 0.15
     """How long a probe waits before others are asked to try."""
+    datacenter_round_trip: kinds.SecondsOrZero = 0.5
+    """Added to both for a member in another datacenter."""
     indirect_probes: kinds.Count = 3
     """How many others are asked."""
     suspicion_multiplier: kinds.Count = 4

@@ -89,7 +89,7 @@ class Timeouts:
     request: kinds.Seconds = 2.0
     """A client request that is not answered by then is answered with an error."""
     connect: kinds.Seconds = 1.0
-    """One attempt to reach a peer."""
+    """Each round trip of an attempt to connect to a peer."""
     heartbeat: kinds.Seconds = 0.2
     """Time between two heartbeats to a peer."""
     down_after: kinds.Seconds = 2.0

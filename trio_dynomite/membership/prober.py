@@ -4,6 +4,7 @@ Members are taken from a shuffled list, so that each is probed at least once in 
 answer after `probe_timeout_s` is repeated, and some other members send one, too. They report it if they get
 no answer (a nack): a node that receives not even nacks is probably slow itself (`suspicion.py`). After
 `interval_s` without an answer, the member is suspected. All these times grow with the local health score.
+An answer from another datacenter has `datacenter_round_trip_s` more.
 """
 
 from collections.abc import Callable
@@ -39,6 +40,8 @@ class Probe:
     number: int
     ask_at_s: float
     ends_at_s: float
+    far_s: float = 0.0
+    """The part of both times that is for the way to another datacenter."""
     asked: int = -1
     """The number of members that were asked to help; -1 before that."""
     nacks: int = 0
@@ -156,7 +159,13 @@ class Prober:
         self._probed_s = now_s
         number = self.ping(member)
         timeout_s = self.table.settings.probe_timeout_s * self.table.health.stretch
-        self.probe = Probe(member.name, number, now_s + timeout_s, now_s + interval_s)
+        far_s = self._far_s(member)
+        self.probe = Probe(member.name, number, now_s + timeout_s + far_s, now_s + interval_s + far_s, far_s)
+
+    def _far_s(self, member: Member) -> float:
+        """The additional time for an answer of this member."""
+        is_near = member.datacenter == self.table.my.datacenter
+        return 0.0 if is_near else self.table.settings.datacenter_round_trip_s
 
     def _next_member(self) -> Member | None:
         """The next active member of the shuffled list. New members are inserted at random positions."""
@@ -180,6 +189,8 @@ class Prober:
         for helper in helpers:
             self.outbox.send(address_of(helper), Kind.PING_REQUEST, probe.number, probe.name, to=helper.name)
         probe.asked = len(helpers)
+        # A distant helper needs one round trip for the request, and may need another for its own ping.
+        probe.ends_at_s += max([probe.far_s, *[2 * self._far_s(helper) for helper in helpers]])
         member = self.table.get(probe.name)
         if member is not None:
             self.outbox.send(address_of(member), Kind.PING, probe.number, probe.name, to=probe.name)
@@ -215,6 +226,7 @@ class Prober:
         probe = self.probe
         if probe is not None and probe.number == message.number and not probe.is_answered:
             probe.is_answered = True
+            probe.ends_at_s -= probe.far_s
             self.table.health.answered()
         return name
 
@@ -228,9 +240,9 @@ class Prober:
         member = self.table.get(message.name)
         if member is None or len(self._relays) >= RELAYS_MAX:
             return
-        timeout_s = self.table.settings.probe_timeout_s
+        timeout_s, back_s = self.table.settings.probe_timeout_s, now_s + self._far_s(member)
         self._relays[self.ping(member)] = Relay(
-            message.number, address, message.sender, now_s + NACK_SHARE * timeout_s, now_s + 4 * timeout_s
+            message.number, address, message.sender, back_s + NACK_SHARE * timeout_s, back_s + 4 * timeout_s
         )
 
     def _tick_relays(self, now_s: float) -> None:

@@ -16,6 +16,8 @@ class GossipSettings:
     """Seconds between two probes. A member that has not answered after this time is suspected."""
     probe_timeout_s: float = 0.15
     """Seconds after which other members are asked to probe, too."""
+    datacenter_round_trip_s: float = 0.5
+    """Seconds that a member in another datacenter has in addition."""
     indirect_probes: int = 3
     """The number of members that are asked."""
     suspicion_multiplier: float = 4.0

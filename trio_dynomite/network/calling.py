@@ -24,6 +24,8 @@ if TYPE_CHECKING:
 Connect = Callable[[], Awaitable[socket.socket]]
 Way = tuple[bool, bool]
 """Whether to use TLS, and whether to prove the secret."""
+_ROUND_TRIPS = 2
+"""The most that a TLS handshake takes, and that the proof takes."""
 
 
 class UnprovenError(OSError):
@@ -119,6 +121,8 @@ class Caller:
     traffic: Traffic
     """Counts the bytes of its connections."""
     output_max: int
+    timeout_s: float
+    """The limit for each round trip. With TLS and a secret, a call takes up to five."""
 
     async def call(
         self,
@@ -127,17 +131,22 @@ class Caller:
         names: Sequence[str] = (),
         others: Collection[str] = (),
     ) -> Line:
-        """A connection to the node that `connect` reaches. Raises OSError, UnprovenError among them.
+        """A connection to the node that `connect` reaches. Raises TooSlowError, or OSError such as
+        UnprovenError.
 
         `place` is its datacenter and rack, if that is known; `names` are those that its certificate may have,
         `others` those that it must not have (`peers.security.why_not`).
         While a cluster changes to a secret or TLS, nodes that lack them are called without."""
         *preferred, last = self._ways(place)
         for way in preferred:
-            sock = await connect()
+            sock = await self._connect(connect)
             with suppress(UnprovenError, ConnectionError):
                 return await self._try(sock, way, names, others)
-        return await self._try(await connect(), last, names, others)
+        return await self._try(await self._connect(connect), last, names, others)
+
+    async def _connect(self, connect: Connect) -> socket.socket:
+        with trio.fail_after(self.timeout_s):
+            return await connect()
 
     def _ways(self, place: tuple[str, str] | None) -> Iterator[Way]:
         has_tls, has_secret = self.security.needs_tls(place), self.security.key is not None
@@ -171,8 +180,9 @@ class Caller:
 
         self.hub.turn(begin)
         try:
-            await greeting.agreed.wait()
-        except trio.Cancelled:
+            with trio.fail_after(self.timeout_s * _ROUND_TRIPS * sum(way)):
+                await greeting.agreed.wait()
+        except (trio.Cancelled, trio.TooSlowError):
             self.hub.turn(lambda: channel.close("the handshake took too long"))
             raise
         if greeting.failure:

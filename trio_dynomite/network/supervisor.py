@@ -32,7 +32,6 @@ class Supervisor:
     caller: Caller
     roster: Roster
     peer: Peer
-    connect_timeout_s: float
     wake: trio.Event = field(factory=trio.Event)
     """Set when there is a reason to connect at once: the peer has called us."""
     scope: trio.CancelScope = field(factory=trio.CancelScope)
@@ -58,11 +57,10 @@ class Supervisor:
             self._turn(lambda: self.roster.connect_failed(self.peer, reason, refused=True))
             return
         try:
-            with trio.fail_after(self.connect_timeout_s):
-                node = self.peer.node
-                place, names = (node.datacenter, node.rack), (node.name, node.host)
-                others = self.roster.members.known.keys() - {node.name}
-                line = await self.caller.call(self._connect, place, names, others)
+            node = self.peer.node
+            place, names = (node.datacenter, node.rack), (node.name, node.host)
+            others = self.roster.members.known.keys() - {node.name}
+            line = await self.caller.call(self._connect, place, names, others)
         except trio.TooSlowError:
             self._turn(lambda: self.roster.connect_failed(self.peer, "connecting timed out", refused=False))
             return
@@ -121,7 +119,6 @@ class Supervisors:
 
     caller: Caller
     roster: Roster
-    connect_timeout_s: float
     of_peer: dict[str, Supervisor] = field(factory=dict)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
@@ -139,7 +136,7 @@ class Supervisors:
                 members.on_joined = before
 
     def _supervise(self, nursery: trio.Nursery, peer: Peer) -> None:
-        self.of_peer[peer.name] = Supervisor(self.caller, self.roster, peer, self.connect_timeout_s)
+        self.of_peer[peer.name] = Supervisor(self.caller, self.roster, peer)
         nursery.start_soon(self.of_peer[peer.name].run, name=f"peer {peer.name}")
 
     def _on_down(self, peer: Peer) -> None:

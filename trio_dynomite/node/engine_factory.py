@@ -143,6 +143,7 @@ def gossip_settings(settings: Gossip) -> GossipSettings:
     return GossipSettings(
         interval_s=settings.interval,
         probe_timeout_s=settings.probe_timeout,
+        datacenter_round_trip_s=settings.datacenter_round_trip,
         indirect_probes=settings.indirect_probes,
         suspicion_multiplier=settings.suspicion_multiplier,
         fanout=settings.fanout,

@@ -144,9 +144,14 @@ class NodeProcess:
         self.handshakes = Handshakes(self.hub)
         output_max = 2 * settings.limits.peer_output
         self.caller = Caller(
-            self.hub, security, self.certificates, server.statistics.peer_traffic, output_max
+            self.hub,
+            security,
+            self.certificates,
+            server.statistics.peer_traffic,
+            output_max,
+            settings.timeouts.connect,
         )
-        self.supervisors = Supervisors(self.caller, roster, settings.timeouts.connect)
+        self.supervisors = Supervisors(self.caller, roster)
         self.listeners = Listeners(server, self.hub, self.certificates, self.handshakes)
         # Strangers at the ports of clients take no places from peers.
         self.peer_handshakes = Handshakes(self.hub)
@@ -279,7 +284,7 @@ class NodeProcess:
 
         assert self.settings.cluster.seeds is not None
         source = source_of(self.settings.cluster.seeds)
-        asking = Asking(self.caller, self.engine.roster.members, source, self.settings.timeouts.connect)
+        asking = Asking(self.caller, self.engine.roster.members, source)
         self.engine.roster.members.silent = asking.silent
         await asking.run(task_status=task_status)
 

@@ -200,6 +200,8 @@ class Network:
     delay_max_s: float = 0.003
     slow: dict[str, float] = field(factory=dict)
     """Node → additional delay of its data in seconds."""
+    distances: dict[tuple[str, str], float] = field(factory=dict)
+    """(from, to) → additional delay in seconds. `heal` leaves it."""
     cuts: set[tuple[str, str]] = field(factory=set)
     """Pairs (from, to) between which no data passes."""
     pipes: list[SimPipe] = field(factory=list)
@@ -214,7 +216,10 @@ class Network:
 
     def delay_s(self, source: str, target: str) -> float:
         """The delay of the next data."""
-        return self.timeline.rng.uniform(self.delay_min_s, self.delay_max_s) + self.slow.get(source, 0.0)
+        return self.timeline.rng.uniform(self.delay_min_s, self.delay_max_s) + self._more_s(source, target)
+
+    def _more_s(self, source: str, target: str) -> float:
+        return self.slow.get(source, 0.0) + self.distances.get((source, target), 0.0)
 
     def pair(self, a: str, b: str, turn_a: Any, turn_b: Any) -> tuple[SimPipe, SimPipe]:
         """Connect two nodes."""
@@ -227,7 +232,9 @@ class Network:
     def send_datagram(self, source: str, target: str, receive: Callable[[], None]) -> None:
         """Call `receive` when a datagram arrives. A cut drops it, and it may overtake others."""
         if not self.is_cut(source, target):
-            delay_s = self._datagrams.uniform(self.delay_min_s, self.delay_max_s) + self.slow.get(source, 0.0)
+            delay_s = self._datagrams.uniform(self.delay_min_s, self.delay_max_s) + self._more_s(
+                source, target
+            )
             self.timeline.after(delay_s, lambda: None if self.is_cut(source, target) else receive())
 
     def flush(self) -> None:

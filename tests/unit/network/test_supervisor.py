@@ -29,7 +29,7 @@ async def test_a_peer_whose_name_does_not_resolve_is_called_where_it_called_from
     async with listener:
         port = listener.socket.getsockname()[1]
         peer.node = evolve(peer.node, host="db2.test", peer_port=port)
-        supervisor = Supervisor(None, roster, peer, 1.0)  # type: ignore[arg-type]  # it opens no channel
+        supervisor = Supervisor(None, roster, peer)  # type: ignore[arg-type]  # it opens no channel
         with pytest.raises(socket.gaierror):
             await supervisor._connect()
 

@@ -17,6 +17,8 @@ from attrs import define, field, frozen
 
 PROMPT_S = 0.25
 """An answer within this time is prompt: it measures the clock, not the delay."""
+FAR_S = 0.5
+"""The longest round trip to another datacenter that counts as its distance, not as a delay."""
 _SIGNS = 5
 """Heartbeats of which the one with the largest offset counts."""
 _READING_MAX_MS = 1 << 47

@@ -1,6 +1,7 @@
 """A peer: what this node knows about another node, and the hints that it keeps for it."""
 
 import enum
+from math import inf
 
 from attrs import define, field
 
@@ -69,6 +70,8 @@ class Peer:
     """Size of all hints that were sent to it."""
     drift_ms: int = 0
     """How far its wall clock is ahead of this node's, by its last report."""
+    round_trip_s: float = inf
+    """The time of its quickest answer to a ping."""
     ring: int = 0
     """The digest of its ring."""
     has_same_ring: bool = True

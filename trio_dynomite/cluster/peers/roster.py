@@ -19,7 +19,7 @@ from attrs import define, field
 from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
 from trio_dynomite.cluster.peers import initial_sync
 from trio_dynomite.cluster.peers.acceptor import Acceptor
-from trio_dynomite.cluster.peers.clocks import PROMPT_S, Clocks
+from trio_dynomite.cluster.peers.clocks import FAR_S, PROMPT_S, Clocks
 from trio_dynomite.cluster.peers.conflicts import Conflicts
 from trio_dynomite.cluster.peers.delivery import Delivery
 from trio_dynomite.cluster.peers.gossip_view import NoGossip
@@ -199,7 +199,7 @@ class Roster:
 
         `asked_s` is when this node asked for the report, if it did."""
         state, now_ms, ring, has_all_data = report.state, report.now_ms, report.ring, report.has_all_data
-        is_prompt = self.turn.mono_s - asked_s <= PROMPT_S
+        is_prompt = self._is_prompt(peer, self.turn.mono_s - asked_s)
         self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
         counted, handicap = peer.counts_for_quorums, peer.handicap
@@ -224,6 +224,12 @@ class Roster:
             has_moved = True
         if has_moved:
             self.coordinator.routes_changed()
+
+    def _is_prompt(self, peer: Peer, took_s: float) -> bool:
+        """Whether an answer that took `took_s` measures the peer's clock."""
+        peer.round_trip_s = min(peer.round_trip_s, took_s)
+        is_near = peer.node.datacenter == self.node.datacenter
+        return took_s <= PROMPT_S + (0.0 if is_near else min(peer.round_trip_s, FAR_S))
 
     def ring_changed(self) -> None:
         """Drop all agreements after this node's ring has changed, and report the new ring to all peers."""

@@ -37,7 +37,6 @@ class Asking:
     caller: Caller
     members: Members
     source: Source
-    connect_timeout_s: float
     seeds: list[Seed] = field(factory=list)
     wake: trio.Event = field(factory=trio.Event)
     """Set when there is a new address to ask."""
@@ -110,8 +109,7 @@ class Asking:
 
     async def _ask(self, address: Address) -> None:
         try:
-            with trio.fail_after(self.connect_timeout_s):
-                line = await self.caller.call(partial(connect, *address))
+            line = await self.caller.call(partial(connect, *address))
         except trio.TooSlowError:
             self._note(address, "connecting timed out", is_silent=True)
             return

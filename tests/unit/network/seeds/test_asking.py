@@ -66,7 +66,7 @@ class Calls:
 
 def asking(*said: list[Seed] | str) -> tuple[Asking, Sources, Everybody]:
     source, members = Sources(list(said)), Everybody()
-    return Asking(Calls(), members, source, 1.0), source, members  # type: ignore[arg-type]
+    return Asking(Calls(), members, source), source, members  # type: ignore[arg-type]
 
 
 async def a_closed_port() -> int:

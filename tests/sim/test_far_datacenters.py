@@ -1,0 +1,42 @@
+"""Datacenters with a round trip of 300 ms work with the default settings."""
+
+from attrs import evolve
+
+from tests.sim.joining import wait_serving
+from trio_dynomite.config.settings import Timeouts
+from trio_dynomite.model import Level
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+HERE, THERE = "d1r1n1", "d2r1n1"
+
+
+def far_apart() -> Simulation:
+    simulation = Simulation(evolve(layout([1, 1], [1, 1]), timeouts=Timeouts()), 1)
+    for name, node in simulation.nodes.items():
+        others = [other for other in simulation.nodes if other[:2] != name[:2]]
+        simulation.network.distances.update({(name, other): 0.15 for other in others})
+        node.start()
+    wait_serving(simulation)
+    return simulation
+
+
+def test_far_nodes_are_not_suspected_until_they_die() -> None:
+    simulation = far_apart()
+    simulation.run_for(30.0)
+    assert simulation.ask(HERE, Level.DC_EACH_SAFE_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
+    assert simulation.ask(THERE, Level.DC_EACH_SAFE_QUORUM, b"GET", b"k") == b"$1\r\nv\r\n"
+    assert [note for note in simulation.notes if "gossip.suspected" in note or "peer.limbo" in note] == []
+    assert [node.raw.gossip.gossip.table.health.score for node in simulation.nodes.values()] == [0] * 4
+    simulation.crash(THERE, power=True)
+    simulation.run_for(10.0)
+    assert any(f"{HERE} gossip.died" in note for note in simulation.notes)
+
+
+def test_far_clock_that_is_set_back_is_measured_again() -> None:
+    simulation = far_apart()
+    roster = simulation.nodes[HERE].engine.roster
+    before_ms = roster.clocks.of(THERE).ms
+    simulation.nodes[THERE].skew_ms -= 500
+    simulation.run_for(3.0)
+    assert abs(roster.clocks.of(THERE).ms - (before_ms - 500)) < 50
