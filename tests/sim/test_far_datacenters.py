@@ -39,4 +39,5 @@ def test_far_clock_that_is_set_back_is_measured_again() -> None:
     before_ms = roster.clocks.of(THERE).ms
     simulation.nodes[THERE].skew_ms -= 500
     simulation.run_for(3.0)
-    assert abs(roster.clocks.of(THERE).ms - (before_ms - 500)) < 50
+    after_ms = roster.clocks.of(THERE).ms
+    assert abs(before_ms - after_ms - 500) < 50

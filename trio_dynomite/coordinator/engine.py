@@ -176,6 +176,8 @@ class Engine:
         self.disk.tick()
         self.eviction.tick()
         self.roster.tick()
+        # After the roster's tick, so that the former primary hears of it before the sync for a takeover.
+        self.roster.set_handicap(self.disk.handicap)
         self.repair.tick()
         self.parking.retry()
         self.read_your_writes.expire(self.turn.mono_s)

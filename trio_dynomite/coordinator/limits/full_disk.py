@@ -80,9 +80,10 @@ class FullDisk:
         if (store.shortage is None) != (self._logged_shortage is None):
             self._shortage_changed(store.shortage)
         self._logged_failure, self._logged_shortage = store.failure, store.shortage
-        self.roster.set_handicap(self._handicap())
 
-    def _handicap(self) -> int:
+    @property
+    def handicap(self) -> int:
+        """The flag that says how far this node cannot write; 0 if it can."""
         store = self.roster.store
         if store.failure is not None:
             return int(Ability.NO_ACKS if store.is_behind else Ability.NO_WRITES)
