@@ -9,6 +9,8 @@ from typing import Any
 
 from attrs import frozen
 
+from trio_dynomite.admin.words import clean
+
 _SHORT = {
     **{byte: chr(byte) for byte in range(32, 127)},
     ord("\\"): r"\\",
@@ -76,9 +78,18 @@ def for_people(reply: Reply, indent: str = "") -> str:
         return '"' + "".join([_SHORT.get(byte) or f"\\x{byte:02x}" for byte in reply.text]) + '"'
     if reply.mark == b"#":
         return "(true)" if reply.text == b"t" else "(false)"
-    text = _shown(reply).decode("utf-8", "backslashreplace")
+    text = harmless(_shown(reply)) if reply.mark == b"=" else clean(_decoded(_shown(reply)))
     kind = {b"-": "(error) ", b"!": "(error) ", b":": "(integer) ", b",": "(double) "}.get(reply.mark, "")
     return kind + text
+
+
+def harmless(text: bytes) -> str:
+    """Lines of text, with escapes in the place of what would control a terminal."""
+    return "\n".join([clean(line.removesuffix("\r")) for line in _decoded(text).split("\n")])
+
+
+def _decoded(text: bytes) -> str:
+    return text.decode("utf-8", "backslashreplace")
 
 
 def _listed(reply: Reply, parts: tuple[Reply, ...], indent: str) -> str:
@@ -117,7 +128,7 @@ def as_json(reply: Reply) -> Any:
         return int(reply.text)
     if reply.mark == b"#":
         return reply.text == b"t"
-    text = _shown(reply).decode("utf-8", "backslashreplace")
+    text = _decoded(_shown(reply))
     return {"error": text} if reply.is_error else text
 
 

@@ -142,9 +142,9 @@ def _wants_password(reply: replies.Reply) -> bool:
 
 def _print(reply: replies.Reply, *, as_json: bool, is_text: bool) -> None:
     if as_json:
-        data = json.dumps(replies.as_json(reply), ensure_ascii=False).encode()
-    elif sys.stdout.isatty() and not is_text:
-        data = replies.for_people(reply).encode()
+        data = json.dumps(replies.as_json(reply), ensure_ascii=sys.stdout.isatty()).encode()
+    elif sys.stdout.isatty():
+        data = (replies.harmless(replies.raw(reply)) if is_text else replies.for_people(reply)).encode()
     else:
         data = replies.raw(reply)
     sys.stdout.buffer.write(data + b"\n")

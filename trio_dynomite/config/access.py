@@ -49,7 +49,7 @@ def _rule_mistakes(user: UserSettings) -> Iterator[str]:
         except ValueError as why:
             is_secret = is_secret or is_password
             shown = rule[:1] + b"..." if is_secret else rule
-            yield f"{shown.decode()!r}: {why}"
+            yield f"{shown.decode(errors='replace')!r}: {why}"
 
 
 def check_protection(access: Access, nodes: Numbered) -> Iterator[Problem]:

@@ -55,3 +55,15 @@ def test_numbers_of_long_lists_stand_below_each_other() -> None:
 )
 def test_json(data: bytes, value: Any) -> None:
     assert as_json(parse(data)) == value
+
+
+@pytest.mark.parametrize(
+    ("data", "shown"),
+    [
+        (b"-ERR \x1b]0;title\x07\r\n", r"(error) ERR \x1b]0;title\x07"),
+        (b"*1\r\n+\xc2\x9b2J\r\n", r"1) \x9b2J"),
+        (b"=11\r\ntxt:a\r\n\x1b[2J\r\n", "a\n\\x1b[2J"),
+    ],
+)
+def test_control_characters_are_shown_as_text(data: bytes, shown: str) -> None:
+    assert for_people(parse(data)) == shown

@@ -8,17 +8,17 @@ import tomli
 
 from trio_dynomite.cli.migration import dynomite_yml, redis_conf
 from trio_dynomite.cli.migration.draft import Draft
+from trio_dynomite.cli.migration.redis_lines import Configuration, bytes_of, text_of
 from trio_dynomite.config.load import settings_of
 from trio_dynomite.config.security import SECRET_LEAST
 from trio_dynomite.config.sources import Problem
-from trio_dynomite.config.text import read_text
 from trio_dynomite.errors import MigrationError
 
 
 def converted(path: Path, host: str) -> Draft:
     """The `cluster.toml` for a `dynomite.yml` or `redis.conf`. Raises MigrationError."""
     try:
-        text = read_text(path)
+        text = text_of(path)
     except (OSError, UnicodeDecodeError) as error:
         raise MigrationError(f"{path} cannot be read: {getattr(error, 'strerror', None) or error}") from None
     return _checked(_draft(text, path, host))
@@ -31,7 +31,7 @@ def _draft(text: str, path: Path, host: str) -> Draft:
     try:
         if is_yaml:
             return dynomite_yml.convert(_yaml(text, path), path.name, host)
-        return redis_conf.convert(text, path.name, host)
+        return redis_conf.convert(Configuration.of(path, text), path.name, host)
     except ValueError as error:  # a number that is none, or has thousands of digits
         raise MigrationError(f"{path}: {error}") from None
 
@@ -43,7 +43,7 @@ def _yaml(text: str, path: Path) -> Any:
         raise MigrationError('dynomite.yml needs PyYAML: pip install "pyyaml>=6"') from None
     load: Callable[..., Any] = yaml.load
     try:
-        return load(text, Loader=yaml.BaseLoader)
+        return load(bytes_of(text).decode(errors="replace"), Loader=yaml.BaseLoader)
     except (yaml.YAMLError, RecursionError) as error:
         raise MigrationError(f"{path}: {error}") from None
 

@@ -68,7 +68,7 @@ class Draft:
         found = [_comment(head), *[_comment(f"STILL TO DECIDE: {problem}") for problem in self.open]]
         for step in self.todo:
             text, *commands = step.splitlines()
-            found.append("\n# ".join([_comment(f"TO DO: {text}"), *commands]))
+            found.append("\n# ".join([_comment(f"TO DO: {text}"), *map(_plain, commands)]))
         for section in sorted(self.sections, key=list(KEYS).index):
             found.append(_table(f"[{section}]", self.sections[section]))
         found += [_table("[[access.users]]", user) for user in self.users]
@@ -111,4 +111,5 @@ def _value(value: Any) -> str:
     if isinstance(value, list):
         return "[" + ", ".join(map(_value, value)) + "]"
     # TOML has no escapes for surrogate pairs, and needs one for DEL.
-    return json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
+    text = json.dumps(value, ensure_ascii=False).replace("\x7f", "\\u007f")
+    return text.encode(errors="replace").decode()

@@ -11,6 +11,7 @@ from typing import Any
 
 from attrs import define
 
+from trio_dynomite.access.passwords import HASH_MARK, hashed
 from trio_dynomite.cli.migration.draft import Draft, Setting
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.security import ALL, DATACENTERS, NONE, RACKS
@@ -140,14 +141,18 @@ class _Conversion:
             why = "memcached" if engine == "memcached" else "Redis or Valkey"
             more = "" if engine == "memcached" else f"; {copy}, or have it adopted (docs/from-dynomite.md)"
             self.draft.drop(f"servers: {server}", f"the node starts its own {why}{more}")
-        if self.pool.pop("redis_requirepass", None) is not None:
-            self.draft.drop(
-                "redis_requirepass", "the password of the old server; clients use access.requirepass"
+        if password := self.pool.pop("redis_requirepass", None):
+            self.draft.put(
+                "access.requirepass",
+                (HASH_MARK + hashed(str(password).encode())).decode(),
+                "redis_requirepass",
             )
 
     def _nodes(self) -> None:
         """Add this node and its seeds, in the same order for the files of all nodes."""
         client, peer = self._address("listen", _CLIENT), self._address("dyn_listen", _PEER)
+        if is_wildcard(peer[0]) and not (is_wildcard(client[0]) or is_loopback(client[0])):
+            peer = client[0], peer[1]  # a node has one address for both
         admin = self._address("stats_listen", _ADMIN)
         if admin[0]:
             self.draft.put("admin.host", admin[0], "the host in stats_listen")
@@ -185,9 +190,21 @@ class _Conversion:
             settings.append(Setting("peer_port", node.port, ""))
             settings.append(Setting("admin_port", admin[1] + above, ""))
             self.draft.nodes.append(settings)
-        if not all(is_loopback(node.host) for node in nodes) or is_open:
+        if is_open or not all(is_loopback(node.host) for node in nodes):
+            self._protect(client[0], "0.0.0.0" if is_open else own.host)
+
+    def _protect(self, before: str, now: str) -> None:
+        """Let clients in without a password, unless they come from more places than before."""
+        if "access" in self.draft.sections:
+            return
+        if is_wildcard(before) or before == now:
             self.draft.put(
                 "access.allow_unprotected", True, "as in Dynomite; setting a password (requirepass) is safer"
+            )
+        else:
+            self.draft.todo.append(
+                f"Set access.requirepass: Dynomite served clients only at {before}, but a node serves them at"
+                f" the same address as its peers, {now}."
             )
 
     def _address(self, key: str, default: tuple[str, int]) -> tuple[str, int]:
@@ -195,7 +212,7 @@ class _Conversion:
         host, _, port = text.rpartition(":")
         if text.startswith("/") or not port.isdecimal():
             self.draft.drop(f"{key}: {text}", f"nodes listen on TCP ports: {default[1]} is used instead")
-            return default
+            return ("127.0.0.1", default[1]) if text.startswith("/") else default
         return host, int(port)
 
     def _provider(self) -> None:

@@ -6,11 +6,12 @@ from collections.abc import Callable, Mapping
 
 from attrs import define, field
 
+from trio_dynomite.cli.migration import redis_users
 from trio_dynomite.cli.migration.draft import Draft, Setting
-from trio_dynomite.config.addresses import is_loopback
+from trio_dynomite.cli.migration.redis_lines import Configuration
+from trio_dynomite.config.addresses import is_loopback, is_wildcard
 from trio_dynomite.config.security import ALL, NONE, OPTIONAL, REQUIRED
-from trio_dynomite.errors import MigrationError, ProtocolError
-from trio_dynomite.protocol.inline import split_arguments
+from trio_dynomite.errors import MigrationError
 from trio_dynomite.server.answers.config.inert_parameters import INERT
 from trio_dynomite.server.output import parse_size
 
@@ -21,9 +22,6 @@ _SERVICE = "nodes run in the foreground and log to standard error; use your serv
 _FILES = "file names are fixed; storage.path is their directory"
 _CLUSTER = "every node is part of a cluster; [[nodes]] lists them"
 _REASONS: Mapping[str, str] = {
-    "include": "convert that file, too",
-    "aclfile": "its lines become [[access.users]]: the name, and what follows as rules",
-    "rename-command": "forbid commands with rules of [[access.users]], such as -flushall",
     "unixsocket": "nodes listen on TCP ports only",
     "unixsocketperm": "nodes listen on TCP ports only",
     "replicaof": f"{_EQUALS}. `trio-dynomite import` copies that server's data",
@@ -38,7 +36,6 @@ _REASONS: Mapping[str, str] = {
     "io-threads-do-reads": "a node uses one core: start several on a machine, in the same rack",
     "enable-module-command": "redis.modules lists the modules that are loaded at the start",
     "enable-protected-configs": "every user with access to CONFIG SET may change all parameters",
-    "enable-debug-command": "access rules decide who may use DEBUG",
     "dir": "old files stay there and can be imported; storage.path is the directory of new ones",
     "dbfilename": _FILES,
     "appendfilename": _FILES,
@@ -128,8 +125,14 @@ _SIMPLE: Mapping[str, tuple[str, Callable[[str], object]]] = {
     "maxclients": ("limits.clients", int),
     "proto-max-bulk-len": ("limits.bulk", _size),
     "client-query-buffer-limit": ("limits.client_input", _size),
-    "requirepass": ("access.requirepass", str),
 }
+_DEFAULT_SAVE = "save 3600 1 300 100 60 10000, Redis's default", ["3600", "1", "300", "100", "60", "10000"]
+_ANY = {"*": "0.0.0.0", "::*": "::"}
+_SAFEGUARDS = (
+    *("min-replicas-to-write", "min-slaves-to-write", "replicaof", "slaveof"),
+    *("tls-protocols", "tls-ciphers", "tls-ciphersuites"),
+)
+"""Settings without a counterpart that made Redis refuse something, so that the user must know."""
 _TLS_FILES = {"tls-ca-cert-file": "tls.ca", "tls-cert-file": "tls.cert", "tls-key-file": "tls.key"}
 _TLS_PEERS = ("tls-cluster", "tls-replication")
 _CLIENT_CERTIFICATES = {"yes": REQUIRED, "optional": OPTIONAL, "no": NONE}
@@ -153,21 +156,11 @@ _ONCE = frozenset(
 """Settings of which only the last line counts."""
 
 
-def convert(text: str, source: str, host: str) -> Draft:
-    """Convert the settings in `text`; `host` is the machine's address, for nodes that others can reach.
+def convert(configuration: Configuration, source: str, host: str) -> Draft:
+    """Convert the settings; `host` is the machine's address, for nodes that others can reach.
 
     Raises MigrationError."""
-    lines: list[tuple[str, Words]] = []
-    for number, line in enumerate(text.splitlines(), 1):
-        line = line.strip()
-        if not line or line.startswith("#"):
-            continue
-        try:
-            name, *words = [word.decode(errors="replace") for word in split_arguments(line.encode())]
-        except ProtocolError:
-            raise MigrationError(f"{source}, line {number}: unbalanced quotes") from None
-        lines.append((line, [name.lower(), *words]))
-    return _Conversion(Draft(source), host).run(lines)
+    return _Conversion(Draft(source), host).run(configuration)
 
 
 @define
@@ -176,28 +169,33 @@ class _Conversion:
     own_host: str
     found: dict[str, tuple[str, Words]] = field(factory=dict)
     """The last line of each setting that counts only once."""
-    saves: list[tuple[str, Words]] = field(factory=list)
+    saves: list[tuple[str, Words]] | None = None
+    """None if the file has no such line."""
     modules: list[tuple[str, Words]] = field(factory=list)
 
-    def run(self, lines: list[tuple[str, Words]]) -> Draft:
+    def run(self, configuration: Configuration) -> Draft:
         """Convert all settings."""
-        others = []
-        for line, (name, *words) in lines:
-            if name == "user" and words:
-                self._user(line, words)
+        others, of_users = [], []
+        for each in configuration.lines:
+            line, name, words = each.text, each.name, each.words
+            if name in redis_users.NAMES and words:
+                of_users.append(each)
             elif name == "save":
-                self.saves = [*self.saves, (line, words)] if "".join(words) else []
+                self.saves = [*(self.saves or []), (line, words)] if "".join(words) else []
             elif name == "loadmodule" and words:
                 self.modules.append((line, words))
-            elif name in _ONCE and any(words):
+            elif name in _ONCE and (any(words) or name == "bind"):
                 self.found[name] = line, words
             else:
                 others.append((line, name))
+                if name in _SAFEGUARDS and "".join(words) not in ("", "0"):
+                    self.draft.todo.append(f"`{line}` has no counterpart: {_reason(name)}.")
+        is_open = redis_users.convert(self.draft, of_users, configuration.unread)
         for name, put in _SIMPLE.items():
             if name in self.found:
                 self._put(put, *self.found.pop(name))
         self._storage()
-        self._node()
+        self._node(is_open=is_open)
         self._tls()
         for line, name in others:
             is_secret = "auth" in name or "pass" in name
@@ -207,13 +205,9 @@ class _Conversion:
     def _put(self, setting: tuple[str, Callable[[str], object]], line: str, words: Words) -> None:
         where, read = setting
         try:
-            self.draft.put(where, read(words[0]), "" if where == "access.requirepass" else line)
+            self.draft.put(where, read(words[0]), line)
         except (KeyError, ValueError):
             raise MigrationError(f"{self.draft.source}: {line!r} has a value that Redis refuses") from None
-
-    def _user(self, line: str, words: Words) -> None:
-        rules = " ".join(words[1:])
-        self.draft.users.append([Setting("name", words[0], ""), Setting("rules", rules, "user")])
 
     def _storage(self) -> None:
         """Choose the storage: a Redis server if Redis kept an append-only file, otherwise memory."""
@@ -221,11 +215,14 @@ class _Conversion:
         append, sync = self.found.pop("appendonly", None), self.found.pop("appendfsync", None)
         memory, policy = self.found.pop("maxmemory", None), self.found.pop("maxmemory-policy", None)
         appends = append is not None and append[1][0].lower() == "yes"
+        saves = [_DEFAULT_SAVE] if self.saves is None else self.saves
         in_redis = appends or bool(self.modules)
         if in_redis:
             line = append[0] if append and appends else self.modules[0][0]
             draft.put("storage.engine", "redis", f"{line}; the node starts a Redis or Valkey for its data")
-            when = (sync[1][0] if sync else "everysec") if appends else "no"
+            # Here "no" turns the file off, and the server has no snapshots.
+            is_always = appends and sync is not None and sync[1][0].lower() == "always"
+            when = "always" if is_always else "everysec" if appends or saves else "no"
             draft.put("redis.append_only", when, sync[0] if sync else "")
             for line, words in self.modules:
                 known = [line.value for line in draft.sections["redis"] if line.key == "modules"]
@@ -238,46 +235,53 @@ class _Conversion:
             self._put(("redis.memory" if in_redis else "limits.max_memory", _size), *memory)
         if policy:
             self._put(("redis.memory_policy" if in_redis else "limits.max_memory_policy", str), *policy)
-        self._snapshots(in_redis=in_redis)
+        self._snapshots(saves, in_redis=in_redis)
 
-    def _snapshots(self, *, in_redis: bool) -> None:
-        seconds = [
-            int(word) for _, words in self.saves for word in words[::2] if word.isdecimal() and int(word)
-        ]
+    def _snapshots(self, saves: list[tuple[str, Words]], *, in_redis: bool) -> None:
+        """Make snapshots as often as a busy Redis does."""
+        seconds = [int(word) for _, words in saves for word in words[::2] if word.isdecimal() and int(word)]
         if in_redis or not seconds:
-            for line, _ in self.saves:
+            for line, _ in self.saves or []:
                 self.draft.drop(line, "the append-only file contains all data")
         else:
             self.draft.put(
-                "storage.snapshot_every", f"{max(seconds)}s", "; ".join([line for line, _ in self.saves])
+                "storage.snapshot_every", f"{min(seconds)}s", "; ".join([line for line, _ in saves])
             )
 
-    def _node(self) -> None:
-        """Add the node. Like Redis, it serves only its own machine if there is no password."""
-        draft = self.draft
-        bind = self.found.pop("bind", None)
-        announced, protected = (
-            self.found.pop("cluster-announce-ip", None),
-            self.found.pop("protected-mode", None),
-        )
-        has_users = "access" in draft.sections or bool(draft.users)
-        is_protected = protected is None or protected[1][0].lower() != "no"
-        hosts = [word.removeprefix("-") for word in (bind[1] if bind else ["*"])]
+    def _node(self, *, is_open: bool) -> None:
+        """Add the node. It listens at no address at which Redis served nobody."""
+        draft, found = self.draft, self.found
+        line, words = found.pop("bind", ("no bind", ["*"]))
+        announced, protected = found.pop("cluster-announce-ip", None), found.pop("protected-mode", None)
+        hosts = [host.removeprefix("-") for host in " ".join(words).split()]
+        hosts = [_ANY.get(host, host) for host in hosts]
+        if all(
+            found.get(name, ("", [port]))[1][0] == "0" for name, port in (("port", ""), ("tls-port", "0"))
+        ):
+            hosts = []
+        if not hosts:
+            draft.todo.append(
+                "Redis had no TCP port, but every user of the machine can reach that of a node."
+            )
+        outer = [host for host in hosts if not is_loopback(host)]
+        if outer and is_open and (protected is None or protected[1][0].lower() != "no"):
+            line, hosts, outer = f"{line}, and no password", [], []
         node = [Setting("name", "node1", ""), Setting("rack", "rack1", "add a node for each further copy")]
-        line = bind[0] if bind else "no bind"
-        if all(map(is_loopback, hosts)) or not (has_users or not is_protected):
-            node.append(Setting("host", "127.0.0.1", line if bind else f"{line}, and no password"))
-        else:
+        # Of several addresses, the widest and then the one that the user has named.
+        order = sorted(
+            outer, key=lambda host: (host != "0.0.0.0", not is_wildcard(host), host != self.own_host)
+        )
+        host = next(iter([*order, *hosts]), "127.0.0.1")
+        node.append(Setting("host", host, line))
+        if outer and (is_wildcard(host) or announced):
             where = announced[1][0] if announced else self.own_host
-            node += [
-                Setting("host", "0.0.0.0", line),
-                Setting("announce_host", where, "the address for other nodes"),
-            ]
+            node.append(Setting("announce_host", where, "the address for other nodes"))
+        if outer and len(hosts) > 1 and not is_wildcard(host):
+            draft.todo.append(f"A node listens at one address, {host}. Move the clients of the others to it.")
+        if outer:
             draft.require_secret("other machines can reach peer_port")
-            if not has_users:
-                draft.put(
-                    "access.allow_unprotected", True, f"{protected[0] if protected else ''}, no password"
-                )
+        if outer and is_open:
+            draft.put("access.allow_unprotected", True, "protected-mode no, and no password")
         if protected:
             draft.drop(protected[0], _REASONS["protected-mode"])
         node += [*self._client_ports(), Setting("peer_port", 8101, ""), Setting("admin_port", 22222, "")]
@@ -328,7 +332,7 @@ class _Conversion:
 def _reason(name: str) -> str:
     if name in _REASONS:
         return _REASONS[name]
-    if name in _ONCE:
+    if name in _ONCE or name in redis_users.NAMES or name in ("include", "aclfile"):
         return "it has no value"
     if name in _AT_RUN_TIME:
         return "set it on the running cluster, with CONFIG SET"

@@ -7,9 +7,12 @@ import pytest
 
 from tests.servers import KINDS, connected, shared
 from tests.unit.cli.migration.samples import RACK, REDIS, REDIS_TLS
+from trio_dynomite.access import gate
+from trio_dynomite.access.users import Users
 from trio_dynomite.cli import command
 from trio_dynomite.cli.launch import command_line
 from trio_dynomite.cli.migration.converting import converted
+from trio_dynomite.commands.table import lookup
 from trio_dynomite.config import Settings, load
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.model import Level
@@ -113,7 +116,7 @@ def test_a_redis_conf_keeps_what_has_a_meaning(tmp_path: Path) -> None:
     assert [user.name for user in settings.access.users] == ["shop"]
     assert (settings.timeouts.idle, settings.cluster.databases) == (30, 4)
     assert (settings.limits.max_memory, settings.limits.max_memory_policy) == (2 << 30, "allkeys-lru")
-    assert settings.storage.snapshot_every == 900
+    assert settings.storage.snapshot_every == 300
     assert "hidden" not in text
     assert text.count("perhaps a typo") == 1
 
@@ -129,7 +132,12 @@ def test_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
     [
         ("", "127.0.0.1", False),
         ("bind 10.0.0.1", "127.0.0.1", False),
-        ("bind 10.0.0.1\nprotected-mode no", "0.0.0.0", True),
+        ("bind 10.0.0.1\nprotected-mode no", "10.0.0.1", True),
+        ("bind 127.0.0.1 10.0.0.1 -fd00::1\nrequirepass x", "10.0.0.1", False),
+        ("bind 10.0.0.1 * -::*\nprotected-mode no", "0.0.0.0", True),
+        ("port 0\nunixsocket /run/redis\nprotected-mode no", "127.0.0.1", False),
+        ("user shop on >x ~* +@all", "127.0.0.1", False),
+        ("user default on >x ~* +@all\nrequirepass x\nprotected-mode no", "0.0.0.0", False),
         ("bind 127.0.0.1 -::1\nprotected-mode no", "127.0.0.1", False),
         ("requirepass x", "0.0.0.0", False),
     ],
@@ -170,6 +178,93 @@ def test_remaining_steps_for_tls_are_listed(tmp_path: Path) -> None:
     assert not convert(tmp_path, "redis.conf", REDIS_TLS + "tls-port 0")[0].uses_tls("node1")
     with pytest.raises(MigrationError, match="Redis refuses"):
         convert(tmp_path, "redis.conf", REDIS_TLS + "tls-auth-clients maybe")
+
+
+def users_of(settings: Settings) -> Users:
+    users = Users()
+    users.configure(settings.access.definitions)
+    return users
+
+
+def test_included_files_and_the_file_of_users_count(tmp_path: Path) -> None:
+    (tmp_path / "more").mkdir()
+    (tmp_path / "more" / "a.conf").write_text("port 7001\nappendonly yes\naclfile users.acl")
+    (tmp_path / "more" / "b.conf").write_text("port 7002\ndatabases 2")
+    (tmp_path / "users.acl").write_text("user default off\nuser shop on >secret ~* +@all")
+    conf = f"protected-mode no\ninclude {tmp_path}/more/*.conf\ninclude more/*.none\ndatabases 3"
+    settings, _ = convert(tmp_path, "redis.conf", conf)
+    assert (settings.nodes[0].client_port, settings.cluster.databases) == (7002, 3)
+    assert (settings.storage.engine, settings.access.allow_unprotected) == ("redis", False)
+    assert not users_of(settings).is_open
+    assert users_of(settings).authenticate(b"shop", b"secret")
+    with pytest.raises(MigrationError, match="includes itself"):
+        convert(tmp_path, "redis.conf", "include redis.conf")
+
+
+@pytest.mark.parametrize("line", ["include missing.conf", "include missing/*.conf", "aclfile missing.acl"])
+def test_a_file_that_cannot_be_read_leaves_the_node_locked(tmp_path: Path, line: str) -> None:
+    settings, text = convert(tmp_path, "redis.conf", f"protected-mode no\n{line}")
+    assert not users_of(settings).is_open
+    assert not settings.access.allow_unprotected
+    assert f"TO DO: `{line}` cannot be read" in text
+
+
+def test_renamed_commands_are_forbidden_to_all_users(tmp_path: Path) -> None:
+    conf = 'requirepass x\nrename-command FLUSHALL ""\nuser shop on ">a b" +@all (~* +@all)'
+    users = users_of(convert(tmp_path, "redis.conf", conf)[0])
+    for name, password in ((b"default", b"x"), (b"shop", b"a b")):
+        user = users.authenticate(name, password)
+        assert user is not None
+        for words, is_allowed in (([b"FLUSHALL"], False), ([b"GET", b"k"], True)):
+            assert (gate.denial(users, user, lookup(words), words, 0) is None) == is_allowed
+
+
+@pytest.mark.parametrize(
+    ("conf", "every_s", "append_only"),
+    [
+        ("", 60, None),
+        ('save ""', 0, None),
+        ('save 5 1\nsave ""\nsave 900 1\nsave 30 5', 30, None),
+        ("appendonly yes\nappendfsync no", 0, "everysec"),
+        ("appendonly YES\nappendfsync Always", 0, "always"),
+        ("loadmodule /a.so", 0, "everysec"),
+        ('loadmodule /a.so\nsave ""', 0, "no"),
+    ],
+)
+def test_data_is_at_least_as_durable(
+    tmp_path: Path, conf: str, every_s: int, append_only: str | None
+) -> None:
+    settings, _ = convert(tmp_path, "redis.conf", conf)
+    assert settings.storage.snapshot_every == every_s
+    assert (settings.redis.append_only if settings.storage.engine == "redis" else None) == append_only
+
+
+@pytest.mark.parametrize(
+    ("listen", "peers", "is_open"),
+    [
+        ("127.0.0.1:8102", "10.0.0.1", False),
+        ("/run/socket", "0.0.0.0", False),
+        ("10.0.0.1:8102", "0.0.0.0", True),
+    ],
+)
+def test_clients_of_dynomite_come_from_no_more_places(
+    tmp_path: Path, listen: str, peers: str, is_open: bool
+) -> None:
+    (tmp_path / "d.yml").write_text(f"dyn_o_mite:\n  listen: {listen}\n  dyn_listen: {peers}:8101")
+    text = converted(tmp_path / "d.yml", "db1").text()
+    assert ("\nallow_unprotected = true" in text) == is_open
+    assert not is_open or 'host = "10.0.0.1"' in text
+
+
+def test_comments_and_passwords_may_be_in_any_encoding(tmp_path: Path) -> None:
+    (tmp_path / "redis.conf").write_bytes(b"# f\xfcr \xc2\x85 port 1\nrequirepass gr\xfcn\n")
+    (tmp_path / "cluster.toml").write_text(converted(tmp_path / "redis.conf", "db1").text())
+    (tmp_path / "cluster.secret").write_text("s" * 32)
+    settings = load(tmp_path / "cluster.toml", {})
+    assert settings.nodes[0].client_port == 6379
+    assert users_of(settings).authenticate(b"default", b"gr\xfcn")
+    (tmp_path / "d.yml").write_bytes(b"# f\xfcr\n" + RACK.encode())
+    assert len(converted(tmp_path / "d.yml", "db1").nodes) == 3
 
 
 def test_a_password_can_have_any_character(tmp_path: Path) -> None:

@@ -1,0 +1,87 @@
+"""Convert the passwords, users and disabled commands of a `redis.conf`. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from trio_dynomite.access.passwords import HASH_MARK, hashed
+from trio_dynomite.access.user import merged
+from trio_dynomite.cli.migration.draft import Draft, Setting
+from trio_dynomite.cli.migration.redis_lines import Line, bytes_of
+from trio_dynomite.commands.table import named
+from trio_dynomite.errors import CommandError, MigrationError
+
+NAMES = frozenset(["user", "requirepass", "rename-command", "enable-debug-command"])
+"""The settings that are converted here."""
+_DEFAULT = "default"
+_ALL = [b"~*", b"&*", b"+@all"]
+
+
+def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> bool:
+    """Add the users to `draft`. Returns whether clients need no password. Raises MigrationError."""
+    users = {line.words[0]: _rules(draft, line) for line in lines if line.name == "user"}
+    password = next((bytes_of(line.words[0]) for line in lines[::-1] if line.name == "requirepass"), b"")
+    forbidden = _forbidden(draft, lines)
+    for line in unread:
+        draft.todo.append(
+            f"`{line.text}` cannot be read here, and may have passwords and other settings. Convert again"
+            " where it can. Until then, the default user is off."
+        )
+    if unread:
+        users[_DEFAULT] = [*users.get(_DEFAULT, _ALL), b"off"]
+    if password and _DEFAULT in users:
+        draft.drop("requirepass", "the rules of the default user replace it")
+    elif forbidden:
+        users.setdefault(_DEFAULT, [b"on", b">" + password if password else b"nopass", *_ALL])
+    elif password:
+        is_plain = _is_text(password) and not password.startswith(HASH_MARK)
+        draft.put("access.requirepass", (password if is_plain else HASH_MARK + hashed(password)).decode(), "")
+    for name, rules in users.items():
+        # A selector has rights of its own.
+        limited = [b" ".join([rule[:-1], *forbidden]) + b")" if rule[:1] == b"(" else rule for rule in rules]
+        text = " ".join(map(_quoted, [*limited, *forbidden]))
+        draft.users.append([Setting("name", name, ""), Setting("rules", text, "user")])
+    return _is_open(users[_DEFAULT]) if _DEFAULT in users else not password
+
+
+def _rules(draft: Draft, line: Line) -> list[bytes]:
+    try:
+        return merged(map(bytes_of, line.words[1:]))
+    except CommandError:
+        raise MigrationError(f"{draft.source}: a selector of user {line.words[0]!r} has no end") from None
+
+
+def _forbidden(draft: Draft, lines: Sequence[Line]) -> list[bytes]:
+    """The rules that forbid the commands that clients of Redis could not use by their names."""
+    names = [line.words[0].lower() for line in lines if line.name == "rename-command"]
+    if names:
+        draft.todo.append(
+            "Commands cannot be renamed, so all users are forbidden those of rename-command. Allow them to"
+            " the users who need them."
+        )
+    debug = [line.words[0].lower() for line in lines if line.name == "enable-debug-command"]
+    if debug[-1:] not in ([], ["yes"]):
+        names.append("debug")
+    return [b"-" + name for name in dict.fromkeys(map(bytes_of, names)) if named(name) is not None]
+
+
+def _is_open(rules: Sequence[bytes]) -> bool:
+    is_on = needs_none = False
+    for rule in map(bytes.lower, rules):
+        if rule in (b"on", b"off", b"reset"):
+            is_on = rule == b"on"
+        if rule in (b"nopass", b"resetpass", b"reset") or rule.startswith((b">", b"#")):
+            needs_none = rule == b"nopass"
+    return is_on and needs_none
+
+
+def _is_text(data: bytes) -> bool:
+    return data.decode(errors="replace").encode() == data
+
+
+def _quoted(rule: bytes) -> str:
+    """A rule as one word of a line."""
+    plain = "".join(
+        [chr(byte) if 32 < byte < 127 and byte not in b"\"'\\" else f"\\x{byte:02x}" for byte in rule]
+    )
+    return '"' + plain.replace("\\x20", " ") + '"' if "\\" in plain else plain
