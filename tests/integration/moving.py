@@ -3,7 +3,7 @@
 import os
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from random import Random
@@ -21,6 +21,7 @@ PROGRAM = [sys.executable, "-m", "trio_dynomite"]
 HOUR_MS = 3_600_000
 SOON_MS = 2500
 """The longest of the short times to live."""
+TTLS_MS = [*range(1, SOON_MS, 100), *[HOUR_MS] * 25]
 
 
 def plain(port: int, database: int = 0) -> Any:
@@ -79,7 +80,7 @@ def differences(one: Contents, other: Contents, tolerance_ms: int = 0) -> dict[A
     return {key: (a, b) for key, (a, b) in pairs.items() if a[0] != b[0] or abs(a[1] - b[1]) > tolerance_ms}
 
 
-def command(rng: Random, *, has_databases: bool) -> list[Any]:
+def command(rng: Random, *, has_databases: bool, ttls_ms: Sequence[int] = TTLS_MS) -> list[Any]:
     """A random write. Some are refused, by all servers or by older ones."""
     tag = rng.choice("abcd")
 
@@ -87,7 +88,7 @@ def command(rng: Random, *, has_databases: bool) -> list[Any]:
         kind = kind or rng.choice(["text", "number", "list", "set", "zset", "hash", "stream"])
         return f"{{{rng.choice([tag, tag, 'e']) if has_databases else tag}}}{kind}:{rng.randrange(3)}"
 
-    ttl, item = rng.choice([rng.randrange(1, SOON_MS), HOUR_MS]), rng.randrange(8)
+    ttl, item = rng.choice(ttls_ms), rng.randrange(8)
     commands: list[list[Any]] = [
         ["SET", key("text"), rng.random(), *rng.choice([[], ["PX", ttl], ["KEEPTTL"], ["XX"], ["NX"]])],
         ["PSETEX", key("text"), ttl, item],

@@ -5,6 +5,7 @@ from pathlib import Path
 
 import httpx
 import pytest
+import redis
 
 from tests.clusters import PatientCluster
 from tests.integration.others import java
@@ -39,6 +40,22 @@ def test_netflix_dyno_client_finds_the_nodes_of_its_keys(
     assert java(pytestconfig, "dyno/Find.java", seen, str(KEYS), **place) == f"4 nodes, {KEYS} keys\n"
     asked = [int(node.info("stats")["total_commands_processed"]) for node in cluster]
     assert min(asked[:2]) > KEYS // 4, "each node of the rack was asked for its keys"
+
+
+def test_the_nodes_of_each_rack_list_every_key_once(cluster: LocalCluster) -> None:
+    """That is what `dyno_scan` joins. Our own client asks one node for all keys, at the same ports, too."""
+    keys = sorted([b"key:%d" % number for number in range(KEYS)])
+    hosts = httpx.get(f"http://{HOST}:{cluster['node1'].admin_port}/REST/v1/admin/cluster_describe").json()
+    with redis.Redis(hosts[0]["ip"], int(hosts[0]["port"])) as first:
+        first.execute_command("DYNO_CONFIG:CONN_CONSISTENCY", "DC_QUORUM")
+        first.mset(dict.fromkeys(keys, 1))
+    racks: dict[str, list[bytes]] = {}
+    for host in hosts:
+        with redis.Redis(host["ip"], int(host["port"])) as node:
+            racks.setdefault(host["rack"], []).extend(node.scan_iter(count=1000))
+            node.client_setinfo("LIB-NAME", "trio-dynomite")
+            assert node.dbsize() == KEYS
+    assert [sorted(listed) for listed in racks.values()] == [keys, keys]
 
 
 def test_nodes_take_the_seeds_of_another_node(tmp_path: Path) -> None:

@@ -158,3 +158,25 @@ def test_a_redis_cluster_is_followed_while_it_is_resharded(
         tolerance_ms = 0 if servers[0].execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
     assert len(there) > 10
     assert differences(there, contents(cluster["node1"].port, 1), tolerance_ms) == {}
+
+
+def test_a_broken_snapshot_is_repeated_and_a_refused_change_is_reported(
+    make_cluster: Any, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    cluster, (port,) = make_cluster({"dc1": [1]}, {"cluster": {"databases": 1}}), hold_ports(1)
+    with serving(REDIS, tmp_path, port, "--rdb-key-save-delay", "2000000") as server:
+        server.set("first", 1)
+        with following(port, cluster) as running:
+            wait_until(
+                lambda: b"bgsave_in_progress:1" in server.execute_command("INFO"), "it makes a snapshot"
+            )
+            server.execute_command("CONFIG", "SET", "rdb-key-save-delay", 0)
+            server.execute_command("CLIENT", "KILL", "TYPE", "replica")
+            assert outcome_of(running)["keys"] == 1
+            for name in ("kept", "deleted"):
+                server.function_load(f"#!lua name={name}\nredis.register_function('{name}', function() end)")
+            server.function_delete("deleted")
+            server.execute_command("COPY", "first", "second", "DB", 1)
+            code, last = stop(running)
+    assert (code, [refusal["key"] for refusal in last["refusals"]]) == (1, ["second"])
+    assert [library[1] for library in cluster["node1"].command("FUNCTION", "LIST")] == [b"kept"]

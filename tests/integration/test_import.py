@@ -120,6 +120,24 @@ def test_what_the_cluster_refuses_is_named(make_cluster: Any, server: Any) -> No
     assert outcome["different"] == []
 
 
+def test_what_cannot_be_read_or_placed_is_named_and_the_rest_is_copied(
+    make_cluster: Any, tmp_path: Path
+) -> None:
+    cluster = make_cluster({"dc1": [1]}, {"cluster": {"databases": 2}})
+    with started(KINDS[0], tmp_path) as path:
+        connected(path).close()
+        with redis.Redis(unix_socket_path=path) as source:
+            source.mset({"open": 1, "secret": 2, "open too": 3})
+            source.move("open too", 5)
+            source.execute_command("ACL", "SETUSER", "reader", "on", ">x", "~open*", "+@all", "-time")
+        code, outcome, said = run(f"unix://reader:x@{path}", address(cluster))
+    assert (code, outcome["keys"], cluster["node1"].command("GET", "open")) == (1, 1, b"1"), said
+    assert [(each["database"], each["key"]) for each in outcome["refusals"]] == [
+        (0, "secret"),
+        (5, "open too"),
+    ]
+
+
 def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) -> None:
     """Also those that the cluster refuses, since their keys are on several nodes."""
     empty(cluster)
@@ -168,6 +186,7 @@ def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, server: 
         (["127.0.0.1:1", "127.0.0.1:1"], "127.0.0.1:1 cannot be reached: connection refused"),
         (["no/dump.rdb", "127.0.0.1:1"], "no such file"),
         (["127.0.0.1:1", "no.toml"], "no.toml"),
+        (["redis://127.0.0.1:1/3", "127.0.0.1:1"], "all databases are copied"),
         (["ftp://a", "127.0.0.1:1"], "begins with none of"),
     ],
 )

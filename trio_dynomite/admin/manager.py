@@ -13,6 +13,8 @@ from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.admin.replies import json_reply, text_reply
 from trio_dynomite.membership.seeds import joined
 from trio_dynomite.model import NodeState
+from trio_dynomite.server.answers.answer import is_cluster
+from trio_dynomite.server.answers.cluster.shards import as_primary, as_replica
 from trio_dynomite.server.answers.table import ANSWERS
 
 if TYPE_CHECKING:
@@ -41,24 +43,26 @@ async def get_seeds(site: Site, request: Request) -> Response:
 async def cluster_describe(site: Site, request: Request) -> Response:
     """The nodes, as Dyno's `HttpEndpointBasedTokenMapSupplier` reads them: all values are texts.
 
-    The hash tag is left out: if it gets one, Dyno sends all keys without a tag to one node."""
-    return json_reply(
-        [
-            {
-                "token": str(token),
-                "hostname": node.host,
-                "ip": node.host,
-                "port": str(node.client_port),
-                "secure_port": str(node.client_tls_port or node.client_port),
-                "peer_port": str(node.peer_port),
-                "rack": node.rack,
-                "zone": node.rack,
-                "dc": node.datacenter,
-            }
-            for node in site.engine.table.view.nodes.values()
-            for token in node.tokens
-        ]
-    )
+    The hash tag is left out: if it gets one, Dyno sends all keys without a tag to one node. Dyno joins the
+    replies of one rack's nodes to SCAN, so it gets the ports at which each lists only its own keys."""
+    engine, hosts = site.engine, []
+    for node in engine.table.view.nodes.values():
+        # With slots, these ports are those of primaries, which are in all racks.
+        ports = as_replica(node) if is_cluster(site.observer.server) else as_primary(node, engine.roster)
+        host = {
+            "hostname": node.host,
+            "ip": node.host,
+            "port": str(ports.port),
+            "secure_port": str(ports.tls_port or node.client_tls_port or ports.port),
+            "client_port": str(node.client_port),
+            "client_tls_port": str(node.client_tls_port or node.client_port),
+            "peer_port": str(node.peer_port),
+            "rack": node.rack,
+            "zone": node.rack,
+            "dc": node.datacenter,
+        }
+        hosts += [{"token": str(token), **host} for token in node.tokens]
+    return json_reply(hosts)
 
 
 async def status(site: Site, request: Request) -> Response:

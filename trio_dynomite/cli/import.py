@@ -15,8 +15,8 @@ Examples:
 Passwords can also be in the environment: SOURCE_PASSWORD, TARGET_PASSWORD.
 Keys replace those of the same name, so an interrupted import can be repeated.
 
-Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, 2 wrong usage, or the
-source or the cluster cannot be used, 130 interrupted.
+Exit codes: 0 everything was copied and found equal, 1 some keys were refused or differ, or a followed source
+still changes, 2 wrong usage, or the source or the cluster cannot be used, 130 interrupted.
 """
 
 

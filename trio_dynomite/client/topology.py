@@ -198,7 +198,9 @@ def _hosts(rows: Iterable[Any], port: int, *, tls: bool) -> Iterable[Node]:
     for row in rows:
         names = [row.get("ip"), row.get("hostname")]
         host = next(str(name) for name in (reversed(names) if tls else names) if name)
-        address = (host, int((row.get("secure_port") if tls else None) or row.get("port") or port))
+        # A node's ports for Dyno list only its own keys, so those of plain clients come first.
+        fields = ("client_tls_port", "secure_port", "port") if tls else ("client_port", "port")
+        address = (host, int(next(filter(None, map(row.get, fields)), port)))
         rack = str(row.get("zone") or row.get("rack") or "")
         name, token = f"{address[0]}:{address[1]}", int(row["token"])
         known = found.get(name)

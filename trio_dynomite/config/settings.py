@@ -311,8 +311,6 @@ class Settings:
         )
 
     def _shard_port(self, node: NodeSettings) -> int:
-        if self.cluster.partitioner != kinds.SLOTS:
-            return 0
         if node.shard_port is not None:
             return node.shard_port
         if node.announce_client_port is not None:

@@ -20,6 +20,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.pipe import Pipe
 from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.server import permission
+from trio_dynomite.server.answers.answer import is_cluster
 from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
@@ -233,7 +234,11 @@ class Server:
                 session.drain()
 
     def is_shard_of(self, route: Route) -> bool:
-        """Whether cluster clients take this node for the primary of `route`."""
+        """Whether clients of `shard_port` expect the keys of `route` from this node.
+
+        Cluster clients ask every primary. Dyno, for the other partitioners, asks every node of one rack."""
+        if not is_cluster(self):
+            return route.is_replica
         roster = self.engine.roster
         return next(iter(alive(replicas_of(route, roster), roster)), None) is roster.node
 

@@ -59,6 +59,8 @@ class Session(Paced):
     name: bytes = b""
     capabilities: bytes = b""
     """Letters of CLIENT CAPA."""
+    replication: frozenset[bytes] = frozenset()
+    """What it has asked for with REPLCONF and PSYNC."""
     no_evict: bool = False
     no_touch: bool = False
     library: bytes = b""

@@ -356,7 +356,6 @@ class TestDebug:
         ("SWAPDB 0 1", "ERR SWAPDB is not allowed in cluster mode"),
         ("FAILOVER", "ERR FAILOVER not allowed in cluster mode."),
         ("MIGRATE h 1 k 0 5", "ERR MIGRATE is not supported"),
-        ("SYNC", "ERR SYNC is not supported"),
         ("PSYNC ? -1", "ERR PSYNC is not supported"),
         ("REPLCONF a b", "ERR REPLCONF is not supported"),
         ("WAITAOF 1 0 0", "ERR WAITAOF cannot be used when numlocal is set"),

@@ -1,6 +1,6 @@
-"""Migration from another database: of its data (`trio-dynomite import`) and its configuration (`convert`).
+"""Migration: of data into a cluster (`trio-dynomite import`) and out of it (`export`), and `convert`.
 
 Every source returns the items of `entries.py`: keys with their values, in the format of DUMP. `rdb_file.py`
 and `aof_file.py` read files without I/O. `server.py`, `scan.py` and `replica.py` read from running servers.
-`target.py` writes to a cluster, and `comparison.py` checks the result.
+`target.py` writes to a cluster, and `comparison.py` checks the result. `following.py` applies later changes.
 """

@@ -31,14 +31,14 @@ def source_options(text: str) -> Options:
     return _with_password(_options(text, _REDIS_PORT), SOURCE_PASSWORD)
 
 
-def target_options(text: str) -> Options:
+def target_options(text: str, variable: str = TARGET_PASSWORD) -> Options:
     """The connection settings of a cluster, from a node's address or a configuration file.
 
     Raises MigrationError and ConfigError."""
     path = Path(text)
     is_file = "://" not in text and (path.suffix == ".toml" or path.is_file())
     options = _of_configuration(path) if is_file else _options(text, PORT)
-    return _with_password(options, TARGET_PASSWORD)
+    return _with_password(options, variable)
 
 
 def _can_read(path: str) -> bool:

@@ -20,21 +20,33 @@ from trio_dynomite.cli.migration.copying import Copy, in_pieces
 from trio_dynomite.cli.migration.files import mapped, opened
 from trio_dynomite.cli.migration.following import Follower, Following
 from trio_dynomite.cli.migration.nursery import open_nursery
-from trio_dynomite.cli.migration.outcome import FollowStatus, Outcome, Progress, ReportedKey, described, state
+from trio_dynomite.cli.migration.outcome import (
+    COMPLETE,
+    DIFFERENT,
+    INTERRUPTED,
+    LOG_EVERY_S,
+    UNUSABLE,
+    FollowStatus,
+    Outcome,
+    Progress,
+    ReportedKey,
+    described,
+    state,
+)
 from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.cli.migration.replica import Replica
 from trio_dynomite.cli.migration.scan import Running
 from trio_dynomite.cli.migration.server import now_ms
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 
-COMPLETE, DIFFERENT, UNUSABLE, INTERRUPTED = 0, 1, 2, 130
 _LAST_S = 10.0
 """Seconds after a stop signal in which the source must come to rest."""
 _REST_S = 0.3
 _CHECK_S = 5.0
+_CLOSE_S = 2.0
+"""With a shorter delay, the cluster counts as up to date."""
 _UP_TO_DATE = "The cluster is up to date. Switch your applications to it, then stop this command."
 _INCOMPLETE = "The cluster is up to date, except for the keys above. Changes follow until this command stops."
-_LOG_EVERY_S = 10.0
 _LOOK_S = 0.05
 Print = Callable[[str], object]
 
@@ -79,7 +91,7 @@ class _Import:
         async with open_nursery() as nursery, target.opened(to) as cluster:
             copy = Copy(cluster, Sample(max(self.options.sample, 0)))
             nursery.start_soon(self._stop_at_signals, nursery.cancel_scope)
-            log_every_s = _LOG_EVERY_S if self.options.follow else 0.0
+            log_every_s = LOG_EVERY_S if self.options.follow else 0.0
             nursery.start_soon(Progress(lambda: self._line(copy), log_every_s).run)
             try:
                 if self.path is not None:
@@ -137,7 +149,10 @@ class _Import:
             for follower in self.followers:
                 nursery.start_soon(follower.run)
             self.is_following = True
-            await self._catch_up(source)
+            began_s = -inf
+            while trio.current_time() - began_s > _CLOSE_S:  # more has arrived meanwhile
+                began_s = trio.current_time()
+                await self._catch_up(source)
             self.may_stop = True
             self._print(outcome)
             if not self.options.json:

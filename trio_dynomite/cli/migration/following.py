@@ -65,7 +65,7 @@ class Following:
 
     async def note_present_keys(self) -> None:
         """Doubt the keys that the cluster has before the copy: the source may have deleted them since."""
-        for database in self.target.used:
+        for database in await self.target.used_databases():
             async for keys in self.target.keys(database):
                 for key in keys:
                     self.deadlines.doubt(name_of(database, key))

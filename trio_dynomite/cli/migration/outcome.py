@@ -12,6 +12,8 @@ from attrs import define, field, frozen
 
 from trio_dynomite.admin.words import clean, span
 
+COMPLETE, DIFFERENT, UNUSABLE, INTERRUPTED = 0, 1, 2, 130
+LOG_EVERY_S = 10.0
 _EVERY_S = 0.25
 _CLEAR = "\r\x1b[K"
 _SHOWN = 100

@@ -5,15 +5,18 @@ their database, or the expiry time of the next one. The file ends with a checksu
 while reading, so that damage is reported with its position.
 """
 
+import struct
 from collections.abc import Iterator
 from mmap import mmap
 
 from attrs import define, field
 
 from trio_dynomite.cli.migration.entries import NEWEST, Entry, Item, Library, Unreadable
-from trio_dynomite.commands.dump.dump import crc64, load_one, sealed
+from trio_dynomite.commands.dump.dump import crc64, encode, load_one, sealed
+from trio_dynomite.commands.dump.export import FIELD_EXPIRY
 from trio_dynomite.commands.dump.modules import MODULE, skip_module, skip_module_values
-from trio_dynomite.commands.dump.rdb import Code, Reader, require
+from trio_dynomite.commands.dump.rdb import Code, Reader, length_bytes, require
+from trio_dynomite.commands.dump.values import HASH, HASH_2, timed_field_bytes
 from trio_dynomite.errors import CommandError, DamagedFile
 
 MAGICS = (b"REDIS", b"VALKEY")
@@ -46,6 +49,7 @@ class RdbFile:
     version: int = field(init=False, default=0)
     keys_expected: int = field(init=False, default=0)
     """The number of keys according to the file, in the databases read so far."""
+    _field_expiry: bytes = field(init=False, default=b"", repr=False)
 
     def __attrs_post_init__(self) -> None:
         header = self.data[self.at : self.at + _HEADER_SIZE]
@@ -90,6 +94,13 @@ class RdbFile:
     def _payload(self, code: int, reader: Reader) -> bytes:
         """The next value, in the format of DUMP."""
         begin = reader.at
+        times, self._field_expiry = self._field_expiry, b""
+        if times and code == HASH:
+            _, fields = load_one(reader, code, self.version)
+            require(len(times) == 8 * len(fields))
+            pairs = zip(fields, struct.iter_unpack("<q", times), strict=True)
+            timed = [timed_field_bytes((name, value, max(at, 0))) for (name, value, _), (at,) in pairs]
+            return encode(HASH_2, b"".join([length_bytes(len(timed)), *timed]))
         if code == MODULE:
             skip_module(reader)
         else:
@@ -103,8 +114,8 @@ class RdbFile:
                 self.keys_expected += reader.length()
                 reader.length()
             case Code.AUX:
-                reader.string()
-                reader.string()
+                name, value = reader.string(), reader.string()
+                self._field_expiry = value if name == FIELD_EXPIRY else b""
             case Code.IDLE:
                 reader.length()
             case Code.FREQUENCY:

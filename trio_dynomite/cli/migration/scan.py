@@ -16,7 +16,6 @@ from trio_dynomite.cli.migration.server import (
     OWN_LIBRARY,
     REDIRECTIONS,
     WITH_FUNCTIONS,
-    Request,
     Server,
     Size,
     facts_in,
@@ -24,6 +23,7 @@ from trio_dynomite.cli.migration.server import (
 )
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.topology import Address
+from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import MigrationError
 

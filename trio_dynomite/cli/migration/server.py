@@ -18,6 +18,7 @@ from trio_dynomite.client.errors import TEMPORARY
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.topology import Address
 from trio_dynomite.client.transport import tls_context
+from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.commands.refusals import NO_DATABASE
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.seeds import joined
@@ -29,12 +30,12 @@ OWN_LIBRARY = "trio_dynomite_"
 PATIENCE_S = 60.0
 """Seconds without progress after which a server or a cluster counts as down."""
 CONNECT_S = 10.0
+LEVEL = "DYNO_CONFIG:CONN_CONSISTENCY"
 TEMPORARY_CODES = TEMPORARY | {"UNKNOWN", "NOREPLICAS", "TIMEOUT", "OVERLOADED", "BUSY"}
 REDIRECTIONS = ("MOVED", "ASK")
 _AGAIN_S = 0.2
 _DATABASES = 16
 _GONE = -2
-Request = Sequence[bytes | str | int]
 
 
 @frozen
@@ -140,6 +141,8 @@ class Server:
         if options.password:
             names = [options.username] if options.username else []
             self._checked("AUTH", *await self._exchange([("AUTH", *names, options.password)]))
+        if options.level:
+            self._checked(LEVEL, *await self._exchange([(LEVEL, options.level)]))
 
     async def _exchange(self, requests: Sequence[Request]) -> list[Any]:
         replies: list[Any] = []
@@ -206,6 +209,10 @@ class Server:
             raise MigrationError(
                 f"{self.name} does not list its databases in INFO: if it is a Sentinel or a proxy, give the"
                 " address of the server that has the data"
+            )
+        if "shard_of" in self.facts:
+            raise MigrationError(
+                f"{self.name} is a shard_port, with only a part of the keys: use client_port"
             )
         self.version = int(version[1]), int(version[2])
         if self.is_dynomite:  # INFO covers only the node's own data, DBSIZE the whole cluster

@@ -18,9 +18,9 @@ from trio_dynomite.cli.migration.large import REPEATED, Steps, steps_of
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.server import (
     CONNECT_S,
+    LEVEL,
     PATIENCE_S,
     TEMPORARY_CODES,
-    Request,
     Server,
     address_text,
     is_error,
@@ -36,6 +36,7 @@ from trio_dynomite.client.errors import (
     TimeoutError,
 )
 from trio_dynomite.client.options import Options
+from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT
 from trio_dynomite.errors import CommandError, MigrationError
 from trio_dynomite.model import Level
@@ -78,8 +79,6 @@ class Target:
     written_bytes: int = 0
     refused: dict[tuple[int, bytes], str] = field(factory=dict)
     """What the cluster lacks, by database and key, with the reason."""
-    used: list[int] = field(factory=list)
-    """The databases that had keys at the start."""
     _unusable: list[str] = field(factory=list)
     """See `Server.refusals_of_databases`."""
     _ahead_ms: int = 0
@@ -110,14 +109,16 @@ class Target:
             await server.greet()
             # At DC_ONE, a node that crashes loses writes that it has acknowledged.
             level = self.options.level or Level.DC_QUORUM.name
-            moment, answer = await server.read(("TIME",), ("DYNO_CONFIG:CONN_CONSISTENCY", level))
+            moment, answer = await server.read(("TIME",), (LEVEL, level))
             self._ahead_ms = time_in(moment) - now_ms()
             if not is_error(answer):
                 self.options = evolve(self.options, level=level)
             self._unusable = await server.refusals_of_databases()
-            for number in self.databases:
-                if await server.read(("DBSIZE",), database=number) != [0]:
-                    self.used.append(number)
+
+    async def used_databases(self) -> list[int]:
+        """The databases that may have keys. One connection asks for all, since a client has many."""
+        async with aclosing(Server(self.options)) as server:
+            return [one for one in self.databases if await server.read(("DBSIZE",), database=one) != [0]]
 
     async def attempt(self, database: int, requests: Sequence[Request]) -> list[Any]:
         """Send requests once. Returns a reply or a ClientError for each."""

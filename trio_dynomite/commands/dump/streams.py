@@ -10,7 +10,7 @@ pending entries without a consumer (`XNACK`). Here they belong to `NOBODY`, unti
 """
 
 import enum
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from itertools import groupby
 from typing import Any
 
@@ -87,10 +87,14 @@ def operations(body: StreamBody) -> Iterator[list[Any]]:
 
 def stream_bytes(body: StreamBody) -> bytes:
     """Encode a stream for `read_stream`, in the format of Redis 7."""
-    nodes = list(_nodes(body))
-    pieces = [length_bytes(len(nodes)), *nodes]
-    counters = (body.last_id, body.first_id, body.max_deleted_id)
-    pieces += [length_bytes(len(body)), *map(_id_lengths, counters), length_bytes(body.added)]
+    nodes = list(nodes_of((entry_id, body.entries.get(entry_id)) for entry_id in body.entries.irange()))
+    return b"".join([length_bytes(len(nodes)), *nodes, summary_bytes(body, len(body), body.first_id)])
+
+
+def summary_bytes(body: StreamBody, length: int, first_id: int) -> bytes:
+    """Encode what follows the nodes of a stream: its counters and groups."""
+    counters = (body.last_id, first_id, body.max_deleted_id)
+    pieces = [length_bytes(length), *map(_id_lengths, counters), length_bytes(body.added)]
     pieces.append(length_bytes(len(body.groups)))
     pieces += [_group_bytes(name, group) for name, group in body.groups.items()]
     return b"".join(pieces)
@@ -208,12 +212,11 @@ def _skip_producers(reader: Reader) -> None:
 # ---- writing ----------------------------------------------------------------------------------------
 
 
-def _nodes(body: StreamBody) -> Iterator[bytes]:
+def nodes_of(all_entries: Iterable[tuple[int, tuple[bytes, ...]]]) -> Iterator[bytes]:
     """Group the entries into nodes, with Redis's default size."""
     entries: list[tuple[int, tuple[bytes, ...]]] = []
     size = 0
-    for entry_id in body.entries.irange():
-        fields = body.entries.get(entry_id)
+    for entry_id, fields in all_entries:
         if entries and (size >= _NODE_BYTES_MAX or len(entries) >= _NODE_ENTRIES_MAX):
             yield _node(entries)
             entries, size = [], 0

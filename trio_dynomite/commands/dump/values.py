@@ -25,11 +25,11 @@ Loaded: TypeAlias = tuple[str, Any]
 Timed: TypeAlias = tuple[bytes, bytes, int]
 """A field, its value, and when it expires, in Unix milliseconds; 0: never."""
 
-STRING, LIST, SET, HASH, ZSET_2, HASH_2 = 0, 1, 2, 4, 5, 22
+STRING, LIST, SET, HASH, ZSET_2, HASH_2, HASH_METADATA = 0, 1, 2, 4, 5, 22, 24
 VERSIONS: Mapping[int, int] = {STRING: 6, LIST: 6, SET: 6, HASH: 6, ZSET_2: 8, STREAM: 10, HASH_2: 80}
 """The RDB version that introduced each written code. Readers of that version can read the payload."""
 
-WITH_FIELD_EXPIRY = frozenset([HASH_2, 24, 25])
+WITH_FIELD_EXPIRY = frozenset([HASH_2, HASH_METADATA, 25])
 """The codes of hashes whose fields may expire."""
 
 _DOUBLE = struct.Struct("<d")
@@ -67,17 +67,20 @@ def dump_sorted_set(members: SortedSet) -> tuple[int, bytes]:
 
 def dump_hash(fields: Hash) -> tuple[int, bytes]:
     """Encode a hash: its type code and bytes."""
-    pairs = list(fields.items())
-    deadlines = [fields.expires_ms(field) for field, _ in pairs]
-    if not any(deadlines):
-        return HASH, _counted(len(pairs), [string_bytes(piece) for pair in pairs for piece in pair])
-    pieces = [
-        b"".join(
-            (string_bytes(field), string_bytes(value), (at or _NEVER).to_bytes(8, "little", signed=True))
-        )
-        for (field, value), at in zip(pairs, deadlines, strict=True)
-    ]
-    return HASH_2, _counted(len(pairs), pieces)
+    timed = [(field, value, fields.expires_ms(field)) for field, value in fields.items()]
+    if any(expires_ms for _, _, expires_ms in timed):
+        return HASH_2, _counted(len(timed), map(timed_field_bytes, timed))
+    return HASH, _counted(len(timed), map(field_bytes, timed))
+
+
+def field_bytes(timed: Timed) -> bytes:
+    """Encode a field and its value."""
+    return string_bytes(timed[0]) + string_bytes(timed[1])
+
+
+def timed_field_bytes(timed: Timed) -> bytes:
+    """Encode a field, its value and its expiry time, as in `HASH_2`."""
+    return field_bytes(timed) + (timed[2] or _NEVER).to_bytes(8, "little", signed=True)
 
 
 def _counted(count: int, pieces: Iterable[bytes]) -> bytes:
@@ -230,7 +233,7 @@ _LOADERS: Mapping[int, tuple[str, Callable[[Reader], Any]]] = MappingProxyType(
         20: ("set", lambda reader: _different(listpack.unpack(reader.string()))),
         21: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_7_2)),
         HASH_2: ("hash", _hash_2),
-        24: ("hash", _hash_metadata),
+        HASH_METADATA: ("hash", _hash_metadata),
         25: ("hash", _hash_listpack_ex),
         26: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_8_6)),
         27: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_8_8)),

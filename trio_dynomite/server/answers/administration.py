@@ -56,8 +56,6 @@ ANSWERS: Mapping[str, Answer] = {
     "failover": _refused("FAILOVER not allowed in cluster mode."),
     "migrate": _refused("MIGRATE is not supported: keys belong where the ring places them"),
     "monitor": monitor,
-    "psync": _refused("PSYNC is not supported: replicas speak the peer protocol, on the peer port"),
-    "replconf": _refused("REPLCONF is not supported: replicas speak the peer protocol, on the peer port"),
     "replicaof": replicaof,
     "shutdown": _refused(
         "SHUTDOWN is not supported: stop the supervisor of this machine's nodes with SIGTERM; of a single"
@@ -65,6 +63,5 @@ ANSWERS: Mapping[str, Answer] = {
     ),
     "slaveof": replicaof,
     "swapdb": _refused("SWAPDB is not allowed in cluster mode"),
-    "sync": _refused("SYNC is not supported: replicas speak the peer protocol, on the peer port"),
     "waitaof": waitaof,
 }

@@ -22,6 +22,7 @@ from trio_dynomite.server.answers import (
     saving,
     scripts,
     slowlog,
+    sync,
     tracking,
     transaction,
 )
@@ -44,6 +45,7 @@ ANSWERS: Mapping[str, Answer] = MappingProxyType(
         **pubsub.ANSWERS,
         **administration.ANSWERS,
         **saving.ANSWERS,
+        **sync.ANSWERS,
         **debug.ANSWERS,
         **latency.ANSWERS,
         **memory.ANSWERS,

@@ -8,10 +8,10 @@ import hiredis
 import pytest
 import redis
 
-from tests.servers import KINDS, connected, started
+from tests.servers import KINDS, REDIS_8, connected, started
 from trio_dynomite.cli.migration.aof_file import AppendOnly, parts_of
 from trio_dynomite.cli.migration.comparison import digest
-from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.entries import Entry, Library, Unreadable
 from trio_dynomite.cli.migration.files import opened
 from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.errors import DamagedFile, MigrationError
@@ -80,6 +80,70 @@ def test_a_file_comes_to_what_its_server_has(kind: str, preamble: str, tmp_path:
     assert {(entry.database, entry.key): digest(entry) for entry in entries} == expected
 
 
+def test_libraries_and_weights_of_the_snapshot_count(tmp_path: Path) -> None:
+    def code(name: str, value: int = 1) -> bytes:
+        return f"#!lua name={name}\nredis.register_function('{name}', function() return {value} end)".encode()
+
+    with started(KINDS[0], tmp_path, "--appendonly", "yes", "--appendfsync", "always") as path:
+        connected(path).close()
+        with redis.Redis(unix_socket_path=path) as db:
+            db.function_load(code("restored"))
+            payload = db.function_dump()
+            for name in ("kept", "deleted", "replaced"):
+                db.function_load(code(name))
+            db.function_delete("restored")
+            db.mset({"weight:a": 2, "weight:b": 1})
+            db.bgrewriteaof()
+            while db.info("persistence")["aof_rewrite_in_progress"]:
+                pass
+            db.function_delete("deleted")
+            db.function_load(code("replaced", 2), replace=True)
+            db.function_restore(payload)
+            db.rpush("list", "a", "b")
+            db.sort("list", by="weight:*", store="sorted")
+    with opened(tmp_path, NOW_MS, may_be_cut=False) as found:
+        items = list(found)
+    libraries = sorted([item.code for item in items if isinstance(item, Library)])
+    assert libraries == [code("kept"), code("replaced", 2), code("restored")]
+    values = {item.key: decode(item.payload)[1] for item in items if isinstance(item, Entry)}
+    assert values[b"sorted"] == [b"b", b"a"]
+
+
+@pytest.mark.parametrize("rewritten", ["no", "as commands", "as a snapshot"])
+def test_streams_of_redis_8_are_read(rewritten: str, tmp_path: Path) -> None:
+    preamble = "yes" if rewritten == "as a snapshot" else "no"
+    options = ("--appendonly", "yes", "--appendfsync", "always", "--aof-use-rdb-preamble", preamble)
+    with started(REDIS_8, tmp_path, *options) as path:
+        connected(path).close()
+        with redis.Redis(unix_socket_path=path) as db:
+            run = db.execute_command
+            ids = [run("XADD", "s", "IDMP", "producer", number, "*", "f", number) for number in range(4)]
+            run("XGROUP", "CREATE", "s", "group", 0)
+            run("XREADGROUP", "GROUP", "group", "one", "STREAMS", "s", ">")
+            for mode, entry_id in zip(("SILENT", "FAIL", "FATAL"), ids, strict=False):
+                run("XNACK", "s", "group", mode, "IDS", 1, entry_id)
+            if rewritten == "as a snapshot":
+                run("ARSET", "array", 0, "text", 1, 2.5, "a text that is longer")
+            if rewritten != "no":
+                db.bgrewriteaof()
+                while db.info("persistence")["aof_rewrite_in_progress"]:
+                    pass
+            expected = decode(db.dump("s"))[1]
+    with opened(tmp_path, NOW_MS, may_be_cut=False) as found:
+        items = list(found)
+    (body,) = [decode(item.payload)[1] for item in items if isinstance(item, Entry)]
+    assert list(body.entries.values()) == [(b"f", b"%d" % number) for number in range(4)]
+    pending = list(body.groups[b"group"].pending.values())
+    assert [(owner, count) for owner, _, count in pending] == [
+        (b"", 0),
+        (b"", 1),
+        (b"", 2**63 - 1),
+        (b"one", 1),
+    ]
+    assert pending == list(expected.groups[b"group"].pending.values())
+    assert [item.key for item in items if isinstance(item, Unreadable)] == [b"array"] * (preamble == "yes")
+
+
 def file_of(*commands: str) -> bytes:
     packed: list[bytes] = [hiredis.pack_command(tuple(line.split())) for line in commands]  # type: ignore[arg-type]
     return b"".join(packed)
@@ -102,13 +166,15 @@ def test_what_a_crash_has_cut_is_left_out_if_that_is_said() -> None:
 
 
 def test_remarks_are_passed_over_and_what_is_left_of_time_counts_from_now() -> None:
-    data = b"#TS:1700000000\r\n" + file_of("SET a 1 EX 10", "SET b 1 PXAT 5", "INCR b")
+    data = b"#TS:1700000000\r\n" + file_of(
+        "SET a 1 EX 10", "SET b 1 PXAT 5", "INCR b", "PSETEX c 7 v", "EXPIRE c 9"
+    )
     entries = {
         item.key: item.expires_ms
         for item in AppendOnly([("", data)], NOW_MS).items()
         if isinstance(item, Entry)
     }
-    assert entries == {b"a": NOW_MS + 10_000, b"b": 5}
+    assert entries == {b"a": NOW_MS + 10_000, b"b": 5, b"c": NOW_MS + 9000}
 
 
 @pytest.mark.parametrize(

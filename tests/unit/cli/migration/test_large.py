@@ -26,6 +26,8 @@ MAKE: dict[str, list[list[Any]]] = {
         [b"XGROUP", b"CREATE", b"k", b"group", b"5-3"],
         [b"XREADGROUP", b"GROUP", b"group", b"one", b"COUNT", b"700", b"STREAMS", b"k", b">"],
         [b"XREADGROUP", b"GROUP", b"group", b"two", b"COUNT", b"2", b"STREAMS", b"k", b">"],
+        [b"XTRIM", b"k", b"MINID", b"5-6"],
+        [b"XDEL", b"k", b"5-9"],
     ],
 }
 
@@ -48,8 +50,15 @@ def test_a_large_collection_is_made_again_in_steps(kind: str) -> None:
     assert max(len(words) for batch in steps.batches for words in batch) < 1010
     copy = made([[b"SET", b"k", b"old"], *[words for batch in steps.batches for words in batch]])
     assert digest(copy) == digest(entry)
-    assert steps.size in (None, len(MANY), len(MANY) // 2, 1998)
+    assert steps.size in (None, len(MANY), len(MANY) // 2, 1992)
     assert (steps.size is None) == ("expire" in kind)
+
+
+def test_each_batch_of_a_list_can_be_repeated() -> None:
+    entry = made(MAKE["list"])
+    steps = steps_of(entry)
+    assert steps is not None
+    assert digest(made([words for batch in steps.batches for words in [*batch[:2], *batch]])) == digest(entry)
 
 
 def test_others_are_restored_as_they_are() -> None:

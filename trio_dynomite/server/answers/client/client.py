@@ -18,7 +18,7 @@ from trio_dynomite.protocol.replies import (
     integer,
     verbatim,
 )
-from trio_dynomite.server.answers.answer import Answer, help_answer, timeout_ms, yes_or_no
+from trio_dynomite.server.answers.answer import Answer, help_answer, is_cluster, timeout_ms, yes_or_no
 from trio_dynomite.server.answers.client.filters import parse_filters
 from trio_dynomite.server.answers.client.help import CLIENT_HELP
 from trio_dynomite.server.answers.client.line import client_line
@@ -85,6 +85,9 @@ def client_setinfo(session: Session, args: list[bytes]) -> bytes:
     option = args[2].lower()
     if option == b"lib-name":
         session.library = checked_name(args[3], "lib-name")
+        # Our client finds the ports for Dyno in token maps, but asks only one node for all keys.
+        if session.library == b"trio-dynomite" and not is_cluster(session.server):
+            session.share = None
     elif option == b"lib-ver":
         session.library_version = checked_name(args[3], "lib-ver")
     else:

@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import TYPE_CHECKING
 
 from trio_dynomite.protocol.replies import verbatim
+from trio_dynomite.server.answers.answer import is_cluster
 from trio_dynomite.server.answers.info import counts, node
 from trio_dynomite.server.deferred import reply_of
 
@@ -61,10 +62,11 @@ def _fields(session: Session, title: str) -> node.Fields:
     server = session.server
     if session.share is None:
         return SECTIONS[title](server)
-    if title == "Keyspace":
+    if title == "Keyspace" and is_cluster(server):
         return node.keyspace_fields(server, session.share)
     found = SECTIONS[title](server)
-    return found | {"tcp_port": server.engine.node.shard_port} if title == "Server" else found
+    own = server.engine.node
+    return found | {"tcp_port": own.shard_port, "shard_of": own.name} if title == "Server" else found
 
 
 def _section(title: str, fields: node.Fields) -> str:

@@ -1,0 +1,118 @@
+"""SYNC sends the whole cluster as an RDB file, in short steps."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+from attrs import evolve
+
+from tests.unit.server.answers_subject import decoded
+from tests.unit.server.cluster_subject import Cluster, ClusterClient
+from trio_dynomite.cli.migration.comparison import digest
+from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
+from trio_dynomite.commands.dump import export
+from trio_dynomite.commands.dump.dump import decode
+
+LATER_MS = "4102444800000"
+NUMBERS = [str(number) for number in range(12)]
+WRITES = [
+    ["SET", "text", "x" * 70_000, "PXAT", LATER_MS],
+    ["RPUSH", "list", *NUMBERS[:10]],
+    ["PEXPIREAT", "list", LATER_MS],
+    ["SADD", "set", *NUMBERS],
+    ["ZADD", "sorted", "-inf", "low", *[word for number in NUMBERS for word in (f"0.1{number}", number)]],
+    ["HSET", "hash", *NUMBERS],
+    ["HPEXPIREAT", "hash", LATER_MS, "FIELDS", "1", "4"],
+    *[["XADD", "stream", f"1-{number}", "f", number] for number in NUMBERS],
+    ["XGROUP", "CREATE", "stream", "group", "0"],
+    ["XREADGROUP", "GROUP", "group", "one", "COUNT", "7", "STREAMS", "stream", ">"],
+    ["XDEL", "stream", "1-2", "1-11"],
+    ["ACL", "SETUSER", "shop", "on", "nopass", "~s*", "+@all"],
+]
+KEYS = [b"hash", b"list", b"set", b"sorted", b"stream", b"text"]
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Cluster:
+    cluster = Cluster()
+    writer = cluster.client(cluster.names[0])
+    for words in WRITES:
+        assert not writer.raw(*words).startswith(b"-"), words
+    return cluster
+
+
+@pytest.fixture
+def client(cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> Iterator[ClusterClient]:
+    monkeypatch.setattr(export, "_PAGE", 5)
+    client = cluster.client(cluster.names[1])
+    yield client
+    cluster.pass_time(0.5)
+    assert [one for one in client.session.server.sessions.values() if one.name == b"sync"] == []
+
+
+def sync(client: ClusterClient) -> bytes:
+    client.wire.sent.clear()
+    client.send("SYNC")
+    while not (client.session.is_closing or b"".join(client.wire.sent).startswith(b"-")):
+        client.cluster.pass_time(0.05)
+    return b"".join(client.wire.sent)
+
+
+def values(file: bytes) -> dict[bytes, Any]:
+    verify(file)
+    return {item.key: (item.payload, item.expires_ms) for item in RdbFile(file) if isinstance(item, Entry)}
+
+
+@pytest.mark.parametrize("has_mark", [False, True])
+def test_the_file_has_every_key_although_it_is_read_in_pages(client: ClusterClient, has_mark: bool) -> None:
+    expected = {key: (client("DUMP", key), max(client("PEXPIRETIME", key), 0)) for key in KEYS}
+    if has_mark:
+        assert client("REPLCONF", "capa", "eof") == client("REPLCONF", "rdb-only", "1") == b"OK"
+    head, _, file = sync(client).partition(b"\r\n")
+    assert head == (b"$EOF:" + file[-40:] if has_mark else b"$%d" % len(file))
+    found = values(file[:-40] if has_mark else file)
+    assert sorted(found) == KEYS
+    for key in KEYS:
+        assert digest(Entry(0, key, *found[key])) == digest(Entry(0, key, *expected[key]))
+    assert found[b"hash"] == expected[b"hash"]
+
+
+def test_a_user_gets_no_file_with_the_keys_of_others(client: ClusterClient) -> None:
+    assert client("AUTH", "shop", "") == b"OK"
+    assert "NOPERM" in str(decoded(sync(client)))
+
+
+def test_a_file_that_must_be_held_back_is_limited(client: ClusterClient, monkeypatch: Any) -> None:
+    server = client.session.server
+    limits = evolve(server.settings.limits, client_output=1000)
+    monkeypatch.setattr(server, "settings", evolve(server.settings, limits=limits))
+    assert b"REPLCONF capa eof" in sync(client)
+
+
+def test_nothing_is_read_while_the_client_reads_nothing(client: ClusterClient) -> None:
+    client.wire.unsent = 1 << 30
+    client.send("SYNC")
+    client.cluster.pass_time(1)
+    (reader,) = [one for one in client.session.server.sessions.values() if one.name == b"sync"]
+    assert reader.commands == 0
+    client.cluster.turn(client.name, lambda: client.session.closed("it has left"))
+
+
+def test_a_replica_is_refused_also_when_it_falls_back_to_sync(client: ClusterClient) -> None:
+    for words in (("PSYNC", "?", "-1"), ("SYNC",)):
+        assert b"`trio-dynomite export` and `redis-cli --rdb`" in client.raw(*words)
+
+
+def test_a_list_that_shifts_between_its_pages_is_read_at_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(export, "_PAGE", 2)
+    elements = [b"%d" % number for number in range(7)]
+    steps = export.Export()._list(b"k")
+    with pytest.raises(StopIteration) as end:  # noqa: PT012 - a generator returns its value this way
+        ask: Any = next(steps)
+        while True:
+            ((_, _, first, last),) = ask.requests
+            elements = [*elements[1:], elements[0]]
+            ask = steps.send([elements[first : last + 1 or None]])
+    file = b"REDIS0010\x01\x01k" + b"".join(end.value.value.pieces) + b"\xff" + bytes(8)
+    assert decode(values(file)[b"k"][0]) == ("list", elements)
