@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
@@ -53,8 +54,8 @@ def contents(port: int, databases: int) -> Contents:
     for database in range(databases):
         with plain(port, database) as client:
             for key in client.execute_command("KEYS", "*"):
-                if (payload := client.dump(key)) is not None:
-                    found[database, key] = value_of(payload), _expiry(client, key)
+                if (payload := client.dump(key)) is not None and (value := value_of(payload)) != ("hash", []):
+                    found[database, key] = value, _expiry(client, key)
     return found
 
 
@@ -71,6 +72,8 @@ def value_of(payload: bytes) -> Any:
     if kind == "stream":
         groups = {name: (group.last_id, dict(group.pending)) for name, group in value.groups.items()}
         return kind, dict(value.entries), value.last_id, groups
+    if kind == "hash":  # servers dump expired fields until they have deleted them
+        value = [one for one in value if not 0 < one[2] <= time.time() * 1000]
     return kind, value if kind in ("string", "list") else sorted(value)
 
 

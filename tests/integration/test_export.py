@@ -35,7 +35,10 @@ MANY = range(1200)
 def cluster() -> Iterator[LocalCluster]:
     """Two nodes that each have half of some random keys, and of large ones."""
     rng = Random(1)
-    with PatientCluster({"dc1": [2]}) as cluster, plain(cluster["node1"].port) as db:
+    with (
+        PatientCluster({"dc1": [2]}, {"cluster": {"databases": 2}}) as cluster,
+        plain(cluster["node1"].port) as db,
+    ):
         for _ in range(600):
             with suppress(redis.ResponseError):
                 db.execute_command(*command(rng, has_databases=True, ttls_ms=[HOUR_MS]))

@@ -19,6 +19,7 @@ import pytest
 import redis
 from redis.exceptions import AskError, MovedError
 
+from tests.clusters import PatientCluster
 from tests.integration.moving import PROGRAM, SOON_MS, command, contents, differences, plain, serving
 from tests.servers import REDIS, VALKEY, HoldPorts
 from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
@@ -28,6 +29,13 @@ pytestmark = pytest.mark.integration
 SEEDS = range(int(os.environ.get("FOLLOW_SEEDS", "1")))
 SERVERS = os.environ.get("FOLLOW_SERVERS", "").split()
 BACKLOG = ("--repl-backlog-size", "16mb")
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[LocalCluster]:
+    """Two nodes that each have half of the keys."""
+    with PatientCluster({"dc1": [2]}, {"cluster": {"databases": 2}}) as cluster:
+        yield cluster
 
 
 @contextmanager
@@ -92,7 +100,7 @@ def test_a_server_is_followed(
         there, here = contents(port, 2), contents(cluster["node1"].port, 2)
         # Before Redis 7, replicas get times to live instead of expiry times.
         tolerance_ms = 0 if first.execute_command("COMMAND", "INFO", "PEXPIRETIME")[0] else 1500
-    here = {key: value for key, value in here.items() if key in there or value != former.get(key)}
+    here = {key: value for key, value in here.items() if key in there or key not in former}
     assert len(there) > 10
     assert differences(there, here, tolerance_ms) == {}
 
@@ -167,9 +175,7 @@ def test_a_broken_snapshot_is_repeated_and_a_refused_change_is_reported(
     with serving(REDIS, tmp_path, port, "--rdb-key-save-delay", "2000000") as server:
         server.set("first", 1)
         with following(port, cluster) as running:
-            wait_until(
-                lambda: b"bgsave_in_progress:1" in server.execute_command("INFO"), "it makes a snapshot"
-            )
+            wait_until(lambda: b"sync_full:1" in server.execute_command("INFO"), "it makes a snapshot")
             server.execute_command("CONFIG", "SET", "rdb-key-save-delay", 0)
             server.execute_command("CLIENT", "KILL", "TYPE", "replica")
             assert outcome_of(running)["keys"] == 1

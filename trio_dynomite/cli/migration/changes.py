@@ -8,7 +8,6 @@ change that is late can find its key or a field expired, although it existed whe
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import suppress
 from math import inf
 
 from attrs import define, field
@@ -18,7 +17,6 @@ from trio_dynomite.cli.migration.recorded import Words, with_fixed_expiry
 from trio_dynomite.commands import databases
 from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.data.databases import name_of, split
-from trio_dynomite.errors import CommandError
 from trio_dynomite.topology.partitioner import make
 
 SLOT_OF = make("slots", "{}").slot
@@ -124,9 +122,8 @@ class Deadlines:
         self.forget(name)
         if entry.expires_ms:
             self._keys[name] = entry.expires_ms
-        with suppress(CommandError):  # the cluster refuses it, too
-            if times := [time_ms for time_ms in field_expiries(entry) if time_ms]:
-                self._fields[name] = min(times)
+        if times := [time_ms for time_ms in field_expiries(entry) if time_ms]:
+            self._fields[name] = min(times)
 
     def doubt(self, key: bytes) -> None:
         """Note a key whose value in the cluster may not be that of the source."""

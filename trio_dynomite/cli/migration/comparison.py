@@ -11,10 +11,10 @@ from typing import Any, TypeAlias
 import trio
 from attrs import define, field
 
-from trio_dynomite.cli.migration.entries import Entry, field_expiries
+from trio_dynomite.cli.migration.entries import Entry, is_fading
 from trio_dynomite.cli.migration.target import Target
 from trio_dynomite.commands.dump.dump import decode, unsealed
-from trio_dynomite.commands.dump.values import WITH_FIELD_EXPIRY, Loaded
+from trio_dynomite.commands.dump.values import Loaded
 from trio_dynomite.errors import CommandError
 
 Digest: TypeAlias = tuple[bytes, int]
@@ -104,7 +104,7 @@ def _comparable(entries: Sequence[Entry]) -> list[Chosen]:
     found = []
     for entry in entries:
         with suppress(CommandError):
-            if entry.payload[0] not in WITH_FIELD_EXPIRY or not all(field_expiries(entry)):
+            if not is_fading(entry):
                 found.append((entry.database, entry.key, digest(entry)))
     return found
 

@@ -11,7 +11,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.cli.migration.comparison import Read, Sample
-from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
+from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable, is_fading
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import Database, Outcome, ReportedKey
 from trio_dynomite.cli.migration.server import Size
@@ -62,7 +62,7 @@ class Copy:
                 self.expired += 1
             else:
                 entries.append(item)
-                self.lasting[item.database] += not item.expires_ms
+                self.lasting[item.database] += not (item.expires_ms or is_fading(item))
         self.read += len(items)
         self.sample.note(entries)
         return entries

@@ -1,5 +1,6 @@
 """The items that are copied: keys and function libraries."""
 
+from contextlib import suppress
 from typing import TypeAlias
 
 from attrs import field, frozen
@@ -7,6 +8,7 @@ from attrs import field, frozen
 from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.commands.dump.values import WITH_FIELD_EXPIRY
 from trio_dynomite.data.databases import name_of
+from trio_dynomite.errors import CommandError
 
 NEWEST = "Redis 8.8 and Valkey 9.1"
 """The newest servers whose formats are known."""
@@ -49,7 +51,13 @@ Item: TypeAlias = Entry | Library | Unreadable
 
 
 def field_expiries(entry: Entry) -> list[int]:
-    """The expiry time of each field, or 0, if fields of the value may expire. Raises CommandError."""
-    if entry.payload[0] not in WITH_FIELD_EXPIRY:
-        return []
-    return [expires_ms for _, _, expires_ms in decode(entry.payload)[1]]
+    """The expiry time of each field, or 0, if fields of the value may expire."""
+    if entry.payload[0] in WITH_FIELD_EXPIRY:
+        with suppress(CommandError):  # the cluster refuses it, too
+            return [expires_ms for _, _, expires_ms in decode(entry.payload)[1]]
+    return []
+
+
+def is_fading(entry: Entry) -> bool:
+    """Whether it is a hash whose fields all expire, so that it disappears with the last."""
+    return all(field_expiries(entry) or [0])
