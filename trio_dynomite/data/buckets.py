@@ -16,8 +16,8 @@ import xxhash
 from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
 from trio_dynomite.data.record import Record
 
-_PLACE_BITS = 48
-PLACE_MASK = (1 << _PLACE_BITS) - 1
+PLACE_BITS = 48
+PLACE_MASK = (1 << PLACE_BITS) - 1
 BUCKET_MAX = 512
 _BUCKET_FILL = BUCKET_MAX // 2
 """The number of elements in each bucket when many are created together."""
@@ -62,7 +62,7 @@ class Buckets:
             self._only, self._several = cells, _NONE
             return
         bits = (len(cells) // _BUCKET_FILL).bit_length()
-        shift = _PLACE_BITS - bits
+        shift = PLACE_BITS - bits
         buckets: list[dict[bytes, CompactCell]] = [{} for _ in range(1 << bits)]
         for (element, cell), hashed in zip(cells.items(), hashes, strict=True):
             buckets[(hashed & PLACE_MASK) >> shift][element] = cell
@@ -94,6 +94,10 @@ class Buckets:
             for element, kept in bucket.items():
                 if known.get(element) != kept:
                     yield element, full_cell(kept)
+
+    def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
+        """Return the elements from place `start` up to `end`, and the others in their buckets."""
+        return self._between(start, end).items()
 
     def page(self, cursor: int, limit: int) -> tuple[int, list[tuple[bytes, Record]]]:
         """At least `limit` elements from `cursor` on, and the place to go on from; 0: that was all."""

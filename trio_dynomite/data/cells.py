@@ -15,7 +15,7 @@ from typing import Any
 import xxhash
 from attrs import define, field
 
-from trio_dynomite.data.buckets import Buckets
+from trio_dynomite.data.buckets import PLACE_BITS, PLACE_MASK, Buckets
 from trio_dynomite.data.compact_cells import AT, CompactCell, compact, compact_value, full_cell, parts
 from trio_dynomite.data.names import shared
 from trio_dynomite.data.record import (
@@ -39,6 +39,11 @@ HASH, SET, SORTED_SET = "hash", "set", "zset"
 
 ORDERED_FROM = 128
 """From this number of members on, the order of scores is always maintained."""
+PARTS_FROM = 8192
+"""With more cells, reading them all takes too long for one turn, so a body in memory keeps partial sums."""
+PART_BITS = 8
+"""The leading bits of an element's place that choose its partial sum."""
+_PART_SHIFT = PLACE_BITS - PART_BITS
 _MADE_WEIGHT = 0x9E3779B97F4A7C15
 _SMALL = 128
 """Up to this number of elements, an iteration or a random choice examines all of them."""
@@ -71,6 +76,8 @@ class Cells:
     cells: CellMap = field(init=False)
     _scores: Order | None = None
     _expiry_index: Order | None = None
+    parts: list[int] | None = field(default=None, init=False)
+    """`sum` divided by the elements' places, to find where two replicas differ (`ranges.py`)."""
 
     def __attrs_post_init__(self) -> None:
         self.cells = self.shelf.cells()
@@ -106,7 +113,12 @@ class Cells:
                 change_live = 1 if old[VALUE] is None else -1
                 self.live += change_live
                 self.dead -= change_live
-        self.sum += _hash(element) * change
+        hashed = _hash(element)
+        self.sum += hashed * change
+        if self.parts is not None:
+            self.parts[(hashed & PLACE_MASK) >> _PART_SHIFT] += hashed * change
+        elif self.live + self.dead > PARTS_FROM and isinstance(self.cells, Buckets):
+            self._divide((place, term) for _, place, term in self.terms(0, PLACE_MASK + 1))
         if self.kind == SORTED_SET:
             self._place(element, old, cell)
         elif cell[EXPIRES] or (old is not None and old[EXPIRES]):
@@ -119,7 +131,10 @@ class Cells:
             cells = {shared(element): cell for element, cell in cells.items()}
         hashes = [*map(_hash, cells)]
         self.cells.load(cells, hashes)
-        self.sum = sum([hashed * _digest(cell) for hashed, cell in zip(hashes, cells.values(), strict=True)])
+        terms = [hashed * _digest(cell) for hashed, cell in zip(hashes, cells.values(), strict=True)]
+        self.sum = sum(terms)
+        if len(cells) > PARTS_FROM:
+            self._divide(zip(hashes, terms, strict=True))
         self.dead = sum([type(cell) is tuple and cell[VALUE] is None for cell in cells.values()])
         self.live = len(cells) - self.dead
         if self.kind == HASH:
@@ -127,9 +142,23 @@ class Cells:
                 if type(cell) is tuple and cell[EXPIRES]:
                     self._date(element, None, cell)
 
+    def _divide(self, terms: Iterable[tuple[int, int]]) -> None:
+        """Make the partial sums from the hash (or place) and the term of each cell."""
+        self.parts = parts = [0] * (1 << PART_BITS)
+        for hashed, term in terms:
+            parts[(hashed & PLACE_MASK) >> _PART_SHIFT] += term
+
+    def terms(self, start: int, end: int) -> list[tuple[bytes, int, int]]:
+        """Return the element, its place, and its term of `sum` for the cells of `CellMap.between`."""
+        return [
+            (element, (hashed := _hash(element)) & PLACE_MASK, hashed * _digest(cell))
+            for element, cell in self.cells.between(start, end)
+        ]
+
     def verify(self) -> bool:
         """Recompute the sum of the cells, and return whether it was right."""
         before, self.sum = self.sum, self._counted()
+        self.parts = None  # the next write makes them again
         return before == self.sum
 
     def _counted(self) -> int:
@@ -235,7 +264,8 @@ class Cells:
     def _beyond(self, other: "Cells") -> Iterator[Element]:
         """Iterate at least over the elements whose cells `other` lacks or has differently."""
         mine, theirs = self.cells, other.cells
-        if isinstance(mine, Buckets) and isinstance(theirs, Buckets):
+        is_few = (self.live + self.dead) * _SMALL < other.live + other.dead
+        if isinstance(mine, Buckets) and isinstance(theirs, Buckets) and not is_few:
             return mine.beyond(theirs)
         return mine.items()
 

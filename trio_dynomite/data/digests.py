@@ -16,6 +16,7 @@ from xxhash import xxh3_64_intdigest
 
 from trio_dynomite.data.record import DIGEST_MASK
 
+DIGEST_BYTES: Final = 8
 SUM_BYTES: Final = 24
 SUM_MASK: Final = (1 << 8 * SUM_BYTES) - 1
 
@@ -24,6 +25,11 @@ def mixed(total: int) -> int:
     """Return the digest of a sum. That of 0, the sum of nothing, is 0."""
     total &= SUM_MASK
     return total and xxh3_64_intdigest(total.to_bytes(SUM_BYTES, "little"))
+
+
+def packed_digest(total: int) -> bytes:
+    """Return the digest of a sum as bytes, for long lists of them."""
+    return mixed(total).to_bytes(DIGEST_BYTES)
 
 
 def digests_of(totals: Iterable[int], *, is_mixed: bool = True) -> list[int]:

@@ -22,10 +22,12 @@ stand one after another in a flat list, which is encoded once and sent to every 
 | DATES   | [type, field, …]                | the fields' expiry cells                                   |
 | TALLY   | [type, element, base, …]        | COUNT for one element                                      |
 | REQUEST | an encoded request              | nothing: a server below runs it (`passthrough/store.py`)   |
+| OFFER   | the digest of a large record    | nothing; with another digest, it is a gap                  |
 
 Every effect but REQUEST is idempotent. All but COUNT, PATCH and TALLY also commute. Those build on a cell: a
-replica that has not got it yet reports a **gap**, and the sender answers with the whole record. What cannot
-be merged exactly, because the body of an expired record is gone, is a gap as well.
+replica that has not got it yet reports a **gap**, and the sender answers with the record, or with what the
+replica lacks of it (`peers/deltas.py`). What cannot be merged exactly, because the body of an expired record
+is gone, is a gap as well.
 """
 
 from collections.abc import Iterable
@@ -33,6 +35,7 @@ from typing import Any, TypeAlias
 
 from trio_dynomite.data import elements
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.merge import merge, pack_body, unpack_body
 from trio_dynomite.data.record import (
     COUNTS,
@@ -42,6 +45,7 @@ from trio_dynomite.data.record import (
     STAMP,
     VALUE,
     Record,
+    digest,
     has_body,
     is_absent_at_cutoff,
     is_stripped,
@@ -54,7 +58,7 @@ from trio_dynomite.data.record import (
 from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
 from trio_dynomite.errors import ProtocolError
 
-PUT, EXPIRE, COUNT, PATCH, RECORD, FLUSH, WHOLE, CELLS, GONE, DATES, TALLY, REQUEST = range(12)
+PUT, EXPIRE, COUNT, PATCH, RECORD, FLUSH, WHOLE, CELLS, GONE, DATES, TALLY, REQUEST, OFFER = range(13)
 FIELDS = 6
 """Values per effect in a flat list."""
 
@@ -210,3 +214,8 @@ def unpack_record(packed: Any) -> Record:
 def record_effect(slot: int, key: bytes, record: Record, only: Iterable[bytes] | None = None) -> Flat:
     """Return an effect with the whole `record`, or with `only` these elements of a collection."""
     return [RECORD, slot, key, newest(record) >> NODE_BITS, pack_record(record, only), 0]
+
+
+def offer_effect(slot: int, key: bytes, record: Record) -> Flat:
+    """Return an effect that makes a replica with another version of `record` ask for what it lacks."""
+    return [OFFER, slot, key, newest(record) >> NODE_BITS, mixed(digest(record)), 0]

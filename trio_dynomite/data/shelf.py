@@ -38,6 +38,9 @@ class CellMap(Protocol):
     def portions(self) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
         """Return the same in portions, with cells as they are stored in memory."""
 
+    def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
+        """Return the same for the places from `start` up to `end`, possibly with a few more elements."""
+
     def page(self, cursor: int, limit: int) -> tuple[int, list[tuple[bytes, Record]]]:
         """At least `limit` elements from place `cursor` on, and the place to go on from; 0: that was all."""
 

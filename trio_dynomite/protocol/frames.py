@@ -56,6 +56,7 @@ class Ability(enum.IntFlag):
     NO_ACKS = 512  # the node cannot store the writes of others either, and acknowledges none
     DIGESTS = 1024  # mixed digests (`data/digests.py`)
     SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
+    DELTAS = 4096  # offers and deltas of large records, and syncs of single keys
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)
@@ -87,12 +88,14 @@ class Kind(enum.IntEnum):
     MEMBERS = 20
     GROUPS = 21
     ANSWERS = 22
+    DELTAS = 23
 
 
 _EFFECTS, _RELAY = int(Kind.EFFECTS), int(Kind.RELAY)
 _encoder = msgspec.msgpack.Encoder()
 _decoder = msgspec.msgpack.Decoder()
 encode_body = _encoder.encode
+decode_body = _decoder.decode
 
 
 def frame(kind: int, body: bytes) -> bytes:

@@ -233,11 +233,47 @@ class Ack(Message):
     """Frames that were merged, but do not count towards a consistency level."""
 
 
+class Lack(Fields):
+    """What a node has of a large record, so that it gets only the rest. Needs `Ability.DELTAS`."""
+
+    key: bytes
+    stamp: bytes
+    """The packed timestamp of its record: the version of a list or stream. It needs nothing older."""
+    type: str = ""
+    """The type of its collection. Empty: it needs the whole record."""
+    ranges: list[tuple[tuple[int, int], bytes]] = []
+    """Of a hash, set or sorted set: ranges with the digests of their branches (`data/ranges.py`)."""
+
+
+class Delta(Fields):
+    """Answers `Lack`."""
+
+    key: bytes
+    record: Any = None
+    """The packed record: whole, unless one of the next two fields is set. None: ask again."""
+    patches: list[bytes] | None = None
+    """The next patches of a list or stream. `record` has no body then."""
+    compared: int = 0
+    """How many of the ranges were compared. `record` has only the cells that may differ there."""
+    deeper: list[tuple[int, int]] = []
+    """The branches to compare next."""
+
+
 class Gap(Message):
-    """Answers `Effects` that had a gap: the node needs the whole records of these keys."""
+    """Answers `Effects` that had a gap."""
 
     kind = Kind.GAP
     keys: list[bytes]
+    """The node needs the whole records of these keys, as effects."""
+    lacks: tuple[Lack, ...] = ()
+    """For these, it needs `Deltas`."""
+
+
+class Deltas(Message):
+    """Answers the lacks of a `Gap`."""
+
+    kind = Kind.DELTAS
+    deltas: list[Delta]
 
 
 class Digest(Message):
@@ -262,6 +298,7 @@ class Fetch(Message):
     kind = Kind.FETCH
     number: int
     keys: list[bytes]
+    lacks: tuple[Lack, ...] = ()
 
 
 class Records(Message):
@@ -270,6 +307,27 @@ class Records(Message):
     kind = Kind.RECORDS
     number: int
     effects: Any
+    deltas: tuple[Delta, ...] = ()
+
+
+class NamedSlot(Fields):
+    """A slot that differs, and whose keys should be compared (`peers/sync_pages.py`)."""
+
+    slot: int
+    groups: bytes
+    """If it has many keys, the digest of each group of them. A key's group is its hash modulo their
+    number."""
+
+
+class KnownKeys(Fields):
+    """What a node has in a `NamedSlot`."""
+
+    cutoff: bytes
+    groups: int
+    differing: list[int]
+    """The groups that differ."""
+    tokens: bytes
+    """One digest for each key in those."""
 
 
 class SyncSlots(Message):
@@ -281,6 +339,8 @@ class SyncSlots(Message):
     digests: list[int]
     is_mixed: bool = False
     """Otherwise they are truncated. Needs `Ability.DIGESTS`."""
+    known: tuple[KnownKeys, ...] = ()
+    """For each slot, if these were named."""
 
 
 class SlotLimits(Fields):
@@ -305,6 +365,8 @@ class Slots(Message):
     ring: int
     unknown_until: bytes = b""
     """If the asking node joined while this one served, the packed timestamp of that."""
+    named: tuple[NamedSlot, ...] = ()
+    """Slots of this page that differ, and of which it has nothing. Needs `Ability.DELTAS`."""
 
 
 # Forwarded requests
@@ -395,7 +457,7 @@ def _by_kind(*forms: type[Message]) -> Mapping[int, type[Message]]:
     return {int(form.kind): form for form in forms}
 
 
-_REQUESTS = _by_kind(Hello, AskMembers, Ping, Digest, Fetch, SyncSlots, Groups, Run, Goodbye)
+_REQUESTS = _by_kind(Hello, AskMembers, Ping, Digest, Fetch, Deltas, SyncSlots, Groups, Run, Goodbye)
 _ANSWERS = _by_kind(
     Welcome, MemberList, Refuse, Pong, Report, Gap, Digests, Records, Slots, Answers, Results, Goodbye
 )

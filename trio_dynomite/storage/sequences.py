@@ -39,10 +39,10 @@ def _patch(ks: StoreKeyspace, slot: int, key: bytes, body: Any, operation: Seque
     result = body.apply(operation)
     clock, expires_ms = ks.clock, record[EXPIRES]
     clock.last = stamp = clock.last + TICK
-    ks.store.set(
-        slot, key, (stamp, record[VALUE], stamp if expires_ms else 0, expires_ms, body)
-    )  # hot: LPUSH
+    new = (stamp, record[VALUE], stamp if expires_ms else 0, expires_ms, body)  # hot: LPUSH
+    ks.store.set(slot, key, new)
     if ks.effects is not None:
+        ks.store.patches.add(key, record[STAMP], new, operation)
         patch = [pack(record[STAMP]), *operation]
         ks.effects.extend((PATCH, slot, key, stamp >> NODE_BITS, patch, expires_ms))
     return result

@@ -15,6 +15,8 @@ from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, VALUE, Record, has_body
 from trio_dynomite.data.sequence import ListBody
 
+LARGE_BYTES = 16 << 10
+"""A value of this size in memory costs more to exchange than another request."""
 _RECORD = 80 + 40
 """The tuple and its timestamp."""
 _ENTRY = 104
@@ -91,6 +93,12 @@ def weight(key: bytes, record: Record) -> int:
 def weight_of_any(key: bytes, record: Record) -> int:
     """Estimate the size of any record. Without a value, little more than its key is left."""
     return weight(key, record) if has_body(record) else _STRING + len(key) + _length(record[VALUE] or b"")
+
+
+def is_divisible(key: bytes, record: Record) -> bool:
+    """Whether `record` has a collection so large that replicas should exchange only parts of it."""
+    is_collection = type(record[VALUE]) is str and type(record[COUNTS]) is not OpaqueBody
+    return is_collection and weight_of_any(key, record) > LARGE_BYTES
 
 
 def _length(value: object) -> int:

@@ -20,12 +20,13 @@ from attrs import define, field
 from trio_dynomite.data import effect, elements
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.data.digests import digests_of, joint
+from trio_dynomite.data.digests import digests_of, joint, mixed
 from trio_dynomite.data.effect import (
     COUNT,
     EXPIRE,
     FIELDS,
     FLUSH,
+    OFFER,
     PATCH,
     PUT,
     RECORD,
@@ -43,6 +44,7 @@ from trio_dynomite.data.record import (
     VALUE,
     Record,
     digest,
+    has_body,
     newest,
     tombstone,
 )
@@ -53,6 +55,7 @@ from trio_dynomite.storage.contract import SLOTS, hash_of
 from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.listing import Listing
+from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Watched
 
@@ -75,6 +78,7 @@ class Store(Listing):
     """For each slot, the higher of floor and cutoff: unknown keys were absent at that time."""
     with_dead_cells: set[int] = field(factory=set)
     """Slots with collections that may have tombstones for elements."""
+    patches: Patches = field(factory=Patches)
     expiry_index: Calendar = field(factory=ExpiryIndex)
     expires_actively: bool = True
     """Whether expired keys are removed in the background. Tests may turn it off."""
@@ -371,6 +375,8 @@ class Store(Listing):
         if kind == RECORD:
             self.merge(slot, key, unpack_record(payload))
             return True
+        if kind == OFFER:
+            return bool(payload == mixed(self.digest_here(slot, key)))
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
         if stamp <= cutoff or (stamp <= self.floors[slot] and kind in (PUT, EXPIRE, COUNT)):
             return True
@@ -382,6 +388,8 @@ class Store(Listing):
             return False
         if (new is not old or type(old[COUNTS]) is Cells) and newest(new) >= self.floors[slot]:
             self.set(slot, key, new, before)
+            if kind == PATCH and new is not old and has_body(new):
+                self.patches.add(key, old[STAMP], new, payload[1:])
         return True
 
     def flush(self, first: int, last: int, stamp: int) -> None:

@@ -73,7 +73,7 @@ def test_every_message_and_call_has_a_recorded_frame() -> None:
 
 
 def test_unknown_last_fields_are_ignored() -> None:
-    assert read_answer(Kind.GAP, [[b"k"], "more"]) == messages.Gap([b"k"])
+    assert read_answer(Kind.GAP, [[b"k"], [], "more"]) == messages.Gap([b"k"])
     assert read_call(RunEntry(1, Level.DC_ONE, Level.DC_ONE, 2, -2, [b"ready", [7, "more"]])) == calls.Ready(
         7
     )

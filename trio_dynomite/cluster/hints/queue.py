@@ -1,9 +1,9 @@
 """Hints: the keys that a replica has missed while it was down.
 
 The node that keeps a hint is a replica of the key itself, so the queue has only the KEYS, each once. Delivery
-sends the current record; of a large collection, it sends the few elements that were written. Keys stay in the
-queue until the replica has acknowledged them. The queue is limited in bytes and in time. Hints that are
-dropped or expired are counted, and anti-entropy repairs those keys.
+sends the current record; of a large collection, it sends the few elements that were written, or an offer
+(`peers/deltas.py`). Keys stay in the queue until the replica has acknowledged them. The queue is limited in
+bytes and in time. Hints that are dropped or expired are counted, and anti-entropy repairs those keys.
 
 Keys are numbered in the order in which they were first missed, and delivered in that order. So one number
 says how far the replica is, which is all that the log needs (`log.py`).
@@ -143,6 +143,11 @@ class HintQueue:
     def part_of(self, key: bytes) -> set[bytes] | None:
         """Return the elements that the replica has missed of `key`; None: it may have missed anything."""
         return self._parts.get(key)
+
+    def add_whole(self, key: bytes) -> None:
+        """Add a hint for `key`, of which the replica may have missed anything."""
+        self._parts.pop(key, None)
+        self.add(key)
 
     def add(self, key: bytes) -> None:
         """Add a hint for `key`."""

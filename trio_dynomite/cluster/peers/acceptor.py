@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 from msgspec.structs import asdict
 
+from trio_dynomite.cluster.peers.deltas import deltas_for
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue, frame_queue_of
+from trio_dynomite.cluster.peers.gaps import Gaps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
-from trio_dynomite.data.effect import FIELDS, RECORD
+from trio_dynomite.cluster.peers.sync_pages import SyncPage
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
@@ -21,6 +24,7 @@ from trio_dynomite.protocol.messages import (
     Answers,
     AskMembers,
     Claim,
+    Deltas,
     Digest,
     Digests,
     Effects,
@@ -38,6 +42,7 @@ from trio_dynomite.protocol.messages import (
     Result,
     Results,
     Run,
+    Slots,
     SyncSlots,
     Welcome,
     read_request,
@@ -91,8 +96,7 @@ class Acceptor:
     _frames: int = 0
     """Number of received EFFECTS and RELAY frames."""
     _acked: int = 0
-    _gaps: set[bytes] = field(factory=set)
-    """Keys whose records this node has requested. Nothing is acknowledged before they arrive."""
+    _gaps: Gaps = field(init=False)
     _rejected: list[int] = field(factory=list)
     """Frames to reject in the next acknowledgement: their sender is not primary in this node's view."""
     refused: dict[int, int] = field(factory=dict)
@@ -107,6 +111,7 @@ class Acceptor:
     """Bytes of both, plus the output that was unsent when the last requests arrived."""
 
     def __attrs_post_init__(self) -> None:
+        self._gaps = Gaps(self.roster.keyspace)
         self._line = frame_queue_of(self.roster.store, self.pipe, self._handle_late)
         self._reader = FrameReader(HELLO_MAX, self.roster.store.read_effects, entries_reader())
 
@@ -162,18 +167,19 @@ class Acceptor:
         self.pipe.write(Digests([digest_of(keys, is_mixed=is_mixed) for keys in asked.keys]).encoded())
 
     def _on_fetch(self, fetch: Fetch) -> None:
-        self.pipe.write(Records(fetch.number, self.roster.replica.records_of(fetch.keys)).encoded())
+        effects = self.roster.replica.records_of(fetch.keys)
+        self.pipe.write(Records(fetch.number, effects, deltas_for(self.roster.store, fetch.lacks)).encoded())
 
     def _on_goodbye(self, goodbye: Goodbye) -> None:
         self.pipe.close(f"{self.name} said: {goodbye.reason}")
 
     def _on_sync(self, asked: SyncSlots) -> None:
-        differ = self.roster.replica.first_that_differ(asked)
-        if self.roster.store.when_open(differ, lambda: self._send_slots(asked)):
-            self._send_slots(asked)
+        assert self.peer is not None
+        making = SyncPage(self.roster.store, self.roster.own, asked, self.peer.takes_deltas)
+        if self.roster.store.when_open(making.to_open(), lambda: self._send_slots(asked, making.answer())):
+            self._send_slots(asked, making.answer())
 
-    def _send_slots(self, asked: SyncSlots) -> None:
-        page = self.roster.replica.slots_that_differ(asked)
+    def _send_slots(self, asked: SyncSlots, page: Slots) -> None:
         if self.is_closed:
             return
         if asked.slots and not page.compared:  # other slots differ by now
@@ -192,13 +198,20 @@ class Acceptor:
             self._rejected.append(self._frames)
         gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.merged(origin, effects, token, relay=sent.relay)
-        if self._gaps:
-            self._gaps.difference_update(_keys_of_records(effects))
+        self._gaps.merged(effects)
         if gaps:
-            missing = list(dict.fromkeys(gaps))
-            self._gaps.update(missing)
-            self.pipe.write(Gap(missing).encoded())
+            assert self.peer is not None
+            self._ask(self._gaps.found(gaps, self._frames, has_deltas=self.peer.takes_deltas))
         self.roster.unflushed_acceptors.append(self)
+
+    def _on_deltas(self, sent: Deltas) -> None:
+        assert self.peer is not None
+        self._ask(self._gaps.fill(sent.deltas, partial(self.roster.delivery.pass_on, self.peer)))
+        self.roster.unflushed_acceptors.append(self)
+
+    def _ask(self, gap: Gap | None) -> None:
+        if gap is not None:
+            self.pipe.write(gap.encoded())
 
     def _on_ping(self, ping: Ping) -> None:
         assert self.peer is not None
@@ -304,10 +317,11 @@ class Acceptor:
             self.pipe.write(Answers(self._answers).encoded())
             self._answers = []
             self._result_bytes = 0
-        if not self._gaps and self._acked < self._frames and not self.roster.store.is_behind:
-            self._acked = self._frames
-            self.pipe.write(Ack(self._acked, self._rejected).encoded())
-            self._rejected = []
+        complete = self._gaps.complete_frames(self._frames)
+        if self._acked < complete and not self.roster.store.is_behind:
+            self._acked = complete
+            self.pipe.write(Ack(complete, self._rejected).encoded())
+            self._rejected = [frame for frame in self._rejected if frame > complete]
         if self._results:
             self.pipe.write(Results(self._results).encoded())
             self._results = []
@@ -332,6 +346,7 @@ _HANDLERS: dict[type[Fields], Callable[[Acceptor, Any], None]] = {
     Groups: Acceptor._on_groups,
     Run: Acceptor._on_run,
     Digest: Acceptor._on_digest,
+    Deltas: Acceptor._on_deltas,
     Fetch: Acceptor._on_fetch,
     SyncSlots: Acceptor._on_sync,
     Ping: Acceptor._on_ping,
@@ -339,8 +354,3 @@ _HANDLERS: dict[type[Fields], Callable[[Acceptor, Any], None]] = {
     AskMembers: Acceptor._on_members,
     Goodbye: Acceptor._on_goodbye,
 }
-
-
-def _keys_of_records(effects: list[Any]) -> set[bytes]:
-    """The keys whose whole records are among the effects."""
-    return {effects[at + 2] for at in range(0, len(effects), FIELDS) if effects[at] == RECORD}

@@ -75,9 +75,22 @@ class Delivery:
         for origin, effects in hints.take_flushes():
             self._send(link, origin, effects, Batch(is_hinted=True))
         keys = hints.take(HINTS_A_FRAME, PAGE_BYTES, replica.weight_of)
-        effects = replica.records_of(keys, hints.part_of)
+        effects = replica.records_of(keys, hints.part_of, may_offer=peer.takes_deltas)
         batch = Batch(is_hinted=True, on_done=lambda _: self._done(peer, link))
         self._send(link, self.roster.node.id, effects, batch)
+
+    def pass_on(self, sender: Peer, key: bytes) -> None:
+        """Offer a record to this datacenter's other replicas, if its delta came from another datacenter.
+
+        They get that datacenter's effects through this node, so they may have had the same gap."""
+        roster, view, here = self.roster, self.roster.own.view, self.roster.node.datacenter
+        if sender.node.datacenter == here:
+            return
+        for name in view.range_at(view.partitioner.position(key)).placement.all:
+            peer = roster.peers.get(name)
+            if peer is not None and peer.node.datacenter == here:
+                peer.hints.add_whole(key)
+                self.deliver(peer)
 
     def _may_send(self, peer: Peer) -> bool:
         assert peer.link is not None
@@ -96,11 +109,15 @@ class Delivery:
     def _send(self, link: Link, origin: int, effects: Flat, batch: Batch) -> None:
         batch.effects = effects
         body = encode_effects(origin, effects)
-        self.sent_bytes += len(body)
-        link.peer.hints_sent_bytes += len(body)
-        earliest_s = self.roster.turn.mono_s - _BURST_S
-        self._next_s = max(self._next_s, earliest_s) + len(body) / self.roster.settings.hints_rate
+        self.count(link.peer, len(body))
         link.send_effects(body, batch, origin, effects)
+
+    def count(self, peer: Peer, size: int) -> None:
+        """Count bytes that were sent for hints, also against the rate."""
+        self.sent_bytes += size
+        peer.hints_sent_bytes += size
+        earliest_s = self.roster.turn.mono_s - _BURST_S
+        self._next_s = max(self._next_s, earliest_s) + size / self.roster.settings.hints_rate
 
     def _done(self, peer: Peer, link: Link) -> None:
         """Handle the acknowledgement, or the end of the link. Rejected frames were merged, too."""

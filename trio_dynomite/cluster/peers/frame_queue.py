@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, cast
 from attrs import define, field
 
 from trio_dynomite.data.effect import FIELDS, Flat
-from trio_dynomite.protocol.messages import Digest, Effects, Fetch, Fields, Gap, Records, Slots
+from trio_dynomite.protocol.messages import Deltas, Digest, Effects, Fetch, Fields, Gap, Records, Slots
 
 if TYPE_CHECKING:
     from trio_dynomite.protocol.pipe import Pipe
@@ -65,10 +65,14 @@ def frame_queue_of(store: Store, pipe: Pipe, handle: Callable[[Fields], None]) -
 
 def keys_of(message: Fields) -> list[bytes]:
     """The keys whose records are needed to handle a frame."""
-    if isinstance(message, Effects | Records | Slots):
+    if isinstance(message, Effects | Slots):
         return _keys_of_records(message.effects)
+    if isinstance(message, Records):
+        return _keys_of_records(message.effects) + [delta.key for delta in message.deltas]
+    if isinstance(message, Deltas):
+        return [delta.key for delta in message.deltas]
     if isinstance(message, Fetch | Gap):
-        return message.keys
+        return message.keys + [lack.key for lack in message.lacks]
     if isinstance(message, Digest):
         return [key for asked in message.keys for key in ([asked] if isinstance(asked, bytes) else asked)]
     return []

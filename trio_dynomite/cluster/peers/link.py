@@ -44,6 +44,8 @@ from trio_dynomite.protocol.messages import (
     GroupEntry,
     Groups,
     Hello,
+    KnownKeys,
+    Lack,
     Ping,
     Pong,
     Records,
@@ -241,13 +243,21 @@ class Link:
         self._questions.append((keys, answer, ours))
         self.roster.unflushed_links.append(self)
 
-    def fetch(self, keys: list[bytes], answer: Answer) -> None:
-        """Ask for the peer's records of some keys."""
-        self.pipe.write(Fetch(self._ask(Asked(answer)), keys).encoded())
+    def fetch(self, keys: list[bytes], answer: Answer, lacks: tuple[Lack, ...] = ()) -> None:
+        """Ask for the peer's records of some keys, and for the deltas of others."""
+        self.pipe.write(Fetch(self._ask(Asked(answer)), keys, lacks).encoded())
 
-    def sync(self, slots: list[int], digests: list[int], answer: Answer, *, is_mixed: bool = False) -> None:
+    def sync(
+        self,
+        slots: list[int],
+        digests: list[int],
+        answer: Answer,
+        known: tuple[KnownKeys, ...] = (),
+        *,
+        is_mixed: bool = False,
+    ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
-        self.pipe.write(SyncSlots(self._ask(Asked(answer)), slots, digests, is_mixed).encoded())
+        self.pipe.write(SyncSlots(self._ask(Asked(answer)), slots, digests, is_mixed, known).encoded())
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
@@ -338,7 +348,9 @@ class Link:
         self._asked.pop(answered.number, _NOBODY).answer(answered)
 
     def _on_gap(self, gap: Gap) -> None:
-        self.roster.replica.fill_gaps(self, gap.keys)
+        size = self.roster.replica.fill_gaps(self, gap)
+        if self.peer.is_delivering:  # hints of large records are offers, so this is their real size
+            self.roster.delivery.count(self.peer, size)
 
     def _on_pong(self, pong: Pong) -> None:
         self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()

@@ -32,7 +32,9 @@ class OwnState:
     """Grows whenever this node sees another primary on any route. 0 is never used."""
     primaries: list[str] = field(factory=list)
     """The name of each route's primary, as this node sees it."""
-    abilities: int = int(Ability.GROUPS | Ability.DATABASES | Ability.PASSES_OVER | Ability.DIGESTS)
+    abilities: int = int(
+        Ability.GROUPS | Ability.DATABASES | Ability.PASSES_OVER | Ability.DIGESTS | Ability.DELTAS
+    )
     """The protocol features that this node announces."""
 
     def report(self, turn: Turn) -> Report:

@@ -135,6 +135,11 @@ class Peer:
         return bool(self.abilities & _DIGESTS)
 
     @property
+    def takes_deltas(self) -> bool:
+        """Whether it exchanges parts of large records (`deltas.py`) and of slots (`sync_pages.py`)."""
+        return bool(self.abilities & Ability.DELTAS)
+
+    @property
     def counts_for_quorums(self) -> bool:
         """Whether it is connected, and does not report that it may lack acknowledged writes."""
         return self.is_open and not self.abilities & Ability.NO_QUORUM

@@ -3,30 +3,31 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from itertools import islice
 from types import MappingProxyType
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.peers.deltas import deltas_for
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import (
     FIELDS,
+    OFFER,
     Flat,
     newest_clock,
+    offer_effect,
     record_effect,
     unpack_record,
 )
 from trio_dynomite.data.record import COUNTS, digest
-from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, pack
-from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
-from trio_dynomite.protocol.messages import SlotLimits, Slots, SyncSlots
-from trio_dynomite.storage.contract import SLOTS_OPEN
-from trio_dynomite.storage.sizes import weight_of_any
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.messages import Deltas, Gap
+from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.own_state import OwnState
@@ -38,7 +39,6 @@ if TYPE_CHECKING:
 _NO_CUTOFFS: Mapping[int, int] = MappingProxyType({})
 _LARGE = 1000
 """Elements of a large collection."""
-SYNC_PAGE_EFFECTS = 2000
 
 
 @define(eq=False)
@@ -49,7 +49,7 @@ class Replica:
     own: OwnState
     keyspace: StoreKeyspace
     gaps_filled: int = 0
-    """Number of records that were sent because another replica had no earlier version."""
+    """Number of records, or parts of them, that were sent because another replica had no earlier version."""
     _shared: dict[str, list[int]] = field(factory=dict)
     """For each peer, the slots of which both nodes have copies."""
     regained: set[int] = field(factory=set)
@@ -75,24 +75,44 @@ class Replica:
             keyspace.store.flush(slot, slot, floor)
 
     def merge_records(self, effects: Flat, cutoffs: Mapping[int, int] = _NO_CUTOFFS) -> int:
-        """Merge whole records from a peer, with its cutoffs of their slots. Return how many were new here."""
+        """Merge whole records from a peer, with its cutoffs of their slots. Return how many were new here.
+
+        Offers are left to a `Pull`."""
         store, clock = self.store, self.keyspace.clock
         if effects:
             clock.hear(max(effects[3::FIELDS]) << NODE_BITS | NODE_MASK)
         news = 0
-        for slot, key, packed in zip(effects[1::FIELDS], effects[2::FIELDS], effects[4::FIELDS], strict=True):
-            news += store.merge(slot, key, unpack_record(packed), cutoffs.get(slot, 0))
+        for kind, slot, key, _, packed, _ in zip(*[iter(effects)] * FIELDS, strict=True):
+            if kind != OFFER:
+                news += store.merge(slot, key, unpack_record(packed), cutoffs.get(slot, 0))
         return news
 
+    def offered(self, effects: Flat) -> list[bytes]:
+        """Return the keys that are offered among a peer's records, and that differ here."""
+        offers = [at for at, kind in enumerate(effects[::FIELDS]) if kind == OFFER]
+        return [
+            key
+            for _, slot, key, _, theirs, _ in (effects[at * FIELDS : (at + 1) * FIELDS] for at in offers)
+            if theirs != mixed(self.store.digest_here(slot, key))
+        ]
+
     def records_of(
-        self, keys: list[bytes], part_of: Callable[[bytes], Iterable[bytes] | None] = lambda key: None
+        self,
+        keys: list[bytes],
+        part_of: Callable[[bytes], Iterable[bytes] | None] = lambda key: None,
+        *,
+        may_offer: bool = False,
     ) -> Flat:
-        """Return some keys' records, or parts of them, as effects."""
+        """Return some keys' records, or parts of them, as effects. `may_offer`: large ones only as offers."""
         store = self.store
         effects: Flat = []
         for key in keys:
-            slot = store.slot_of(key)
-            effects += record_effect(slot, key, store.get(slot, key), part_of(key))
+            slot, part = store.slot_of(key), part_of(key)
+            record = store.get(slot, key)
+            if may_offer and part is None and is_divisible(key, record):
+                effects += offer_effect(slot, key, record)
+            else:
+                effects += record_effect(slot, key, record, part)
         return effects
 
     def weight_of(self, key: bytes) -> int:
@@ -108,47 +128,24 @@ class Replica:
         body = store.get(store.slot_of(key), key)[COUNTS]
         return isinstance(body, Cells) and body.live > _LARGE
 
-    def fill_gaps(self, link: Link, keys: list[bytes]) -> None:
-        """Send whole records to a replica that has no earlier version of them."""
-        self.gaps_filled += len(keys)
-        effects, origin = self.records_of(keys), self.node.id
-        relay = link.peer.node.datacenter != self.node.datacenter
-        link.send_effects(encode_effects(origin, effects), Batch(effects), origin, effects, relay=relay)
+    def fill_gaps(self, link: Link, gap: Gap) -> int:
+        """Send a replica the records, or the parts of them, that it lacks. Return the bytes."""
+        size = 0
+        if gap.keys:
+            effects, origin = self.records_of(gap.keys), self.node.id
+            body, relay = encode_effects(origin, effects), link.peer.node.datacenter != self.node.datacenter
+            link.send_effects(body, Batch(effects), origin, effects, relay=relay)
+            size += len(body)
+        if gap.lacks:
+            frame = Deltas(list(deltas_for(self.store, gap.lacks))).encoded()
+            link.pipe.write(frame)
+            size += len(frame)
+        self.gaps_filled += len(gap.keys) + len(gap.lacks)
+        return size
 
     def mixes_slots_with(self, peer: Peer) -> bool:
         """Whether both this node and `peer` have mixed digests of their slots."""
         return peer.mixes_digests and not (peer.abilities & Ability.SHORT_SUMS or self.store.short_sums)
-
-    def first_that_differ(self, asked: SyncSlots) -> list[int]:
-        """Return the first few slots that differ."""
-        slots, digests = asked.slots, asked.digests
-        known = self.store.slot_digests(slots, is_mixed=asked.is_mixed)
-        differ = (slot for slot, ours, theirs in zip(slots, known, digests, strict=True) if ours != theirs)
-        return list(islice(differ, SLOTS_OPEN))
-
-    def slots_that_differ(self, asked: SyncSlots) -> Slots:
-        """Return the records of the slots that differ, and this node's view of the primaries."""
-        store, own, slots, digests = self.store, self.own, asked.slots, asked.digests
-        page = Slots(asked.number, 0, [], [], own.view_number, own.primaries, own.view.ring)
-        known = store.slot_digests(slots, is_mixed=asked.is_mixed)
-        if known == digests:
-            page.compared = len(slots)
-            return page
-        weight = 0
-        for slot, ours, theirs in zip(slots, known, digests, strict=True):
-            if ours != theirs and not self.store.is_open([slot]):
-                break
-            page.compared += 1
-            if ours == theirs:
-                continue
-            if store.absent_at[slot]:
-                page.limits.append(SlotLimits(slot, pack(store.floors[slot]), pack(store.cutoffs[slot])))
-            for key, record in store.scan(slot):
-                page.effects += record_effect(slot, key, record)
-                weight += weight_of_any(key, record)
-            if len(page.effects) > SYNC_PAGE_EFFECTS * FIELDS or weight > PAGE_BYTES:
-                break
-        return page
 
     def slots_shared_with(self, peer: Peer) -> list[int]:
         """Return the slots of which both this node and `peer` have copies."""

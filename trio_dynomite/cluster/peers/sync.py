@@ -1,22 +1,26 @@
 """Sync: read everything that one peer knows of the slots that both nodes have.
 
-This node sends digests of slots. The records of slots that differ come back, page by page, and are merged. It
-is used for the initial sync of a node, by a new primary, and between two nodes that were disconnected. It can
-be repeated at any time.
+This node sends digests of slots. The records that differ come back, page by page (`sync_pages.py`), and are
+merged. It is used for the initial sync of a node, by a new primary, and between two nodes that were
+disconnected. It can be repeated at any time.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST, Link
-from trio_dynomite.data.effect import FIELDS, Flat
+from trio_dynomite.cluster.peers.pull import Pull
+from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys
+from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import unpack
 from trio_dynomite.model import NodeState
-from trio_dynomite.protocol.messages import Slots
+from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
+from trio_dynomite.storage.contract import SLOTS_OPEN
 from trio_dynomite.storage.tombstones import drop_until
 
 if TYPE_CHECKING:
@@ -51,11 +55,15 @@ class Sync:
     """The timestamp until which the peer served without knowing this node."""
     _at: int = 0
     _own_view: int = 0
+    _named: list[NamedSlot] = field(factory=list)
+    """Slots that differ, and whose keys are compared before the next slots."""
+    _named_a_page: int = SLOTS_A_PAGE // 8
+    """How many of them to ask for. It follows what the peer answers, since the rest is asked again."""
 
     @property
     def slots_left(self) -> int:
         """Number of slots still to be compared."""
-        return max(0, len(self.slots) - self._at)
+        return max(0, len(self.slots) - self._at) + len(self._named)
 
     def start(self) -> None:
         """Ask for the first page."""
@@ -63,13 +71,29 @@ class Sync:
         self._next()
 
     def _next(self) -> None:
-        page = self.slots[self._at : self._at + SLOTS_A_PAGE]
-        if not page and self._at:
+        store = self.roster.store
+        if self._named:
+            named = self._named[: store.slots_at_once(self._named_a_page)]
+            if store.when_open([one.slot for one in named], lambda: self._ask_for_keys(named), is_full=False):
+                self._ask_for_keys(named)
+        elif self._at and self._at >= len(self.slots):
             self.on_done(self.roster.own.view_number == self._own_view)
-            return
+        else:
+            self._ask(self.slots[self._at : self._at + SLOTS_A_PAGE])
+
+    def _ask_for_keys(self, named: list[NamedSlot]) -> None:
+        store, known, size = self.roster.store, [], 0
+        for one in named:
+            known.append(known_keys(store, one))
+            size += len(store.records[one.slot])
+            if size > SYNC_PAGE_KEYS:
+                break
+        self._ask([one.slot for one in named[: len(known)]], tuple(known))
+
+    def _ask(self, slots: list[int], known: tuple[KnownKeys, ...] = ()) -> None:
         is_mixed = self.roster.replica.mixes_slots_with(self.peer)
-        digests = self.roster.store.slot_digests(page, is_mixed=is_mixed)
-        self.link.sync(page, digests, self._answered, is_mixed=is_mixed)
+        digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
+        self.link.sync(slots, digests, self._answered, known, is_mixed=is_mixed)
 
     def _answered(self, answer: Any) -> None:
         if answer is LOST:
@@ -92,14 +116,28 @@ class Sync:
             self.roster.replica.merge_floor(one.slot, unpack(one.floor))
             cutoffs[one.slot] = unpack(one.cutoff)
             self._raise_cutoff(one.slot, cutoffs[one.slot])
-        self._learn(page.compared, page.effects, cutoffs)
+        self._learn(page, cutoffs)
 
-    def _learn(self, covered: int, effects: Flat, cutoffs: dict[int, int]) -> None:
-        keys = effects[2::FIELDS]
-        if not self.roster.store.when_here(keys, lambda: self._learn(covered, effects, cutoffs)):
+    def _learn(self, page: Slots, cutoffs: dict[int, int]) -> None:
+        if not self.roster.store.when_here(page.effects[2::FIELDS], lambda: self._learn(page, cutoffs)):
             return
-        self.records += self.roster.replica.merge_records(effects, cutoffs)
-        self._at += max(covered, 1)
+        replica = self.roster.replica
+        self.records += replica.merge_records(page.effects, cutoffs)
+        offered = replica.offered(page.effects)
+        Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
+
+    def _pulled(self, page: Slots, pull: Pull) -> None:
+        """Go on after a page: all of its records are here, unless the link has ended."""
+        self.records += pull.records
+        if not pull.is_complete:
+            self.on_done(False)
+            return
+        if self._named:
+            del self._named[: page.compared]
+            self._named_a_page = max(SLOTS_OPEN, 2 * page.compared)
+        else:
+            self._at += max(page.compared, 1)
+            self._named = list(page.named)
         self.roster.turn.soon(self._next)
 
     def _raise_cutoff(self, slot: int, cutoff: int) -> None:

@@ -20,7 +20,7 @@ from attrs import define, field, frozen
 from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison, key_digests
 from trio_dynomite.cluster.repair.handoff import Handoff
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
-from trio_dynomite.data.effect import Flat, record_effect
+from trio_dynomite.data.effect import Flat, offer_effect, record_effect
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import (
     AskMixedSlotDigests,
@@ -35,7 +35,7 @@ from trio_dynomite.protocol.calls import (
 )
 from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
 from trio_dynomite.storage.contract import hash_of
-from trio_dynomite.storage.sizes import weight_of_any
+from trio_dynomite.storage.sizes import is_divisible, weight_of_any
 from trio_dynomite.storage.verify import complete_sums, verify
 
 if TYPE_CHECKING:
@@ -247,7 +247,9 @@ class AntiEntropy:
                 answers.append(SlotDifference(*limits, [], 0, [], is_complete=False))
                 continue
             theirs = dict(zip(one.digests[::2], one.digests[1::2], strict=True))
-            effects, wanted, weight = differing(self.roster, slot, theirs, room, is_mixed=call.is_mixed)
+            effects, wanted, weight = differing(
+                self.roster, acceptor.peer, slot, theirs, room, is_mixed=call.is_mixed
+            )
             room -= weight
             answers.append(SlotDifference(*limits, effects, weight, wanted, is_complete=room > 0))
             if room <= 0:
@@ -286,7 +288,7 @@ class AntiEntropy:
 
 
 def differing(
-    roster: Roster, slot: int, theirs: dict[int, int], room: int, *, is_mixed: bool
+    roster: Roster, peer: Peer, slot: int, theirs: dict[int, int], room: int, *, is_mixed: bool
 ) -> tuple[Flat, list[int], int]:
     """Return this node's records that differ from `theirs` (hash → digest), the hashes wanted, and the
     weight.
@@ -300,9 +302,12 @@ def differing(
         remote = theirs.pop(hashed, None)
         if remote != ours:
             record = roster.store.get(slot, key)
-            effects += record_effect(slot, key, record)
             if remote is not None:
                 wanted.append(hashed)
+            if remote is not None and is_divisible(key, record) and peer.takes_deltas:
+                effects += offer_effect(slot, key, record)
+                continue
+            effects += record_effect(slot, key, record)
             weight += weight_of_any(key, record)
             if weight > room:
                 return effects, wanted, weight

@@ -14,6 +14,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import pack, unpack
@@ -224,10 +225,20 @@ class Comparison:
 
     def _learn(self, answer: list[SlotDifference], keys: list[bytes]) -> None:
         """Merge the answer: all records that it is about are in memory."""
+        roster, offered = self.whole.roster, []
         if not self.is_over:
             self._merge(answer)
-        self.whole.roster.store.unpin(keys)
+            offered = [key for part in answer for key in roster.replica.offered(part.effects)]
+        roster.store.unpin(keys)
+        cutoffs = {part.slot: unpack(part.cutoff) for part in answer}
+        Pull(roster.keyspace, self.link.fetch, offered, self._pulled, cutoffs).start()
+
+    def _pulled(self, pull: Pull) -> None:
         self._is_waiting = False
+        self.records += pull.records
+        self._pace(pull.cost)
+        if not pull.is_complete and not self.is_over:
+            self._end()
         self.whole.roster.turn.soon(self.go_on)
 
     def _merge(self, answer: list[SlotDifference]) -> None:
@@ -248,7 +259,7 @@ class Comparison:
         roster = self.whole.roster
         for key, record in roster.store.scan(slot):
             if hash_of(key) in wanted:
-                self.peer.hints.add(key)
+                self.peer.hints.add_whole(key)
                 self.records += 1
                 self._pace(weight_of_any(key, record))
         roster.delivery.deliver(self.peer)

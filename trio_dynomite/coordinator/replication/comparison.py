@@ -21,7 +21,9 @@ from trio_dynomite.cluster.peers.batch import Batch, Waiter
 from trio_dynomite.cluster.peers.link import LATE, LOST, Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.model import Level
+from trio_dynomite.storage.sizes import LARGE_BYTES
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.replica import Replica
@@ -30,9 +32,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.turn import Turn
-
-_LARGE_BYTES = 16 << 10
-"""A value of this size in memory costs more to exchange than a request to the primary."""
 
 
 @define(eq=False)
@@ -146,7 +145,7 @@ class Comparison:
         return primary if primary is not None and route.is_away and route.knows(primary) else None
 
     def _has_large_value(self) -> bool:
-        return max(map(self.comparing.replica.weight_of, self.keys)) > _LARGE_BYTES
+        return max(map(self.comparing.replica.weight_of, self.keys)) > LARGE_BYTES
 
     def leave_to_primary(self, primary: Peer) -> None:
         """Leave a large value that differs to the primary. By default it is repaired here all the same."""
@@ -159,7 +158,12 @@ class Comparison:
             if peer.link is None:
                 self._fail(f"{self.level.name}: {peer.name} went away during a repair")
                 return
-            peer.link.fetch(self.keys, self._fetched)
+            if peer.takes_deltas:
+                keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
+                pull = Pull(keyspace, peer.link.fetch, keys, lambda ended: self._learned(ended.is_complete))
+                pull.ask_for(len(keys))
+            else:
+                peer.link.fetch(self.keys, self._fetched)
 
     def _agreed(self) -> None:
         """Answer: all replicas are equal. If the reply is outdated, read and compare again."""
@@ -179,17 +183,22 @@ class Comparison:
         self._ask_all(compared)
 
     def _fetched(self, answer: Any) -> None:
+        if answer is not LOST and not self.is_over:
+            self.comparing.replica.merge_records(answer.effects)
+        self._learned(answer is not LOST)
+
+    def _learned(self, is_complete: bool) -> None:
         if self.is_over:
             return
-        if answer is LOST:
+        if is_complete:
+            self._one_less(self._send_back)
+        else:
             self._fail(f"{self.level.name}: a replica went away during a repair")
-            return
-        self.comparing.replica.merge_records(answer.effects)
-        self._one_less(self._send_back)
 
     def _send_back(self) -> None:
         """Send the merged records to all replicas that were asked."""
-        effects = self.comparing.replica.records_of(self.keys)
+        may_offer = all([peer.takes_deltas for peer in self.compared])
+        effects = self.comparing.replica.records_of(self.keys, may_offer=may_offer)
         self.reply = self.answer()
         links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]
         batch = Batch(effects, on_done=self._sent_back)

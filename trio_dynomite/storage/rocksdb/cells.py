@@ -78,6 +78,11 @@ class DiskCells:
         """Like `items`, with cells in the form that is kept in memory."""
         return [((element, compact(cell)) for element, cell in self.items())]
 
+    def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
+        """Return the elements from place `start` up to `end`, and their cells."""
+        at, pairs = len(self._prefix) + _PLACE_BYTES, self._area.walk(self._edge(start), self._edge(end))
+        return [(key[at:], decode_record(data)) for key, data in pairs]
+
     def page(self, cursor: int, limit: int) -> tuple[int, list[tuple[bytes, Record]]]:
         """Return at least `limit` elements from `cursor` on, and the next cursor; 0: the end."""
         head = len(self._prefix)

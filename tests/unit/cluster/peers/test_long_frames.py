@@ -3,7 +3,7 @@
 import pytest
 
 from tests.unit.cluster.peers.peer_subject import A, B, Pair, acquainted
-from trio_dynomite.cluster.peers import delivery, replica
+from trio_dynomite.cluster.peers import delivery, sync_pages
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.model import Level
@@ -59,13 +59,13 @@ def test_a_peer_that_takes_a_long_frame_bit_by_bit_is_not_silent() -> None:
 
 
 def test_a_page_of_a_sync_ends_behind_a_long_record(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(replica, "PAGE_BYTES", LIMIT)
+    monkeypatch.setattr(sync_pages, "PAGE_BYTES", LIMIT)
     pair, _, _ = acquainted()
     engine = pair.engines[A]
     for at in range(5):
         pair.turn(A, lambda at=at: engine.keyspace.put(b"%d" % at, b"v" * LIMIT))  # type: ignore[misc]
     slots = engine.replica.slots_shared_with(engine.roster.peers[B])
-    page = engine.replica.slots_that_differ(SyncSlots(1, slots, [0] * len(slots)))
+    page = sync_pages.SyncPage(engine.store, engine.own, SyncSlots(1, slots, [0] * len(slots)), True).answer()
     looked, effects = page.compared, page.effects
 
     assert len(effects) == FIELDS

@@ -1,0 +1,168 @@
+"""Deltas: a replica that has a large collection gets only what it lacks of another replica's version.
+
+The replica describes what it has (`Lack`), and the other one answers (`Delta`):
+
+* Of a list or a stream, it names its timestamp, and gets the patches since (`storage/patches.py`).
+* Of a hash, a set or a sorted set, it sends digests of ranges, in several steps (`data/ranges.py`).
+* If neither works, it gets the whole record.
+
+The answering node keeps no state. Steps are limited, so that no turn takes long. The replica that lacks
+something always asks: after a gap (`gaps.py`), or in a sync or repair (`pull.py`). To send a large record, a
+node therefore only **offers** it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.effect import pack_record, unpack_record
+from trio_dynomite.data.merge import merge
+from trio_dynomite.data.ranges import ROOT, Range, RangeReader, branches_of
+from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, Record, has_body, newest, shell
+from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.protocol.frames import PAGE_BYTES
+from trio_dynomite.protocol.messages import Delta, Lack
+from trio_dynomite.storage.patches import effects_of
+from trio_dynomite.storage.sizes import is_divisible, weight_of_any
+
+if TYPE_CHECKING:
+    from trio_dynomite.storage.keyspace import StoreKeyspace
+    from trio_dynomite.storage.store import Store
+
+CELLS_A_STEP, PATCHES_A_STEP = 32_768, 5000
+CELL_BYTES = 64
+"""Reading a cell counts like sending this many bytes."""
+
+
+def deltas_for(store: Store, lacks: Iterable[Lack]) -> tuple[Delta, ...]:
+    """Answer each lack. After about a page, the answers are empty, and the peer asks again."""
+    deltas, room = [], PAGE_BYTES
+    for lack in lacks:
+        delta, cost = _delta_for(store, lack) if room > 0 else (Delta(lack.key), 0)
+        deltas.append(delta)
+        room -= cost
+    return tuple(deltas)
+
+
+def _delta_for(store: Store, lack: Lack) -> tuple[Delta, int]:
+    """Return the answer, and its cost in bytes."""
+    key, record = lack.key, store.get(store.slot_of(lack.key), lack.key)
+    body, theirs = record[COUNTS], unpack(lack.stamp)
+    if has_body(record) and newest(record) < theirs:
+        return Delta(key, pack_record(ABSENT)), 0  # all of it was deleted or replaced there
+    if is_divisible(key, record) and body.kind == lack.type:
+        if isinstance(body, Cells):
+            return _cells_for(lack, record)
+        patches = store.patches.between(key, theirs, record[STAMP], PATCHES_A_STEP)
+        if patches or theirs >= record[STAMP]:
+            return Delta(key, pack_record(shell(record)), patches=patches), sum(map(len, patches))
+    return Delta(key, pack_record(record)), weight_of_any(key, record)
+
+
+def _cells_for(lack: Lack, record: Record) -> tuple[Delta, int]:
+    body: Cells = record[COUNTS]
+    reader, compared, cost = RangeReader(body), 0, 0
+    element_bytes = weight_of_any(lack.key, record) // body.live
+    for range_, digests in lack.ranges:
+        reader.compare(range_, digests)
+        compared += 1
+        cost = reader.work * CELL_BYTES + len(reader.elements) * element_bytes
+        if reader.work > CELLS_A_STEP or cost > PAGE_BYTES:
+            break
+    return Delta(lack.key, pack_record(record, reader.elements), None, compared, reader.deeper), cost
+
+
+@define(eq=False)
+class CatchUp:
+    """Gets what this node lacks of one key from one peer. The key's record must be in memory at each step."""
+
+    keyspace: StoreKeyspace
+    key: bytes
+    cutoff_there: int = 0
+    """The peer's cutoff of the slot, if it is known."""
+    is_new: bool = False
+    """Whether the peer had anything that was new here."""
+    cost: int = 0
+    """About the bytes that were received, and the work on them."""
+    _ranges: list[Range] = field(factory=lambda: [ROOT])
+    """The ranges that are left to compare, the next one last."""
+    _asked: list[Range] = field(factory=list)
+    _cells: Record | None = None
+    """The peer's cells so far. They are merged together, so that no reader sees a part of a write."""
+    _wants_whole: bool = False
+
+    @property
+    def has_begun(self) -> bool:
+        """Whether the peer has read a part of its record, so that its later writes may be left out."""
+        return self._cells is not None
+
+    def _own(self) -> Record:
+        store = self.keyspace.store
+        return store.records[store.slot_of(self.key)].get(self.key, ABSENT)
+
+    def lack(self) -> Lack:
+        """Return the next question."""
+        record, self._asked = self._own(), []
+        body, stamp = record[COUNTS], pack(record[STAMP])
+        if self._wants_whole or not is_divisible(self.key, record):
+            return Lack(self.key, stamp)
+        if not isinstance(body, Cells):
+            return Lack(self.key, stamp, body.kind)
+        reader, ranges = RangeReader(body), []
+        while self._ranges and reader.work < CELLS_A_STEP:
+            range_ = self._ranges.pop()
+            digests = reader.digests(range_)
+            if digests is None:
+                self._ranges += branches_of(range_)
+            else:
+                self._asked.append(range_)
+                ranges.append((range_, digests))
+        self.cost += reader.work * CELL_BYTES
+        return Lack(self.key, stamp, body.kind, ranges)
+
+    def take(self, delta: Delta) -> bool:
+        """Process the answer to the last question. Return whether this node lacks nothing more."""
+        self._ranges += [*self._asked[delta.compared :], *delta.deeper]
+        if delta.record is None:
+            return False
+        theirs = unpack_record(delta.record)
+        self.keyspace.clock.hear(newest(theirs))
+        self.cost += weight_of_any(self.key, theirs)
+        if delta.patches is not None:
+            return self._take_patches(theirs, delta.patches)
+        if delta.compared:
+            return self._take_cells(theirs)
+        self._merge(theirs)
+        return True
+
+    def _take_patches(self, head: Record, patches: list[bytes]) -> bool:
+        store, before = self.keyspace.store, self._own()[STAMP]
+        for origin, effects in effects_of(store.slot_of(self.key), self.key, patches):
+            store.apply(origin, effects)
+        self.cost += sum(map(len, patches))
+        own = self._own()
+        self.is_new |= own[STAMP] > before
+        if has_body(own) and type(own[COUNTS]) is not Cells and own[STAMP] >= head[STAMP]:
+            self._merge(head)  # for its expiry time
+            return True
+        self._wants_whole = not patches or own[STAMP] <= before
+        return False
+
+    def _take_cells(self, theirs: Record) -> bool:
+        self._cells = theirs if self._cells is None else merge(self._cells, theirs)
+        if self._ranges:
+            return False
+        own = self._own()[COUNTS]
+        if not isinstance(own, Cells) or own.kind != theirs[COUNTS].kind:
+            self._wants_whole = True  # it has expired or was replaced here, so the equal cells are gone
+            return False
+        self._merge(self._cells)
+        return True
+
+    def _merge(self, theirs: Record) -> None:
+        store = self.keyspace.store
+        self.is_new |= store.merge(store.slot_of(self.key), self.key, theirs, self.cutoff_there)

@@ -1,0 +1,146 @@
+"""The pages of a sync (`sync.py`): what a node answers, and how the asking node describes its keys.
+
+A slot that differs is sent whole if it is tiny, or empty at the asking node, or if that node lacks
+`Ability.DELTAS`. Any other is only named. The asking node then sends a **token** for each of its keys there,
+the digest of the key with its record, and gets the records whose tokens are missing. Large collections are
+only offered (`deltas.py`). A slot with many keys, as under a busy hash tag, is named with the digests of
+groups of its keys, and only groups that differ need tokens.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.data.digests import DIGEST_BYTES, packed_digest
+from trio_dynomite.data.effect import FIELDS, offer_effect, record_effect
+from trio_dynomite.data.record import Record, digest
+from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.protocol.frames import PAGE_BYTES
+from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, SlotLimits, Slots, SyncSlots
+from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
+from trio_dynomite.storage.sizes import LARGE_BYTES, is_divisible, weight_of_any
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.own_state import OwnState
+    from trio_dynomite.storage.store import Store
+
+SYNC_PAGE_EFFECTS, SYNC_PAGE_KEYS = 2000, 10_000
+"""About the most records that one page sends, and the most keys that it reads."""
+_TINY = 2
+"""A slot with this many small records is not worth another question."""
+_GROUPS_FROM, _KEYS_A_GROUP = 64, 16
+
+
+def known_keys(store: Store, named: NamedSlot) -> KnownKeys:
+    """Describe this node's keys in an open slot that a peer has named."""
+    theirs = _split(named.groups)
+    terms, count = _terms(store, named.slot), len(theirs) or 1
+    ours = _groups(terms, count)
+    differing = {at for at in range(count) if not theirs or theirs[at] != ours[at]}
+    tokens = b"".join([packed_digest(term) for hashed, term in terms if hashed % count in differing])
+    return KnownKeys(pack(store.cutoffs[named.slot]), count, sorted(differing), tokens)
+
+
+def _terms(store: Store, slot: int) -> list[tuple[int, int]]:
+    """Return the hash of each key, and its part of the slot's sum."""
+    return [(hashed := hash_of(key), hashed * total) for key, total in store.digests(slot)]
+
+
+def _groups(terms: list[tuple[int, int]], count: int) -> list[bytes]:
+    sums = [0] * count
+    for hashed, term in terms:
+        sums[hashed % count] += term
+    return [packed_digest(total) for total in sums]
+
+
+def _split(digests: bytes) -> list[bytes]:
+    return [digests[at : at + DIGEST_BYTES] for at in range(0, len(digests), DIGEST_BYTES)]
+
+
+@define(eq=False)
+class SyncPage:
+    """Answers one question of a sync."""
+
+    store: Store
+    own: OwnState
+    asked: SyncSlots
+    may_name: bool
+    """Whether the asking node has `Ability.DELTAS`."""
+    _weight: int = 0
+    _keys: int = 0
+
+    def to_open(self) -> list[int]:
+        """Return the first few slots whose records the answer needs."""
+        needed = (self.asked.slots[at] for at in self._differing() if self._needs_records(at))
+        return list(islice(needed, SLOTS_OPEN))
+
+    def answer(self) -> Slots:
+        """Return how the first slots differ, and this node's view of the primaries."""
+        own, slots, named = self.own, self.asked.slots, list[NamedSlot]()
+        page = Slots(self.asked.number, len(slots), [], [], own.view_number, own.primaries, own.view.ring)
+        for at in self._differing():
+            is_full = len(page.effects) > SYNC_PAGE_EFFECTS * FIELDS or self._weight > PAGE_BYTES
+            is_closed = self._needs_records(at) and not self.store.is_open([slots[at]])
+            if is_full or is_closed or self._keys > SYNC_PAGE_KEYS:
+                page.compared = at
+                break
+            if self._is_named(at):
+                named.append(self._named(slots[at]))
+            else:
+                self._add(page, at)
+        page.named = tuple(named)
+        return page
+
+    def _differing(self) -> Iterator[int]:
+        """Iterate over the places of the slots that differ."""
+        asked = self.asked
+        both = zip(self.store.slot_digests(asked.slots, is_mixed=asked.is_mixed), asked.digests, strict=True)
+        return (at for at, (ours, theirs) in enumerate(both) if ours != theirs)
+
+    def _may_be_named(self, at: int) -> bool:
+        return self.may_name and not self.asked.known and self.asked.digests[at] != 0
+
+    def _needs_records(self, at: int) -> bool:
+        size = len(self.store.records[self.asked.slots[at]])
+        return not (self._may_be_named(at) and _TINY < size <= _GROUPS_FROM)
+
+    def _is_named(self, at: int) -> bool:
+        store, slot = self.store, self.asked.slots[at]
+        return self._may_be_named(at) and (
+            len(store.records[slot]) > _TINY
+            or any(weight_of_any(key, record) > LARGE_BYTES for key, record in store.scan(slot))
+        )
+
+    def _named(self, slot: int) -> NamedSlot:
+        size = len(self.store.records[slot])
+        if size <= _GROUPS_FROM:
+            return NamedSlot(slot, b"")
+        self._keys += size
+        return NamedSlot(slot, b"".join(_groups(_terms(self.store, slot), size // _KEYS_A_GROUP)))
+
+    def _add(self, page: Slots, at: int) -> None:
+        """Add the limits of a slot, and its records that the peer may lack."""
+        store, slot = self.store, self.asked.slots[at]
+        if store.absent_at[slot]:
+            page.limits.append(SlotLimits(slot, pack(store.floors[slot]), pack(store.cutoffs[slot])))
+        known = self.asked.known[at] if self.asked.known else None
+        if known is not None and unpack(known.cutoff) < store.cutoffs[slot]:
+            known = None  # our cutoff may remove the peer's records, so it needs ours in the same turn
+        self._keys += len(store.records[slot])
+        for key, record in store.scan(slot) if known is None else self._unknown(slot, known):
+            if known is not None and is_divisible(key, record):
+                page.effects += offer_effect(slot, key, record)
+            else:
+                page.effects += record_effect(slot, key, record)
+                self._weight += weight_of_any(key, record)
+
+    def _unknown(self, slot: int, known: KnownKeys) -> Iterator[tuple[bytes, Record]]:
+        differing, tokens = set(known.differing), set(_split(known.tokens))
+        for key, record in self.store.scan(slot):
+            hashed = hash_of(key)
+            if hashed % known.groups in differing and packed_digest(hashed * digest(record)) not in tokens:
+                yield key, record

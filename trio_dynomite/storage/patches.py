@@ -1,0 +1,101 @@
+"""The latest patches of large lists and streams, for replicas that have missed them.
+
+They are only in memory, with a limit for each key and one for the node. A replica whose version is older than
+all of them gets the whole value.
+"""
+
+from collections import OrderedDict, deque
+from collections.abc import Iterator, Sequence
+from itertools import dropwhile, islice
+from typing import Any
+
+from attrs import define, field
+
+from trio_dynomite.data.effect import PATCH, Flat
+from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, Record
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, STAMP_BYTES, pack, unpack
+from trio_dynomite.protocol.frames import decode_body, encode_body
+from trio_dynomite.storage.sizes import LARGE_BYTES, weight
+
+KEY_BYTES, NODE_BYTES = 8 << 20, 32 << 20
+"""The most memory for the patches of one key, and for all."""
+_ELEMENTS_MIN = 8
+_PATCH_BYTES, _TRAIL_BYTES = 48, 1000
+"""Memory for a patch beside its own bytes, and for a trail without patches."""
+
+
+@define(eq=False)
+class Trail:
+    """Successive patches of one key."""
+
+    patches: deque[bytes] = field(factory=deque)
+    """Each has the timestamp that it builds on, then its own timestamp, expiry time and operation."""
+    last: int = 0
+    """The timestamp of the last one."""
+    size: int = _TRAIL_BYTES
+    size_max: int = 0
+
+
+@define(eq=False)
+class Patches:
+    """The trails of one store."""
+
+    size: int = 0
+    """The memory that they take."""
+    _trails: OrderedDict[bytes, Trail] = field(factory=OrderedDict)
+    """By key; that with the oldest write first."""
+
+    def add(self, key: bytes, parent: int, record: Record, operation: Sequence[Any]) -> None:
+        """Keep the operation that has made `record` from the version `parent`, if the value is large."""
+        trail = self._trails.get(key)
+        if trail is None and len(record[COUNTS]) < _ELEMENTS_MIN:
+            return
+        stamp = record[STAMP]
+        patch = pack(parent) + encode_body((pack(stamp), record[EXPIRES], operation))
+        size = len(patch) + _PATCH_BYTES
+        if trail is None or trail.last != parent:
+            self._drop(key)
+            if len(record[COUNTS]) * len(patch) < LARGE_BYTES:  # an estimate that reads no element
+                return
+            trail = self._trails[key] = Trail(size=_TRAIL_BYTES + len(key))
+            self.size += trail.size
+        self._trails.move_to_end(key)
+        trail.patches.append(patch)
+        trail.last = stamp
+        trail.size += size
+        self.size += size
+        if trail.size > trail.size_max:
+            self._shorten(key, trail, record)
+        while self.size > NODE_BYTES:
+            self._drop(next(iter(self._trails)))
+
+    def _shorten(self, key: bytes, trail: Trail, record: Record) -> None:
+        """Drop the oldest patches, if the trail is longer than it is worth for this value."""
+        trail.size_max = min(KEY_BYTES, weight(key, record))
+        if trail.size <= trail.size_max:
+            return
+        while trail.patches and trail.size > trail.size_max * 7 // 8:  # so that the next write need not weigh
+            size = len(trail.patches.popleft()) + _PATCH_BYTES
+            trail.size -= size
+            self.size -= size
+        if not trail.patches:
+            self._drop(key)
+
+    def _drop(self, key: bytes) -> None:
+        trail = self._trails.pop(key, None)
+        self.size -= 0 if trail is None else trail.size
+
+    def between(self, key: bytes, first: int, last: int, count_max: int) -> list[bytes]:
+        """Return the first patches that lead from the version `first` to `last`; none if some are missing."""
+        trail, start = self._trails.get(key), pack(first)
+        if trail is None or trail.last != last:
+            return []
+        return list(islice(dropwhile(lambda patch: not patch.startswith(start), trail.patches), count_max))
+
+
+def effects_of(slot: int, key: bytes, patches: Sequence[bytes]) -> Iterator[tuple[int, Flat]]:
+    """Iterate over the origin and the effect of each patch."""
+    for patch in patches:
+        packed, expires_ms, operation = decode_body(patch[STAMP_BYTES:])
+        stamp, payload = unpack(packed), [patch[:STAMP_BYTES], *operation]
+        yield stamp & NODE_MASK, [PATCH, slot, key, stamp >> NODE_BITS, payload, expires_ms]
