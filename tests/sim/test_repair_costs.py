@@ -219,3 +219,20 @@ def test_storms_find_nothing_if_every_collection_and_slot_is_large(
         for name, value in limits.items():
             monkeypatch.setattr(module, name, value)
     assert not STORMS[kind](seed, SHORT).run()
+
+
+def test_a_large_list_that_both_sides_wrote_is_replaced_and_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = Cluster(monkeypatch, [1], [1])
+    simulation = cluster.simulation
+    cluster.write(*FILL["list"])
+    simulation.isolate([cluster.away.name])
+    simulation.run_for(2.0)
+    for node in (cluster.primary, cluster.away):
+        simulation.ask(node.name, Level.DC_ONE, b"RPUSH", b"k", node.name.encode())
+        simulation.run_for(0.1)
+    simulation.network.heal()
+    cluster.cost_of(lambda: simulation.run_for(3.0))
+    assert cluster.away.name.encode() in simulation.ask(
+        cluster.primary.name, Level.DC_ONE, b"LINDEX", b"k", b"-1"
+    )
+    assert cluster.primary.engine.roster.conflicts.count
