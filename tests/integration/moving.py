@@ -128,6 +128,4 @@ def command(rng: Random, *, has_databases: bool, ttls_ms: Sequence[int] = TTLS_M
     ]
     if has_databases:
         commands += [["MOVE", key(), rng.randrange(2)], ["COPY", key("set"), key("set"), "DB", 1, "REPLACE"]]
-        if rng.random() < 0.004:
-            return rng.choice([["SWAPDB", 0, 1], ["FLUSHDB"]])  # type: ignore[arg-type]
     return rng.choice(commands)

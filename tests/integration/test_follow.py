@@ -20,7 +20,7 @@ import redis
 from redis.exceptions import AskError, MovedError
 
 from tests.clusters import PatientCluster
-from tests.integration.moving import PROGRAM, SOON_MS, command, contents, differences, plain, serving
+from tests.integration.moving import HOUR_MS, PROGRAM, SOON_MS, command, contents, differences, plain, serving
 from tests.servers import REDIS, VALKEY, HoldPorts
 from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
 
@@ -29,6 +29,14 @@ pytestmark = pytest.mark.integration
 SEEDS = range(int(os.environ.get("FOLLOW_SEEDS", "1")))
 SERVERS = os.environ.get("FOLLOW_SERVERS", "").split()
 BACKLOG = ("--repl-backlog-size", "16mb")
+SLIDING = [
+    "RPUSH session begun",
+    "HSET cart kept 1 renewed 1",
+    "RPUSH session page",
+    "PEXPIRE session {ms}",
+    "HPEXPIRE cart {ms} FIELDS 1 renewed",
+]
+"""Keys that are renewed, and that no random command has copied as a whole."""
 
 
 @pytest.fixture(scope="module")
@@ -65,7 +73,11 @@ def disturb(
     work()
     assert outcome_of(running)["is_complete"]
     work()
+    for line in SLIDING:
+        send(servers, line.format(ms=SOON_MS // 2).split())
     running.send_signal(signal.SIGSTOP)
+    for line in SLIDING[2:]:
+        send(servers, line.format(ms=HOUR_MS).split())
     for _ in range(5):
         work()
         time.sleep(SOON_MS / 5000)
@@ -88,6 +100,8 @@ def test_a_server_is_followed(
             for _ in range(250):
                 with suppress(redis.ResponseError):
                     rng.choice([first, first, second]).execute_command(*command(rng, has_databases=True))
+            if rng.random() < 0.3:  # SWAPDB has all keys copied, which hides other faults
+                second.execute_command(*(["SWAPDB", 0, 1] if seed % 2 else ["FLUSHDB"]))
 
         work()
         with following(port, cluster) as killed:  # it leaves keys that the source then deletes
@@ -107,7 +121,7 @@ def test_a_server_is_followed(
 
 def send(servers: list[Any], words: list[Any]) -> None:
     """Run a command on the server that has its keys."""
-    for server, other in (servers, servers[::-1]):
+    for server, other in zip(servers, servers[::-1], strict=True):
         (reply,) = server.pipeline(False).execute_command(*words).execute(False)
         if isinstance(reply, AskError) and not isinstance(reply, MovedError):
             other.pipeline(False).execute_command("ASKING").execute_command(*words).execute(False)
@@ -171,7 +185,7 @@ def test_a_redis_cluster_is_followed_while_it_is_resharded(
 def test_a_broken_snapshot_is_repeated_and_a_refused_change_is_reported(
     make_cluster: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
-    cluster, (port,) = make_cluster({"dc1": [1]}, {"cluster": {"databases": 1}}), hold_ports(1)
+    cluster, (port,) = make_cluster({"dc1": [1]}, {"cluster": {"databases": 2}}), hold_ports(1)
     with serving(REDIS, tmp_path, port, "--rdb-key-save-delay", "2000000") as server:
         server.set("first", 1)
         with following(port, cluster) as running:
@@ -182,7 +196,9 @@ def test_a_broken_snapshot_is_repeated_and_a_refused_change_is_reported(
             for name in ("kept", "deleted"):
                 server.function_load(f"#!lua name={name}\nredis.register_function('{name}', function() end)")
             server.function_delete("deleted")
-            server.execute_command("COPY", "first", "second", "DB", 1)
+            server.execute_command("COPY", "first", "second", "DB", 2)
+            server.swapdb(0, 1)
             code, last = stop(running)
     assert (code, [refusal["key"] for refusal in last["refusals"]]) == (1, ["second"])
     assert [library[1] for library in cluster["node1"].command("FUNCTION", "LIST")] == [b"kept"]
+    assert contents(cluster["node1"].port, 2) == {(1, b"first"): (("string", b"1"), 0)}

@@ -94,14 +94,14 @@ class Copy:
             refusals=ReportedKey.all_of(self.target.refused),
         )
 
-    async def _count(self, database: int, least: int) -> tuple[int, int]:
+    async def _count(self, database: int, least: int) -> tuple[int | None, int]:
         """The keys of a database, and how many are missing. The replica that counts them may be behind."""
         for attempt in range(_COUNTS):
             await trio.sleep(_AGAIN_S if attempt else 0)
             size = await self.target.size(database)
             if size is None or size >= least:
-                return size or 0, 0
-        return size or 0, least - (size or 0)
+                return size, 0
+        return size, least - (size or 0)
 
 
 def batches(entries: Iterable[Entry]) -> Iterator[list[Entry]]:

@@ -46,7 +46,8 @@ class Database:
     number: int
     source: int | None
     """None if the source is a file."""
-    target: int
+    target: int | None
+    """None if the cluster cannot count its keys."""
     missing: int
     """How many keys are missing at least, compared with those that never expire."""
 
@@ -113,7 +114,8 @@ def described(outcome: Outcome | FollowStatus) -> str:
     for each in outcome.databases:
         source = "" if each.source is None else f"{each.source:,} keys at the source, "
         missing = f": at least {each.missing:,} are missing" if each.missing else ""
-        lines.append(f"database {each.number}: {source}{each.target:,} in the cluster{missing}")
+        here = "an unknown number" if each.target is None else f"{each.target:,}"
+        lines.append(f"database {each.number}: {source}{here} in the cluster{missing}")
     if outcome.refused:
         lines.append(f"{outcome.refused:,} keys were refused:")
         lines += named(outcome.refusals)

@@ -111,7 +111,8 @@ class Target:
             level = self.options.level or Level.DC_QUORUM.name
             moment, answer = await server.read(("TIME",), (LEVEL, level))
             self._ahead_ms = time_in(moment) - now_ms()
-            if not is_error(answer):
+            (probe,) = await server.ask(("EXISTS", ""))
+            if not is_error(answer) and not is_error(probe, "ERR"):  # a plain cache has no quorum reads
                 self.options = evolve(self.options, level=level)
             self._unusable = await server.refusals_of_databases()
 
