@@ -24,6 +24,7 @@ _MARK_S = 0.25
 _AGAIN_S = 1.0
 _SNAPSHOTS_MAX = 3
 _NOT_YET = (b"-LOADING", b"-NOMASTERLINK", b"-BUSY")
+_VALKEY = "9.1.0"
 _WITH_REPLICATION_ID = (4, 0)
 _MARK_SIZE = 40
 _PIECE = 1 << 20
@@ -147,7 +148,8 @@ class Replica:
 
     async def _begin(self, server: Server) -> bool:
         """Request everything, or the missed changes. Returns whether a snapshot was received."""
-        await server.ask(("REPLCONF", "capa", "eof", "capa", "psync2"))
+        # Valkey 9 takes a replica without a version for an old one, and cannot send it fields that expire.
+        await server.ask(("REPLCONF", "capa", "eof", "capa", "psync2"), ("REPLCONF", "version", _VALKEY))
         wanted = (self.history, self.received + 1) if self.history else ("?", -1)
         self._rest, asked_s = b"", trio.current_time()
         await server.send(("PSYNC", *wanted))
