@@ -10,7 +10,9 @@ from attrs import define
 
 from trio_dynomite.commands.dump.dump import decode
 
-OURS_ALONE = frozenset(["dyno_config:conn_consistency", "xackdel", "xdelex", "cluster|repair"])
+OURS_ALONE = frozenset(
+    ["dyno_config:conn_consistency", "dyno_config:conn_deadline", "xackdel", "xdelex", "cluster|repair"]
+)
 """Commands that Valkey 9.1 does not know."""
 ONE_PROTOCOL = pytest.mark.parametrize("resp", [2], indirect=True, ids=["RESP2"])
 """For tests of what is the same in both."""

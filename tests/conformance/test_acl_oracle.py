@@ -199,7 +199,10 @@ def test_categories_have_the_same_commands(administrators: Pair) -> None:
             {line for line in side("ACL", "CAT", category).split(b"\r\n") if line[:1].isalpha()}
             for side in (administrators.ours, administrators.theirs)
         )
-        assert ours - {b"dyno_config:conn_consistency", b"cluster|repair"} <= theirs
+        assert (
+            ours - {b"dyno_config:conn_consistency", b"dyno_config:conn_deadline", b"cluster|repair"}
+            <= theirs
+        )
 
 
 LOGINS = st.one_of(

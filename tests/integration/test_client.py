@@ -244,6 +244,14 @@ def test_a_slot_of_a_redis_cluster_moves(others: dict[str, str], driver: str) ->
         ask(source, "MIGRATE", HOST, str(target), key, "0", "5000")
         assert await db.incr(key) == 2
         assert await db.pipeline().incr(key).get(key).execute() == [3, "3"]
+        queue = f"{{{key}}}:queue"
+        assert await db.pipeline(transaction=True).rpush(queue, "job").llen(queue).execute() == [1, 1]
+        assert await db.blpop(queue, 5) == (queue, "job")
+        async with db.pipeline() as watching:
+            await watching.watch(key)
+            assert await watching.get(key) == "3"
+            watching.multi()
+            assert await watching.get(key).execute() == ["3"]
         for port in (target, source):
             ask(port, "CLUSTER", "SETSLOT", slot, "NODE", ids[target])
         assert await db.pipeline(transaction=True).incr(key).execute() == [4]

@@ -17,6 +17,8 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime, timedelta
 from typing import Any, Generic, Self, TypeVar
 
+from trio_dynomite.client.bit_field import BitField
+
 S = TypeVar("S", str, bytes)
 K = bytes | str | int | float | memoryview
 V = K
@@ -34,6 +36,7 @@ class Commands(Generic[S]):
     """A method for each line of `spec.py`."""
 
     def _run(self, command: Any, words: Any, key: Any, convert: Any) -> Any: ...
+    def bitfield(self, key: K, default_overflow: str | None = None) -> BitField: ...
 '''
 FLAVOURS = {
     "AsyncCommands": ("async def", "", "Methods that are awaited."),

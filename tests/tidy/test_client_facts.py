@@ -34,8 +34,11 @@ def place(row: Row) -> str:
 def wanted() -> str:
     groups: dict[str, list[str]] = {}
     spreads: dict[str, list[str]] = {}
+    several = []
     for row in (row for rows in FAMILIES.values() for row in rows):
         groups.setdefault(code(row), []).append(row.name)
+        if row.first and not row.has_one_key:
+            several.append(row.name)
         if row.spread in (Spread.SUM, Spread.GATHER, Spread.SCATTER):
             spreads.setdefault(row.spread.value, []).append(row.name)
     return (
@@ -45,6 +48,9 @@ def wanted() -> str:
         + '"""Kind of command and position of its first key → names of commands."""\n'
         + literal("SPREADS", spreads)
         + '"""How to combine the replies for keys on several nodes → names of commands."""\n'
+        + "SEVERAL_KEYS = (\n"
+        + "".join(f'    "{row} "\n' for row in textwrap.wrap(" ".join(several), 98, break_on_hyphens=False))
+        + ')\n"""Commands that may name keys besides their first argument."""\n'
     )
 
 

@@ -18,16 +18,32 @@ class Dynomite(AsyncClient[S]):
         self: Dynomite[str],
         host: str = ...,
         port: int = ...,
+        db: int = ...,
+        password: str | None = ...,
         *,
         decode_responses: Literal[True],
         **settings: Any,
     ) -> None: ...
 
     @overload
-    def __init__(self: Dynomite[bytes], host: str = ..., port: int = ..., **settings: Any) -> None: ...
+    def __init__(
+        self: Dynomite[bytes],
+        host: str = ...,
+        port: int = ...,
+        db: int = ...,
+        password: str | None = ...,
+        **settings: Any,
+    ) -> None: ...
 
-    def __init__(self, host: str = "localhost", port: int = 8102, **settings: Any) -> None:
-        self._set_up(make_options(host, port, settings))
+    def __init__(
+        self,
+        host: str = "localhost",
+        port: int = 8102,
+        db: int = 0,
+        password: str | None = None,
+        **settings: Any,
+    ) -> None:
+        self._set_up(make_options(host, port, {"db": db, "password": password, **settings}))
 
     def _set_up(self, options: Options) -> None:
         self._asyncio = AsyncioIO(options)

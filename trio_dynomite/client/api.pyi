@@ -6,6 +6,8 @@ from collections.abc import Callable, Iterable, Mapping
 from datetime import datetime, timedelta
 from typing import Any, Generic, Self, TypeVar
 
+from trio_dynomite.client.bit_field import BitField
+
 S = TypeVar("S", str, bytes)
 K = bytes | str | int | float | memoryview
 V = K
@@ -23,6 +25,7 @@ class Commands(Generic[S]):
     """A method for each line of `spec.py`."""
 
     def _run(self, command: Any, words: Any, key: Any, convert: Any) -> Any: ...
+    def bitfield(self, key: K, default_overflow: str | None = None) -> BitField: ...
 
 class AsyncCommands(Commands[S]):
     """Methods that are awaited."""
@@ -31,6 +34,8 @@ class AsyncCommands(Commands[S]):
         """Appends a string to the value of a key. Creates the key if it doesn't exist."""
     async def bitcount(self, key: K, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
         """Counts the number of set bits (population counting) in a string."""
+    async def bitfield_ro(self, key: K, encoding: str, offset: V, items: list[Any] | None=None) -> list[int]:
+        """Performs arbitrary read-only bitfield integer operations on strings."""
     async def bitop(self, operation: str, dest: K, *keys: K) -> int:
         """Performs bitwise operations on multiple strings, and stores the result."""
     async def bitpos(self, key: K, bit: int, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
@@ -71,6 +76,8 @@ class AsyncCommands(Commands[S]):
         """Increments the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
     async def incrbyfloat(self, name: K, amount: float=1.0) -> float:
         """Increments the floating point value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+    async def increx(self, name: K, *, byfloat: float | None=None, byint: int | None=None, lbound: V | None=None, ubound: V | None=None, saturate: bool=False, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False, enx: bool=False) -> list[Any]:
+        """"""
     async def keys(self, pattern: K='*') -> list[S]:
         """Returns all key names that match a pattern."""
     async def lcs(self, key1: K, key2: K, len: bool=False, idx: bool=False, minmatchlen: int=0, withmatchlen: bool=False) -> Any:
@@ -81,6 +88,8 @@ class AsyncCommands(Commands[S]):
         """Moves a key to another database."""
     async def mset(self, mapping: Pairs) -> bool:
         """Atomically creates or modifies the string values of one or more keys."""
+    async def msetex(self, mapping: Pairs, data_persist_option: Any | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, keepttl: bool=False) -> int:
+        """Atomically creates or modifies the string values of one or more keys, and optionally set their expiration."""
     async def msetnx(self, mapping: Pairs) -> bool:
         """Atomically modifies the string values of one or more keys only when all keys don't exist."""
     async def persist(self, name: K) -> bool:
@@ -103,7 +112,7 @@ class AsyncCommands(Commands[S]):
         """Renames a key only when the target key name doesn't exist."""
     async def restore(self, name: K, ttl: float, value: bytes, replace: bool=False, absttl: bool=False, idletime: int | None=None, frequency: int | None=None) -> bool:
         """Creates a key from the serialized representation of a value."""
-    async def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None) -> Any:
+    async def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None, ifne: V | None=None, ifdeq: str | None=None, ifdne: str | None=None) -> Any:
         """Sets the string value of a key, ignoring its type. The key is created if it doesn't exist."""
     async def setbit(self, name: K, offset: int, value: int) -> int:
         """Sets or clears the bit at offset of the string value. Creates the key if it doesn't exist."""
@@ -175,6 +184,8 @@ class AsyncCommands(Commands[S]):
         """Iterates over fields and values of a hash."""
     async def hset(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None) -> int:
         """Creates or modifies the value of a field in a hash."""
+    async def hsetex(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, data_persist_option: Any | None=None, keepttl: bool=False) -> int:
+        """Sets the value of one or more fields of a given hash key, and optionally sets their expiration time."""
     async def hsetnx(self, name: K, key: K, value: V) -> int:
         """Sets the value of a field in a hash only when the field doesn't exist."""
     async def hstrlen(self, name: K, key: K) -> int:
@@ -297,7 +308,7 @@ class AsyncCommands(Commands[S]):
         """Returns the lowest-scoring members from a sorted set after removing them. Deletes the sorted set if the last member was popped."""
     async def zrandmember(self, key: K, count: int | None=None, withscores: bool=False) -> Any:
         """Returns one or more random members from a sorted set."""
-    async def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None) -> list[Any]:
+    async def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None, use_rev: bool=False) -> list[Any]:
         """Returns members in a sorted set within a range of indexes."""
     async def zrangebylex(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None) -> list[S]:
         """Returns members in a sorted set within a lexicographical range."""
@@ -305,7 +316,7 @@ class AsyncCommands(Commands[S]):
         """Returns members in a sorted set within a range of scores."""
     async def zrangestore(self, dest: K, name: K, start: Bound, end: Bound, byscore: bool=False, bylex: bool=False, desc: bool=False, offset: int | None=None, num: int | None=None) -> int:
         """Stores a range of members from sorted set in a key."""
-    async def zrank(self, name: K, value: V, withscore: bool=False) -> Any:
+    async def zrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
         """Returns the index of a member in a sorted set ordered by ascending scores."""
     async def zrem(self, name: K, *values: V) -> int:
         """Removes one or more members from a sorted set. Deletes the sorted set if all members were removed."""
@@ -321,7 +332,7 @@ class AsyncCommands(Commands[S]):
         """Returns members in a sorted set within a lexicographical range in reverse order."""
     async def zrevrangebyscore(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
         """Returns members in a sorted set within a range of scores in reverse order."""
-    async def zrevrank(self, name: K, value: V, withscore: bool=False) -> Any:
+    async def zrevrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
         """Returns the index of a member in a sorted set ordered by descending scores."""
     async def zscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, score_cast_func: Cast=float) -> tuple[int, list[tuple[S, float]]]:
         """Iterates over members and scores of a sorted set."""
@@ -339,6 +350,10 @@ class AsyncCommands(Commands[S]):
         """Returns members from a geospatial index as geohash strings."""
     async def geopos(self, name: K, *values: V) -> list[tuple[float, float] | None]:
         """Returns the longitude and latitude of members from a geospatial index."""
+    async def georadius(self, name: K, longitude: float, latitude: float, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
+        """Queries a geospatial index for members within a distance from a coordinate, optionally stores the result."""
+    async def georadiusbymember(self, name: K, member: V, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
+        """Queries a geospatial index for members within a distance from a member, optionally stores the result."""
     async def geosearch(self, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, withcoord: bool=False, withdist: bool=False, withhash: bool=False) -> list[Any]:
         """Queries a geospatial index for members inside an area of a box, circle, or a polygon."""
     async def geosearchstore(self, dest: K, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, storedist: bool=False) -> int:
@@ -351,7 +366,9 @@ class AsyncCommands(Commands[S]):
         """Merges one or more HyperLogLog values into a single key."""
     async def xack(self, name: K, groupname: K, *ids: Id) -> int:
         """Returns the number of messages that were successfully acknowledged by the consumer group member of a stream."""
-    async def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None) -> S | None:
+    async def xackdel(self, name: K, groupname: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
+        """Acknowledges messages of a consumer group and deletes them from the stream."""
+    async def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> S | None:
         """Appends a new message to a stream. Creates the key if it doesn't exist."""
     async def xautoclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, start_id: Id='0-0', count: int | None=None, justid: bool=False) -> list[Any]:
         """Changes, or acquires, ownership of messages in a consumer group, as if the messages were delivered to a consumer group member."""
@@ -359,6 +376,8 @@ class AsyncCommands(Commands[S]):
         """Changes, or acquires, ownership of a message in a consumer group, as if the message was delivered to a consumer group member."""
     async def xdel(self, name: K, *ids: Id) -> int:
         """Returns the number of messages after removing them from a stream."""
+    async def xdelex(self, name: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
+        """Deletes messages from a stream with control over what consumer groups keep of them."""
     async def xgroup_create(self, name: K, groupname: K, id: Id='$', mkstream: bool=False, entries_read: int | None=None) -> bool:
         """Creates a consumer group."""
     async def xgroup_createconsumer(self, name: K, groupname: K, consumername: K) -> int:
@@ -383,13 +402,13 @@ class AsyncCommands(Commands[S]):
         """Returns the information and entries from a stream consumer group's pending entries list."""
     async def xrange(self, name: K, min: Id='-', max: Id='+', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
         """Returns the messages from a stream within a range of IDs."""
-    async def xread(self, streams: Streams, count: int | None=None, block: int | None=None) -> Any:
+    async def xread(self, streams: Streams, count: int | None=None, block: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
         """Returns messages from multiple streams with IDs greater than the ones requested. Blocks until a message is available otherwise."""
-    async def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False) -> Any:
+    async def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False, claim_min_idle_time: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
         """Returns new or historical messages from a stream for a consumer in a group. Blocks until a message is available otherwise."""
     async def xrevrange(self, name: K, max: Id='+', min: Id='-', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
         """Returns the messages from a stream within a range of IDs in reverse order."""
-    async def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None) -> int:
+    async def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> int:
         """Deletes messages from the beginning of a stream."""
     async def eval(self, script: str, numkeys: int, *keys_and_args: V) -> Any:
         """Executes a server-side Lua script."""
@@ -405,26 +424,106 @@ class AsyncCommands(Commands[S]):
         """Invokes a read-only function."""
     async def function_delete(self, library: str) -> bool:
         """Deletes a library and its functions."""
+    async def function_dump(self) -> bytes:
+        """Dumps all libraries into a serialized binary payload."""
     async def function_flush(self, mode: str='SYNC') -> bool:
         """Deletes all libraries and functions."""
+    async def function_kill(self) -> Any:
+        """Terminates a function during execution."""
     async def function_list(self, library: str='*', withcode: bool=False) -> list[Any]:
         """Returns information about all libraries."""
     async def function_load(self, code: str, replace: bool=False) -> S:
         """Creates a library."""
+    async def function_restore(self, payload: bytes, policy: str='APPEND') -> bool:
+        """Restores all libraries from a payload."""
+    async def function_stats(self) -> list[Any]:
+        """Returns information about a function during execution."""
     async def script_exists(self, *args: str) -> list[bool]:
         """Determines whether server-side Lua scripts exist in the script cache."""
     async def script_flush(self, sync_type: str | None=None) -> bool:
         """Removes all server-side Lua scripts from the script cache."""
+    async def script_kill(self) -> bool:
+        """Terminates a server-side Lua script during execution."""
     async def script_load(self, script: str) -> str:
         """Loads a server-side Lua script to the script cache."""
+    async def acl_cat(self, category: str | None=None) -> list[str]:
+        """Lists the ACL categories, or the commands inside a category."""
+    async def acl_deluser(self, *username: str) -> int:
+        """Deletes ACL users, and terminates their connections."""
+    async def acl_dryrun(self, username: str, *args: V) -> S:
+        """Simulates the execution of a command by a user, without executing the command."""
+    async def acl_genpass(self, bits: int | None=None) -> str:
+        """Generates a pseudorandom, secure password that can be used to identify ACL users."""
+    async def acl_getuser(self, username: str) -> dict[str, Any] | None:
+        """Lists the ACL rules of a user."""
+    async def acl_help(self) -> list[str]:
+        """Returns helpful text about the different subcommands."""
+    async def acl_list(self) -> list[str]:
+        """Dumps the effective rules in ACL file format."""
+    async def acl_load(self) -> bool:
+        """Reloads the rules from the configured ACL file."""
+    async def acl_log(self, count: int | None=None) -> list[dict[str, Any]]:
+        """Lists recent security events generated due to ACL rules."""
+    async def acl_log_reset(self) -> bool:
+        """Lists recent security events generated due to ACL rules."""
+    async def acl_save(self) -> bool:
+        """Saves the effective ACL rules in the configured ACL file."""
+    async def acl_setuser(self, username: str, enabled: bool=False, nopass: bool=False, passwords: Keys | None=None, hashed_passwords: Keys | None=None, categories: Keys | None=None, commands: Keys | None=None, keys: Keys | None=None, channels: Keys | None=None, selectors: list[Any] | None=None, reset: bool=False, reset_keys: bool=False, reset_channels: bool=False, reset_passwords: bool=False) -> bool:
+        """Creates and modifies an ACL user and its rules."""
+    async def acl_users(self) -> list[str]:
+        """Lists all ACL users."""
+    async def acl_whoami(self) -> str:
+        """Returns the authenticated username of the current connection."""
+    async def bgrewriteaof(self) -> bool:
+        """Asynchronously rewrites the append-only file to disk."""
+    async def bgsave(self, schedule: bool=True) -> bool:
+        """Asynchronously saves the database(s) to disk."""
     async def client_getname(self) -> str | None:
         """Returns the name of the connection."""
     async def client_id(self) -> int:
         """Returns the unique client ID of the connection."""
-    async def client_list(self) -> list[dict[str, str]]:
+    async def client_info(self) -> dict[str, Any]:
+        """Returns information about the connection."""
+    async def client_kill(self, address: str) -> bool:
+        """Terminates open connections."""
+    async def client_kill_filter(self, _id: V | None=None, _type: str | None=None, addr: str | None=None, skipme: bool | None=None, laddr: str | None=None, user: str | None=None, maxage: int | None=None) -> int:
+        """Terminates open connections."""
+    async def client_list(self, _type: str | None=None, client_id: list[Any] | None=None) -> list[dict[str, str]]:
         """Lists open connections."""
-    async def config_get(self, pattern: str='*', *args: str) -> dict[str, Any]:
+    async def client_no_evict(self, mode: str) -> Any:
+        """Sets the client eviction mode of the connection."""
+    async def client_no_touch(self, mode: str) -> Any:
+        """Controls whether commands sent by the client affect the LRU/LFU of accessed keys."""
+    async def client_pause(self, timeout: int, all: bool=True) -> bool:
+        """Suspends commands processing."""
+    async def client_setinfo(self, attr: str, value: str) -> bool:
+        """Sets information specific to the client or connection."""
+    async def client_setname(self, name: str) -> bool:
+        """Sets the connection name."""
+    async def client_trackinginfo(self) -> list[Any]:
+        """Returns information about server-assisted client-side caching for the connection."""
+    async def client_getredir(self) -> int:
+        """Returns the client ID to which the connection's tracking notifications are redirected."""
+    async def client_unblock(self, client_id: int, error: bool=False) -> bool:
+        """Unblocks a client blocked by a blocking command from a different connection."""
+    async def client_unpause(self) -> Any:
+        """Resumes processing commands from paused clients."""
+    async def command(self) -> dict[str, Any]:
+        """Returns detailed information about all commands."""
+    async def command_count(self) -> int:
+        """Returns a count of commands."""
+    async def command_getkeys(self, *args: V) -> list[str]:
+        """Extracts the key names from an arbitrary command."""
+    async def command_getkeysandflags(self, *args: V) -> list[Any]:
+        """Extracts the key names and access flags for an arbitrary command."""
+    async def command_list(self, module: str | None=None, category: str | None=None, pattern: str | None=None) -> list[S]:
+        """Returns a list of command names."""
+    async def config_get(self, pattern: str='*', *args: str) -> dict[str, str]:
         """Returns the effective values of configuration parameters."""
+    async def config_resetstat(self) -> bool:
+        """Resets the server's statistics."""
+    async def config_rewrite(self) -> Any:
+        """Persists the effective configuration to file."""
     async def config_set(self, name: str, value: V, *args: V) -> bool:
         """Sets configuration parameters in-flight."""
     async def dbsize(self) -> int:
@@ -439,8 +538,24 @@ class AsyncCommands(Commands[S]):
         """Returns information and statistics about the server."""
     async def lastsave(self) -> Any:
         """Returns the Unix timestamp of the last successful save to disk."""
+    async def latency_history(self, event: str) -> list[Any]:
+        """Returns timestamp-latency samples for an event."""
+    async def latency_latest(self) -> list[Any]:
+        """Returns the latest latency samples for all events."""
+    async def latency_reset(self, *events: str) -> int:
+        """Resets the latency data for one or more events."""
+    async def lolwut(self, *version_numbers: V) -> S:
+        """Displays computer art and the server version."""
+    async def memory_malloc_stats(self) -> S:
+        """Returns the allocator statistics."""
+    async def memory_purge(self) -> bool:
+        """Asks the allocator to release memory."""
+    async def memory_stats(self) -> dict[str, Any]:
+        """Returns details about memory usage."""
     async def memory_usage(self, key: K, samples: int | None=None) -> int | None:
         """Estimates the memory usage of a key."""
+    async def module_list(self) -> list[Any]:
+        """Returns all loaded modules."""
     async def object(self, infotype: str, key: K) -> Any:
         """A container for object introspection commands."""
     async def ping(self) -> bool:
@@ -453,9 +568,19 @@ class AsyncCommands(Commands[S]):
         """Returns a count of unique pattern subscriptions."""
     async def pubsub_numsub(self, *args: K) -> list[tuple[S, int]]:
         """Returns a count of subscribers to channels."""
+    async def pubsub_shardchannels(self, pattern: K='*') -> list[S]:
+        """Returns the active shard channels."""
+    async def pubsub_shardnumsub(self, *args: K) -> list[tuple[S, int]]:
+        """Returns the count of subscribers of shard channels."""
+    async def replicaof(self, *args: V) -> Any:
+        """Configures a server as replica of another, or promotes it to a primary."""
+    async def role(self) -> list[Any]:
+        """Returns the replication role."""
+    async def save(self) -> bool:
+        """Synchronously saves the database(s) to disk."""
     async def scan(self, cursor: int=0, match: K | None=None, count: int | None=None, _type: str | None=None) -> tuple[int, list[S]]:
         """Iterates over the key names in the database."""
-    async def slowlog_get(self, num: int | None=None) -> list[Any]:
+    async def slowlog_get(self, num: int | None=None) -> list[dict[str, Any]]:
         """Returns the slow log's entries."""
     async def slowlog_len(self) -> int:
         """Returns the number of entries in the slow log."""
@@ -463,10 +588,14 @@ class AsyncCommands(Commands[S]):
         """Clears all entries from the slow log."""
     async def spublish(self, shard_channel: K, message: V) -> int:
         """Posts a message to a shard channel."""
+    async def swapdb(self, first: int, second: int) -> bool:
+        """Swaps two databases."""
     async def time(self) -> tuple[int, int]:
         """Returns the server time."""
     async def wait(self, num_replicas: int, timeout: int) -> int:
         """Blocks until the asynchronous replication of all preceding write commands sent by the connection is completed."""
+    async def waitaof(self, num_local: int, num_replicas: int, timeout: int) -> list[int]:
+        """Blocks until all of the preceding write commands sent by the connection are written to the append-only file of the primary and/or replicas."""
 
 class SyncCommands(Commands[S]):
     """Methods that block."""
@@ -475,6 +604,8 @@ class SyncCommands(Commands[S]):
         """Appends a string to the value of a key. Creates the key if it doesn't exist."""
     def bitcount(self, key: K, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
         """Counts the number of set bits (population counting) in a string."""
+    def bitfield_ro(self, key: K, encoding: str, offset: V, items: list[Any] | None=None) -> list[int]:
+        """Performs arbitrary read-only bitfield integer operations on strings."""
     def bitop(self, operation: str, dest: K, *keys: K) -> int:
         """Performs bitwise operations on multiple strings, and stores the result."""
     def bitpos(self, key: K, bit: int, start: int | None=None, end: int | None=None, mode: str | None=None) -> int:
@@ -515,6 +646,8 @@ class SyncCommands(Commands[S]):
         """Increments the integer value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
     def incrbyfloat(self, name: K, amount: float=1.0) -> float:
         """Increments the floating point value of a key by a number. Uses 0 as initial value if the key doesn't exist."""
+    def increx(self, name: K, *, byfloat: float | None=None, byint: int | None=None, lbound: V | None=None, ubound: V | None=None, saturate: bool=False, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False, enx: bool=False) -> list[Any]:
+        """"""
     def keys(self, pattern: K='*') -> list[S]:
         """Returns all key names that match a pattern."""
     def lcs(self, key1: K, key2: K, len: bool=False, idx: bool=False, minmatchlen: int=0, withmatchlen: bool=False) -> Any:
@@ -525,6 +658,8 @@ class SyncCommands(Commands[S]):
         """Moves a key to another database."""
     def mset(self, mapping: Pairs) -> bool:
         """Atomically creates or modifies the string values of one or more keys."""
+    def msetex(self, mapping: Pairs, data_persist_option: Any | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, keepttl: bool=False) -> int:
+        """Atomically creates or modifies the string values of one or more keys, and optionally set their expiration."""
     def msetnx(self, mapping: Pairs) -> bool:
         """Atomically modifies the string values of one or more keys only when all keys don't exist."""
     def persist(self, name: K) -> bool:
@@ -547,7 +682,7 @@ class SyncCommands(Commands[S]):
         """Renames a key only when the target key name doesn't exist."""
     def restore(self, name: K, ttl: float, value: bytes, replace: bool=False, absttl: bool=False, idletime: int | None=None, frequency: int | None=None) -> bool:
         """Creates a key from the serialized representation of a value."""
-    def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None) -> Any:
+    def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None, ifne: V | None=None, ifdeq: str | None=None, ifdne: str | None=None) -> Any:
         """Sets the string value of a key, ignoring its type. The key is created if it doesn't exist."""
     def setbit(self, name: K, offset: int, value: int) -> int:
         """Sets or clears the bit at offset of the string value. Creates the key if it doesn't exist."""
@@ -619,6 +754,8 @@ class SyncCommands(Commands[S]):
         """Iterates over fields and values of a hash."""
     def hset(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None) -> int:
         """Creates or modifies the value of a field in a hash."""
+    def hsetex(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, data_persist_option: Any | None=None, keepttl: bool=False) -> int:
+        """Sets the value of one or more fields of a given hash key, and optionally sets their expiration time."""
     def hsetnx(self, name: K, key: K, value: V) -> int:
         """Sets the value of a field in a hash only when the field doesn't exist."""
     def hstrlen(self, name: K, key: K) -> int:
@@ -741,7 +878,7 @@ class SyncCommands(Commands[S]):
         """Returns the lowest-scoring members from a sorted set after removing them. Deletes the sorted set if the last member was popped."""
     def zrandmember(self, key: K, count: int | None=None, withscores: bool=False) -> Any:
         """Returns one or more random members from a sorted set."""
-    def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None) -> list[Any]:
+    def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None, use_rev: bool=False) -> list[Any]:
         """Returns members in a sorted set within a range of indexes."""
     def zrangebylex(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None) -> list[S]:
         """Returns members in a sorted set within a lexicographical range."""
@@ -749,7 +886,7 @@ class SyncCommands(Commands[S]):
         """Returns members in a sorted set within a range of scores."""
     def zrangestore(self, dest: K, name: K, start: Bound, end: Bound, byscore: bool=False, bylex: bool=False, desc: bool=False, offset: int | None=None, num: int | None=None) -> int:
         """Stores a range of members from sorted set in a key."""
-    def zrank(self, name: K, value: V, withscore: bool=False) -> Any:
+    def zrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
         """Returns the index of a member in a sorted set ordered by ascending scores."""
     def zrem(self, name: K, *values: V) -> int:
         """Removes one or more members from a sorted set. Deletes the sorted set if all members were removed."""
@@ -765,7 +902,7 @@ class SyncCommands(Commands[S]):
         """Returns members in a sorted set within a lexicographical range in reverse order."""
     def zrevrangebyscore(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> list[Any]:
         """Returns members in a sorted set within a range of scores in reverse order."""
-    def zrevrank(self, name: K, value: V, withscore: bool=False) -> Any:
+    def zrevrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Any:
         """Returns the index of a member in a sorted set ordered by descending scores."""
     def zscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, score_cast_func: Cast=float) -> tuple[int, list[tuple[S, float]]]:
         """Iterates over members and scores of a sorted set."""
@@ -783,6 +920,10 @@ class SyncCommands(Commands[S]):
         """Returns members from a geospatial index as geohash strings."""
     def geopos(self, name: K, *values: V) -> list[tuple[float, float] | None]:
         """Returns the longitude and latitude of members from a geospatial index."""
+    def georadius(self, name: K, longitude: float, latitude: float, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
+        """Queries a geospatial index for members within a distance from a coordinate, optionally stores the result."""
+    def georadiusbymember(self, name: K, member: V, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Any:
+        """Queries a geospatial index for members within a distance from a member, optionally stores the result."""
     def geosearch(self, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, withcoord: bool=False, withdist: bool=False, withhash: bool=False) -> list[Any]:
         """Queries a geospatial index for members inside an area of a box, circle, or a polygon."""
     def geosearchstore(self, dest: K, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, storedist: bool=False) -> int:
@@ -795,7 +936,9 @@ class SyncCommands(Commands[S]):
         """Merges one or more HyperLogLog values into a single key."""
     def xack(self, name: K, groupname: K, *ids: Id) -> int:
         """Returns the number of messages that were successfully acknowledged by the consumer group member of a stream."""
-    def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None) -> S | None:
+    def xackdel(self, name: K, groupname: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
+        """Acknowledges messages of a consumer group and deletes them from the stream."""
+    def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> S | None:
         """Appends a new message to a stream. Creates the key if it doesn't exist."""
     def xautoclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, start_id: Id='0-0', count: int | None=None, justid: bool=False) -> list[Any]:
         """Changes, or acquires, ownership of messages in a consumer group, as if the messages were delivered to a consumer group member."""
@@ -803,6 +946,8 @@ class SyncCommands(Commands[S]):
         """Changes, or acquires, ownership of a message in a consumer group, as if the message was delivered to a consumer group member."""
     def xdel(self, name: K, *ids: Id) -> int:
         """Returns the number of messages after removing them from a stream."""
+    def xdelex(self, name: K, *ids: Id, ref_policy: str='KEEPREF') -> list[int]:
+        """Deletes messages from a stream with control over what consumer groups keep of them."""
     def xgroup_create(self, name: K, groupname: K, id: Id='$', mkstream: bool=False, entries_read: int | None=None) -> bool:
         """Creates a consumer group."""
     def xgroup_createconsumer(self, name: K, groupname: K, consumername: K) -> int:
@@ -827,13 +972,13 @@ class SyncCommands(Commands[S]):
         """Returns the information and entries from a stream consumer group's pending entries list."""
     def xrange(self, name: K, min: Id='-', max: Id='+', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
         """Returns the messages from a stream within a range of IDs."""
-    def xread(self, streams: Streams, count: int | None=None, block: int | None=None) -> Any:
+    def xread(self, streams: Streams, count: int | None=None, block: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
         """Returns messages from multiple streams with IDs greater than the ones requested. Blocks until a message is available otherwise."""
-    def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False) -> Any:
+    def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False, claim_min_idle_time: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Any:
         """Returns new or historical messages from a stream for a consumer in a group. Blocks until a message is available otherwise."""
     def xrevrange(self, name: K, max: Id='+', min: Id='-', count: int | None=None) -> list[tuple[S, dict[S, S]]]:
         """Returns the messages from a stream within a range of IDs in reverse order."""
-    def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None) -> int:
+    def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> int:
         """Deletes messages from the beginning of a stream."""
     def eval(self, script: str, numkeys: int, *keys_and_args: V) -> Any:
         """Executes a server-side Lua script."""
@@ -849,26 +994,106 @@ class SyncCommands(Commands[S]):
         """Invokes a read-only function."""
     def function_delete(self, library: str) -> bool:
         """Deletes a library and its functions."""
+    def function_dump(self) -> bytes:
+        """Dumps all libraries into a serialized binary payload."""
     def function_flush(self, mode: str='SYNC') -> bool:
         """Deletes all libraries and functions."""
+    def function_kill(self) -> Any:
+        """Terminates a function during execution."""
     def function_list(self, library: str='*', withcode: bool=False) -> list[Any]:
         """Returns information about all libraries."""
     def function_load(self, code: str, replace: bool=False) -> S:
         """Creates a library."""
+    def function_restore(self, payload: bytes, policy: str='APPEND') -> bool:
+        """Restores all libraries from a payload."""
+    def function_stats(self) -> list[Any]:
+        """Returns information about a function during execution."""
     def script_exists(self, *args: str) -> list[bool]:
         """Determines whether server-side Lua scripts exist in the script cache."""
     def script_flush(self, sync_type: str | None=None) -> bool:
         """Removes all server-side Lua scripts from the script cache."""
+    def script_kill(self) -> bool:
+        """Terminates a server-side Lua script during execution."""
     def script_load(self, script: str) -> str:
         """Loads a server-side Lua script to the script cache."""
+    def acl_cat(self, category: str | None=None) -> list[str]:
+        """Lists the ACL categories, or the commands inside a category."""
+    def acl_deluser(self, *username: str) -> int:
+        """Deletes ACL users, and terminates their connections."""
+    def acl_dryrun(self, username: str, *args: V) -> S:
+        """Simulates the execution of a command by a user, without executing the command."""
+    def acl_genpass(self, bits: int | None=None) -> str:
+        """Generates a pseudorandom, secure password that can be used to identify ACL users."""
+    def acl_getuser(self, username: str) -> dict[str, Any] | None:
+        """Lists the ACL rules of a user."""
+    def acl_help(self) -> list[str]:
+        """Returns helpful text about the different subcommands."""
+    def acl_list(self) -> list[str]:
+        """Dumps the effective rules in ACL file format."""
+    def acl_load(self) -> bool:
+        """Reloads the rules from the configured ACL file."""
+    def acl_log(self, count: int | None=None) -> list[dict[str, Any]]:
+        """Lists recent security events generated due to ACL rules."""
+    def acl_log_reset(self) -> bool:
+        """Lists recent security events generated due to ACL rules."""
+    def acl_save(self) -> bool:
+        """Saves the effective ACL rules in the configured ACL file."""
+    def acl_setuser(self, username: str, enabled: bool=False, nopass: bool=False, passwords: Keys | None=None, hashed_passwords: Keys | None=None, categories: Keys | None=None, commands: Keys | None=None, keys: Keys | None=None, channels: Keys | None=None, selectors: list[Any] | None=None, reset: bool=False, reset_keys: bool=False, reset_channels: bool=False, reset_passwords: bool=False) -> bool:
+        """Creates and modifies an ACL user and its rules."""
+    def acl_users(self) -> list[str]:
+        """Lists all ACL users."""
+    def acl_whoami(self) -> str:
+        """Returns the authenticated username of the current connection."""
+    def bgrewriteaof(self) -> bool:
+        """Asynchronously rewrites the append-only file to disk."""
+    def bgsave(self, schedule: bool=True) -> bool:
+        """Asynchronously saves the database(s) to disk."""
     def client_getname(self) -> str | None:
         """Returns the name of the connection."""
     def client_id(self) -> int:
         """Returns the unique client ID of the connection."""
-    def client_list(self) -> list[dict[str, str]]:
+    def client_info(self) -> dict[str, Any]:
+        """Returns information about the connection."""
+    def client_kill(self, address: str) -> bool:
+        """Terminates open connections."""
+    def client_kill_filter(self, _id: V | None=None, _type: str | None=None, addr: str | None=None, skipme: bool | None=None, laddr: str | None=None, user: str | None=None, maxage: int | None=None) -> int:
+        """Terminates open connections."""
+    def client_list(self, _type: str | None=None, client_id: list[Any] | None=None) -> list[dict[str, str]]:
         """Lists open connections."""
-    def config_get(self, pattern: str='*', *args: str) -> dict[str, Any]:
+    def client_no_evict(self, mode: str) -> Any:
+        """Sets the client eviction mode of the connection."""
+    def client_no_touch(self, mode: str) -> Any:
+        """Controls whether commands sent by the client affect the LRU/LFU of accessed keys."""
+    def client_pause(self, timeout: int, all: bool=True) -> bool:
+        """Suspends commands processing."""
+    def client_setinfo(self, attr: str, value: str) -> bool:
+        """Sets information specific to the client or connection."""
+    def client_setname(self, name: str) -> bool:
+        """Sets the connection name."""
+    def client_trackinginfo(self) -> list[Any]:
+        """Returns information about server-assisted client-side caching for the connection."""
+    def client_getredir(self) -> int:
+        """Returns the client ID to which the connection's tracking notifications are redirected."""
+    def client_unblock(self, client_id: int, error: bool=False) -> bool:
+        """Unblocks a client blocked by a blocking command from a different connection."""
+    def client_unpause(self) -> Any:
+        """Resumes processing commands from paused clients."""
+    def command(self) -> dict[str, Any]:
+        """Returns detailed information about all commands."""
+    def command_count(self) -> int:
+        """Returns a count of commands."""
+    def command_getkeys(self, *args: V) -> list[str]:
+        """Extracts the key names from an arbitrary command."""
+    def command_getkeysandflags(self, *args: V) -> list[Any]:
+        """Extracts the key names and access flags for an arbitrary command."""
+    def command_list(self, module: str | None=None, category: str | None=None, pattern: str | None=None) -> list[S]:
+        """Returns a list of command names."""
+    def config_get(self, pattern: str='*', *args: str) -> dict[str, str]:
         """Returns the effective values of configuration parameters."""
+    def config_resetstat(self) -> bool:
+        """Resets the server's statistics."""
+    def config_rewrite(self) -> Any:
+        """Persists the effective configuration to file."""
     def config_set(self, name: str, value: V, *args: V) -> bool:
         """Sets configuration parameters in-flight."""
     def dbsize(self) -> int:
@@ -883,8 +1108,24 @@ class SyncCommands(Commands[S]):
         """Returns information and statistics about the server."""
     def lastsave(self) -> Any:
         """Returns the Unix timestamp of the last successful save to disk."""
+    def latency_history(self, event: str) -> list[Any]:
+        """Returns timestamp-latency samples for an event."""
+    def latency_latest(self) -> list[Any]:
+        """Returns the latest latency samples for all events."""
+    def latency_reset(self, *events: str) -> int:
+        """Resets the latency data for one or more events."""
+    def lolwut(self, *version_numbers: V) -> S:
+        """Displays computer art and the server version."""
+    def memory_malloc_stats(self) -> S:
+        """Returns the allocator statistics."""
+    def memory_purge(self) -> bool:
+        """Asks the allocator to release memory."""
+    def memory_stats(self) -> dict[str, Any]:
+        """Returns details about memory usage."""
     def memory_usage(self, key: K, samples: int | None=None) -> int | None:
         """Estimates the memory usage of a key."""
+    def module_list(self) -> list[Any]:
+        """Returns all loaded modules."""
     def object(self, infotype: str, key: K) -> Any:
         """A container for object introspection commands."""
     def ping(self) -> bool:
@@ -897,9 +1138,19 @@ class SyncCommands(Commands[S]):
         """Returns a count of unique pattern subscriptions."""
     def pubsub_numsub(self, *args: K) -> list[tuple[S, int]]:
         """Returns a count of subscribers to channels."""
+    def pubsub_shardchannels(self, pattern: K='*') -> list[S]:
+        """Returns the active shard channels."""
+    def pubsub_shardnumsub(self, *args: K) -> list[tuple[S, int]]:
+        """Returns the count of subscribers of shard channels."""
+    def replicaof(self, *args: V) -> Any:
+        """Configures a server as replica of another, or promotes it to a primary."""
+    def role(self) -> list[Any]:
+        """Returns the replication role."""
+    def save(self) -> bool:
+        """Synchronously saves the database(s) to disk."""
     def scan(self, cursor: int=0, match: K | None=None, count: int | None=None, _type: str | None=None) -> tuple[int, list[S]]:
         """Iterates over the key names in the database."""
-    def slowlog_get(self, num: int | None=None) -> list[Any]:
+    def slowlog_get(self, num: int | None=None) -> list[dict[str, Any]]:
         """Returns the slow log's entries."""
     def slowlog_len(self) -> int:
         """Returns the number of entries in the slow log."""
@@ -907,16 +1158,21 @@ class SyncCommands(Commands[S]):
         """Clears all entries from the slow log."""
     def spublish(self, shard_channel: K, message: V) -> int:
         """Posts a message to a shard channel."""
+    def swapdb(self, first: int, second: int) -> bool:
+        """Swaps two databases."""
     def time(self) -> tuple[int, int]:
         """Returns the server time."""
     def wait(self, num_replicas: int, timeout: int) -> int:
         """Blocks until the asynchronous replication of all preceding write commands sent by the connection is completed."""
+    def waitaof(self, num_local: int, num_replicas: int, timeout: int) -> list[int]:
+        """Blocks until all of the preceding write commands sent by the connection are written to the append-only file of the primary and/or replicas."""
 
 class PipelineCommands(Commands[S]):
     """Methods that queue a command."""
 
     def append(self, key: K, value: V) -> Self: ...
     def bitcount(self, key: K, start: int | None=None, end: int | None=None, mode: str | None=None) -> Self: ...
+    def bitfield_ro(self, key: K, encoding: str, offset: V, items: list[Any] | None=None) -> Self: ...
     def bitop(self, operation: str, dest: K, *keys: K) -> Self: ...
     def bitpos(self, key: K, bit: int, start: int | None=None, end: int | None=None, mode: str | None=None) -> Self: ...
     def copy(self, source: K, destination: K, destination_db: int | None=None, replace: bool=False) -> Self: ...
@@ -937,11 +1193,13 @@ class PipelineCommands(Commands[S]):
     def incr(self, name: K, amount: int=1) -> Self: ...
     def incrby(self, name: K, amount: int=1) -> Self: ...
     def incrbyfloat(self, name: K, amount: float=1.0) -> Self: ...
+    def increx(self, name: K, *, byfloat: float | None=None, byint: int | None=None, lbound: V | None=None, ubound: V | None=None, saturate: bool=False, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, persist: bool=False, enx: bool=False) -> Self: ...
     def keys(self, pattern: K='*') -> Self: ...
     def lcs(self, key1: K, key2: K, len: bool=False, idx: bool=False, minmatchlen: int=0, withmatchlen: bool=False) -> Self: ...
     def mget(self, keys: Keys, *args: K) -> Self: ...
     def move(self, name: K, db: int) -> Self: ...
     def mset(self, mapping: Pairs) -> Self: ...
+    def msetex(self, mapping: Pairs, data_persist_option: Any | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, keepttl: bool=False) -> Self: ...
     def msetnx(self, mapping: Pairs) -> Self: ...
     def persist(self, name: K) -> Self: ...
     def pexpire(self, name: K, time: Seconds, nx: bool=False, xx: bool=False, gt: bool=False, lt: bool=False) -> Self: ...
@@ -953,7 +1211,7 @@ class PipelineCommands(Commands[S]):
     def rename(self, src: K, dst: K) -> Self: ...
     def renamenx(self, src: K, dst: K) -> Self: ...
     def restore(self, name: K, ttl: float, value: bytes, replace: bool=False, absttl: bool=False, idletime: int | None=None, frequency: int | None=None) -> Self: ...
-    def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None) -> Self: ...
+    def set(self, name: K, value: V, ex: Seconds | None=None, px: Seconds | None=None, nx: bool=False, xx: bool=False, keepttl: bool=False, get: bool=False, exat: When | None=None, pxat: When | None=None, ifeq: V | None=None, ifne: V | None=None, ifdeq: str | None=None, ifdne: str | None=None) -> Self: ...
     def setbit(self, name: K, offset: int, value: int) -> Self: ...
     def setex(self, name: K, time: Seconds, value: V) -> Self: ...
     def setnx(self, name: K, value: V) -> Self: ...
@@ -989,6 +1247,7 @@ class PipelineCommands(Commands[S]):
     def hrandfield(self, key: K, count: int | None=None, withvalues: bool=False) -> Self: ...
     def hscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, no_values: bool=False) -> Self: ...
     def hset(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None) -> Self: ...
+    def hsetex(self, name: K, key: K | None=None, value: V | None=None, mapping: Pairs | None=None, items: list[V] | None=None, ex: Seconds | None=None, px: Seconds | None=None, exat: When | None=None, pxat: When | None=None, data_persist_option: Any | None=None, keepttl: bool=False) -> Self: ...
     def hsetnx(self, name: K, key: K, value: V) -> Self: ...
     def hstrlen(self, name: K, key: K) -> Self: ...
     def httl(self, key: K, *fields: K) -> Self: ...
@@ -1050,11 +1309,11 @@ class PipelineCommands(Commands[S]):
     def zpopmax(self, name: K, count: int | None=None) -> Self: ...
     def zpopmin(self, name: K, count: int | None=None) -> Self: ...
     def zrandmember(self, key: K, count: int | None=None, withscores: bool=False) -> Self: ...
-    def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None) -> Self: ...
+    def zrange(self, name: K, start: Bound, end: Bound, desc: bool=False, withscores: bool=False, score_cast_func: Cast=float, byscore: bool=False, bylex: bool=False, offset: int | None=None, num: int | None=None, use_rev: bool=False) -> Self: ...
     def zrangebylex(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None) -> Self: ...
     def zrangebyscore(self, name: K, min: Bound, max: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> Self: ...
     def zrangestore(self, dest: K, name: K, start: Bound, end: Bound, byscore: bool=False, bylex: bool=False, desc: bool=False, offset: int | None=None, num: int | None=None) -> Self: ...
-    def zrank(self, name: K, value: V, withscore: bool=False) -> Self: ...
+    def zrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Self: ...
     def zrem(self, name: K, *values: V) -> Self: ...
     def zremrangebylex(self, name: K, min: Bound, max: Bound) -> Self: ...
     def zremrangebyrank(self, name: K, min: int, max: int) -> Self: ...
@@ -1062,7 +1321,7 @@ class PipelineCommands(Commands[S]):
     def zrevrange(self, name: K, start: int, end: int, withscores: bool=False, score_cast_func: Cast=float) -> Self: ...
     def zrevrangebylex(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None) -> Self: ...
     def zrevrangebyscore(self, name: K, max: Bound, min: Bound, start: int | None=None, num: int | None=None, withscores: bool=False, score_cast_func: Cast=float) -> Self: ...
-    def zrevrank(self, name: K, value: V, withscore: bool=False) -> Self: ...
+    def zrevrank(self, name: K, value: V, withscore: bool=False, score_cast_func: Cast=float) -> Self: ...
     def zscan(self, name: K, cursor: int=0, match: K | None=None, count: int | None=None, score_cast_func: Cast=float) -> Self: ...
     def zscore(self, name: K, value: V) -> Self: ...
     def zunion(self, keys: Keys, aggregate: str | None=None, withscores: bool=False, score_cast_func: Cast=float) -> Self: ...
@@ -1071,16 +1330,20 @@ class PipelineCommands(Commands[S]):
     def geodist(self, name: K, place1: V, place2: V, unit: str | None=None) -> Self: ...
     def geohash(self, name: K, *values: V) -> Self: ...
     def geopos(self, name: K, *values: V) -> Self: ...
+    def georadius(self, name: K, longitude: float, latitude: float, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Self: ...
+    def georadiusbymember(self, name: K, member: V, radius: float, unit: str | None=None, withdist: bool=False, withcoord: bool=False, withhash: bool=False, count: int | None=None, sort: str | None=None, store: K | None=None, store_dist: K | None=None, any: bool=False) -> Self: ...
     def geosearch(self, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, withcoord: bool=False, withdist: bool=False, withhash: bool=False) -> Self: ...
     def geosearchstore(self, dest: K, name: K, member: V | None=None, longitude: float | None=None, latitude: float | None=None, unit: str='m', radius: float | None=None, width: float | None=None, height: float | None=None, sort: str | None=None, count: int | None=None, any: bool=False, storedist: bool=False) -> Self: ...
     def pfadd(self, name: K, *values: V) -> Self: ...
     def pfcount(self, *sources: K) -> Self: ...
     def pfmerge(self, dest: K, *sources: K) -> Self: ...
     def xack(self, name: K, groupname: K, *ids: Id) -> Self: ...
-    def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None) -> Self: ...
+    def xackdel(self, name: K, groupname: K, *ids: Id, ref_policy: str='KEEPREF') -> Self: ...
+    def xadd(self, name: K, fields: Pairs, id: Id='*', maxlen: int | None=None, approximate: bool=True, nomkstream: bool=False, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> Self: ...
     def xautoclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, start_id: Id='0-0', count: int | None=None, justid: bool=False) -> Self: ...
     def xclaim(self, name: K, groupname: K, consumername: K, min_idle_time: int, message_ids: Keys, idle: int | None=None, time: int | None=None, retrycount: int | None=None, force: bool=False, justid: bool=False) -> Self: ...
     def xdel(self, name: K, *ids: Id) -> Self: ...
+    def xdelex(self, name: K, *ids: Id, ref_policy: str='KEEPREF') -> Self: ...
     def xgroup_create(self, name: K, groupname: K, id: Id='$', mkstream: bool=False, entries_read: int | None=None) -> Self: ...
     def xgroup_createconsumer(self, name: K, groupname: K, consumername: K) -> Self: ...
     def xgroup_delconsumer(self, name: K, groupname: K, consumername: K) -> Self: ...
@@ -1093,10 +1356,10 @@ class PipelineCommands(Commands[S]):
     def xpending(self, name: K, groupname: K) -> Self: ...
     def xpending_range(self, name: K, groupname: K, min: Id, max: Id, count: int, consumername: K | None=None, idle: int | None=None) -> Self: ...
     def xrange(self, name: K, min: Id='-', max: Id='+', count: int | None=None) -> Self: ...
-    def xread(self, streams: Streams, count: int | None=None, block: int | None=None) -> Self: ...
-    def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False) -> Self: ...
+    def xread(self, streams: Streams, count: int | None=None, block: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Self: ...
+    def xreadgroup(self, groupname: K, consumername: K, streams: Streams, count: int | None=None, block: int | None=None, noack: bool=False, claim_min_idle_time: int | None=None, max_count: int | None=None, max_size: int | None=None) -> Self: ...
     def xrevrange(self, name: K, max: Id='+', min: Id='-', count: int | None=None) -> Self: ...
-    def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None) -> Self: ...
+    def xtrim(self, name: K, maxlen: int | None=None, approximate: bool=True, minid: Id | None=None, limit: int | None=None, ref_policy: str | None=None) -> Self: ...
     def eval(self, script: str, numkeys: int, *keys_and_args: V) -> Self: ...
     def eval_ro(self, script: str, numkeys: int, *keys_and_args: V) -> Self: ...
     def evalsha(self, sha: str, numkeys: int, *keys_and_args: V) -> Self: ...
@@ -1104,16 +1367,56 @@ class PipelineCommands(Commands[S]):
     def fcall(self, function: str, numkeys: int, *keys_and_args: V) -> Self: ...
     def fcall_ro(self, function: str, numkeys: int, *keys_and_args: V) -> Self: ...
     def function_delete(self, library: str) -> Self: ...
+    def function_dump(self) -> Self: ...
     def function_flush(self, mode: str='SYNC') -> Self: ...
+    def function_kill(self) -> Self: ...
     def function_list(self, library: str='*', withcode: bool=False) -> Self: ...
     def function_load(self, code: str, replace: bool=False) -> Self: ...
+    def function_restore(self, payload: bytes, policy: str='APPEND') -> Self: ...
+    def function_stats(self) -> Self: ...
     def script_exists(self, *args: str) -> Self: ...
     def script_flush(self, sync_type: str | None=None) -> Self: ...
+    def script_kill(self) -> Self: ...
     def script_load(self, script: str) -> Self: ...
+    def acl_cat(self, category: str | None=None) -> Self: ...
+    def acl_deluser(self, *username: str) -> Self: ...
+    def acl_dryrun(self, username: str, *args: V) -> Self: ...
+    def acl_genpass(self, bits: int | None=None) -> Self: ...
+    def acl_getuser(self, username: str) -> Self: ...
+    def acl_help(self) -> Self: ...
+    def acl_list(self) -> Self: ...
+    def acl_load(self) -> Self: ...
+    def acl_log(self, count: int | None=None) -> Self: ...
+    def acl_log_reset(self) -> Self: ...
+    def acl_save(self) -> Self: ...
+    def acl_setuser(self, username: str, enabled: bool=False, nopass: bool=False, passwords: Keys | None=None, hashed_passwords: Keys | None=None, categories: Keys | None=None, commands: Keys | None=None, keys: Keys | None=None, channels: Keys | None=None, selectors: list[Any] | None=None, reset: bool=False, reset_keys: bool=False, reset_channels: bool=False, reset_passwords: bool=False) -> Self: ...
+    def acl_users(self) -> Self: ...
+    def acl_whoami(self) -> Self: ...
+    def bgrewriteaof(self) -> Self: ...
+    def bgsave(self, schedule: bool=True) -> Self: ...
     def client_getname(self) -> Self: ...
     def client_id(self) -> Self: ...
-    def client_list(self) -> Self: ...
+    def client_info(self) -> Self: ...
+    def client_kill(self, address: str) -> Self: ...
+    def client_kill_filter(self, _id: V | None=None, _type: str | None=None, addr: str | None=None, skipme: bool | None=None, laddr: str | None=None, user: str | None=None, maxage: int | None=None) -> Self: ...
+    def client_list(self, _type: str | None=None, client_id: list[Any] | None=None) -> Self: ...
+    def client_no_evict(self, mode: str) -> Self: ...
+    def client_no_touch(self, mode: str) -> Self: ...
+    def client_pause(self, timeout: int, all: bool=True) -> Self: ...
+    def client_setinfo(self, attr: str, value: str) -> Self: ...
+    def client_setname(self, name: str) -> Self: ...
+    def client_trackinginfo(self) -> Self: ...
+    def client_getredir(self) -> Self: ...
+    def client_unblock(self, client_id: int, error: bool=False) -> Self: ...
+    def client_unpause(self) -> Self: ...
+    def command(self) -> Self: ...
+    def command_count(self) -> Self: ...
+    def command_getkeys(self, *args: V) -> Self: ...
+    def command_getkeysandflags(self, *args: V) -> Self: ...
+    def command_list(self, module: str | None=None, category: str | None=None, pattern: str | None=None) -> Self: ...
     def config_get(self, pattern: str='*', *args: str) -> Self: ...
+    def config_resetstat(self) -> Self: ...
+    def config_rewrite(self) -> Self: ...
     def config_set(self, name: str, value: V, *args: V) -> Self: ...
     def dbsize(self) -> Self: ...
     def echo(self, value: V) -> Self: ...
@@ -1121,17 +1424,32 @@ class PipelineCommands(Commands[S]):
     def flushdb(self, asynchronous: bool=False) -> Self: ...
     def info(self, section: str | None=None, *args: str) -> Self: ...
     def lastsave(self) -> Self: ...
+    def latency_history(self, event: str) -> Self: ...
+    def latency_latest(self) -> Self: ...
+    def latency_reset(self, *events: str) -> Self: ...
+    def lolwut(self, *version_numbers: V) -> Self: ...
+    def memory_malloc_stats(self) -> Self: ...
+    def memory_purge(self) -> Self: ...
+    def memory_stats(self) -> Self: ...
     def memory_usage(self, key: K, samples: int | None=None) -> Self: ...
+    def module_list(self) -> Self: ...
     def object(self, infotype: str, key: K) -> Self: ...
     def ping(self) -> Self: ...
     def publish(self, channel: K, message: V) -> Self: ...
     def pubsub_channels(self, pattern: K='*') -> Self: ...
     def pubsub_numpat(self) -> Self: ...
     def pubsub_numsub(self, *args: K) -> Self: ...
+    def pubsub_shardchannels(self, pattern: K='*') -> Self: ...
+    def pubsub_shardnumsub(self, *args: K) -> Self: ...
+    def replicaof(self, *args: V) -> Self: ...
+    def role(self) -> Self: ...
+    def save(self) -> Self: ...
     def scan(self, cursor: int=0, match: K | None=None, count: int | None=None, _type: str | None=None) -> Self: ...
     def slowlog_get(self, num: int | None=None) -> Self: ...
     def slowlog_len(self) -> Self: ...
     def slowlog_reset(self) -> Self: ...
     def spublish(self, shard_channel: K, message: V) -> Self: ...
+    def swapdb(self, first: int, second: int) -> Self: ...
     def time(self) -> Self: ...
     def wait(self, num_replicas: int, timeout: int) -> Self: ...
+    def waitaof(self, num_local: int, num_replicas: int, timeout: int) -> Self: ...

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from datetime import datetime, timedelta
+from math import inf
 from typing import Any
 
 from trio_dynomite.client.errors import DataError
+from trio_dynomite.client.wire import as_key
 
 
 def seconds(time: Any) -> Any:
@@ -33,11 +35,6 @@ def unix_ms(when: Any) -> Any:
     return int(when.timestamp() * 1000) if isinstance(when, datetime) else when
 
 
-def positive(number: int | None) -> int | None:
-    """The number, or None for 0."""
-    return number or None
-
-
 def forever(timeout: float | None) -> float:
     """The timeout, or 0 for None: the servers take 0 for "forever"."""
     return timeout or 0
@@ -45,7 +42,7 @@ def forever(timeout: float | None) -> float:
 
 def flat(keys: Any, more: Iterable[Any] = ()) -> list[Any]:
     """One key or several as a list, followed by `more`."""
-    several = [keys] if isinstance(keys, str | bytes | int | float | memoryview) else list(keys)
+    several = [keys] if isinstance(keys, str | bytes | bytearray | int | float | memoryview) else list(keys)
     return [*several, *more]
 
 
@@ -68,6 +65,8 @@ def fields_of(
 ) -> list[Any]:
     """The fields and values of HSET, from any of its forms."""
     found = list(items or ())
+    if len(found) % 2:
+        raise DataError("items must be fields and values, alternating")
     if key is not None:
         found += [key, value]
     if mapping:
@@ -108,7 +107,8 @@ def trim(maxlen: int | None, minid: Any, approximate: bool, most: int | None) ->
     if maxlen is not None and minid is not None:
         raise DataError("maxlen and minid exclude each other")
     if maxlen is None and minid is None:
-        return []
+        return [] if most is None else ["LIMIT", most]
+    natural(maxlen)
     found: list[Any] = ["MAXLEN" if minid is None else "MINID"]
     if approximate:
         found.append("~")
@@ -130,8 +130,188 @@ def area(
         raise DataError("GEOSEARCH needs either a member, or a longitude and a latitude")
     if (radius is None) == (width is None or height is None):
         raise DataError("GEOSEARCH needs either a radius, or a width and a height")
+    if member is not None and (longitude, latitude) != (None, None):
+        raise DataError("GEOSEARCH needs either a member, or a longitude and a latitude")
+    if radius is not None and (width, height) != (None, None):
+        raise DataError("GEOSEARCH needs either a radius, or a width and a height")
+    if distance_unit(unit) is None:
+        raise DataError("GEOSEARCH needs a unit")
     centre = ["FROMLONLAT", longitude, latitude] if member is None else ["FROMMEMBER", member]
     return [*centre, *(["BYBOX", width, height, unit] if radius is None else ["BYRADIUS", radius, unit])]
+
+
+def either(condition: Any, then: str, otherwise: str) -> str:
+    """One of two words."""
+    return then if condition else otherwise
+
+
+def value_of(option: Any) -> Any:
+    """A word, which may be given as a member of an enumeration."""
+    return getattr(option, "value", option)
+
+
+def counted_fields(words: list[Any]) -> list[Any]:
+    """The option FIELDS, for fields and values."""
+    return ["FIELDS", len(words) // 2, *words]
+
+
+def gets(items: Iterable[Any] | None) -> list[Any]:
+    """GET before each pair of an encoding and an offset."""
+    return [word for item in items or () for word in ("GET", *item)]
+
+
+def filters(**given: Any) -> list[Any]:
+    """The option FILTERBY, if given."""
+    words = [word for name, value in given.items() if value is not None for word in (name, value)]
+    return ["FILTERBY", *words] if words else []
+
+
+def read_limits(count: int | None, max_count: int | None, max_size: int | None) -> list[Any]:
+    """The options that limit a read of all streams together."""
+    limits = {"MAXCOUNT": (max_count, count or 1), "MAXSIZE": (max_size, 1)}
+    for name, (number, least) in limits.items():
+        if number is not None and not (isinstance(number, int) and number >= least):
+            raise DataError(f"{name} must be an integer of at least {least}, not {number!r}")
+    return [word for name, (number, _) in limits.items() if number is not None for word in (name, number)]
+
+
+def ids_of(clients: Any) -> list[Any]:
+    """The option ID, if given."""
+    return ["ID", *flat(clients)] if clients else []
+
+
+def _signed(texts: Any, plus: bytes, minus: bytes) -> list[bytes]:
+    """Rules of an ACL from texts that begin with + or -."""
+    words = [as_key(text) for text in flat(texts or ())]
+    if not all(word.startswith((b"+", b"-")) for word in words):
+        raise DataError("passwords, categories and commands must begin with + to add, or with - to remove")
+    return [(plus if word.startswith(b"+") else minus) + word[1:] for word in words]
+
+
+def _key_rule(pattern: Any) -> bytes:
+    word = as_key(pattern)
+    return word if word.startswith((b"%", b"~")) else b"~" + word
+
+
+def password_rules(passwords: Any, hashes: Any, nopass: bool) -> list[bytes]:
+    """The rules of ACL SETUSER for passwords."""
+    one_of(nopass=nopass, passwords=bool(passwords or hashes))
+    return [b"nopass"] if nopass else _signed(passwords, b">", b"<") + _signed(hashes, b"#", b"!")
+
+
+def rules(categories: Any, commands: Any, keys: Any, channels: Any, selectors: Any) -> list[bytes]:
+    """The rules of ACL SETUSER for permissions."""
+    return [
+        *[rule.replace(b"@@", b"@") for rule in _signed(categories, b"+@", b"-@")],
+        *_signed(commands, b"+", b"-"),
+        *map(_key_rule, flat(keys or ())),
+        *[b"&" + as_key(channel) for channel in flat(channels or ())],
+        *[b"(%s %s)" % (_signed(command, b"+", b"-")[0], _key_rule(key)) for command, key in selectors or ()],
+    ]
+
+
+# Checks of one argument. They return it, and raise DataError as redis-py does.
+
+
+def among(word: Any, *words: str) -> Any:
+    """One of these words, or None."""
+    if word is not None and as_key(word).decode(errors="replace").upper() not in words:
+        raise DataError(f"{word!r} is none of {', '.join(words)}")
+    return word
+
+
+def distance_unit(unit: str | None, default: str | None = None) -> Any:
+    """A unit of distances, or the default."""
+    return among(unit, "M", "KM", "MI", "FT") or default
+
+
+def policy(word: str | None) -> Any:
+    """What happens to the references of a stream's deleted entries, or None."""
+    return among(word, "KEEPREF", "DELREF", "ACKED")
+
+
+def client_type(word: str | None) -> Any:
+    """A type of clients, or None."""
+    return among(word, "NORMAL", "MASTER", "SLAVE", "REPLICA", "PUBSUB")
+
+
+def natural(number: Any, most: float = inf) -> Any:
+    """A number from 0 to `most`, or None."""
+    if number is not None and not (as_key(number).replace(b".", b"", 1).isdigit() and float(number) <= most):
+        raise DataError(f"needs a number from 0{'' if most == inf else f' to {most}'}, not {number!r}")
+    return number
+
+
+def whole(time: Any) -> Any:
+    """A time without a fraction."""
+    if time.__class__ is not int and not as_key(time).isdigit():
+        raise DataError(f"needs an integer or a timedelta, not {time!r}")
+    return time
+
+
+def one_bit(bit: int) -> int:
+    """0 or 1."""
+    return int(natural(int(bit) if isinstance(bit, bool) else bit, 1))
+
+
+def yes_or_no(value: Any) -> str:
+    """A bool as a word."""
+    if not isinstance(value, bool):
+        raise DataError(f"needs True or False, not {value!r}")
+    return "YES" if value else "NO"
+
+
+# Checks that add no word to a request.
+
+_VALUES = ("ex", "px", "exat", "pxat", "ifeq", "ifne", "ifdeq", "ifdne", "byint", "byfloat")
+"""Arguments that are given although they are 0 or empty."""
+
+
+def _is_given(value: Any) -> bool:
+    return value is not None and value is not False
+
+
+def one_of(**arguments: Any) -> tuple[()]:
+    """At most one of these is given."""
+    given = [name for name, value in arguments.items() if value or (name in _VALUES and value is not None)]
+    if len(given) > 1:
+        raise DataError(f"{' and '.join(given)} exclude each other")
+    return ()
+
+
+def needs(**arguments: Any) -> tuple[()]:
+    """The first argument is only given with the second."""
+    (name, value), (other, other_value) = arguments.items()
+    if _is_given(value) and not _is_given(other_value):
+        raise DataError(f"{name} needs {other}")
+    return ()
+
+
+def together(**arguments: Any) -> tuple[()]:
+    """Both arguments are given, or none."""
+    return needs(**arguments) + needs(**dict(reversed(arguments.items())))
+
+
+def some(**arguments: Any) -> tuple[()]:
+    """The argument is not empty."""
+    for name, value in arguments.items():
+        if not value:
+            raise DataError(f"needs {name.replace('_or_', ' or ')}")
+    return ()
+
+
+def triples(values: Sequence[Any]) -> tuple[()]:
+    """The values are longitudes, latitudes and names."""
+    if len(values) % 3:
+        raise DataError("GEOADD needs a longitude, a latitude and a name for each place")
+    return ()
+
+
+def groupable(patterns: Any, groups: bool) -> tuple[()]:
+    """SORT has several patterns if it is to group them."""
+    if groups and len(flat(patterns or ())) < 2:
+        raise DataError("groups needs at least two patterns in get")
+    return ()
 
 
 count = len

@@ -4,19 +4,19 @@ from __future__ import annotations
 
 import asyncio
 import socket
-from collections.abc import Awaitable, Callable, Coroutine
-from contextlib import nullcontext
+from collections.abc import Awaitable, Callable, Coroutine, Iterable
 from time import monotonic
-from typing import Any
+from typing import Any, Self
 
 from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
-from trio_dynomite.client.core import Core, T
+from trio_dynomite.client.core import T
+from trio_dynomite.client.driver import IO
 from trio_dynomite.client.link import Link
 from trio_dynomite.client.maintenance import TICK_S
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
-from trio_dynomite.client.transport import Opening, Transport, reason
+from trio_dynomite.client.transport import BUFFER, Opening, Transport, reason
 
 
 class Waiting(Call):
@@ -26,41 +26,34 @@ class Waiting(Call):
 
     future: asyncio.Future[Any]
 
-    @property
-    def is_wanted(self) -> bool:
-        """Whether the caller still waits. Cancelling a future does not notify the call."""
-        return not self.future.done()
-
     def done(self, reply: Any) -> None:
         """Wake the caller."""
-        self.is_over = True
-        if not self.future.done():
+        if not self.is_over and not self.future.done():
             self.future.set_result(reply)
+        self.is_over = True
 
     def fail(self, error: Exception) -> None:
         """Wake the caller with an error."""
-        self.is_over = True
-        if not self.future.done():
+        if not self.is_over and not self.future.done():
             self.future.set_exception(error)
+        self.is_over = True
 
 
-class AsyncioIO:
-    """Implements `core.Driver` on a running loop."""
+class AsyncioIO(IO):
+    """The driver for a running loop."""
 
     def __init__(self, options: Options) -> None:
-        self.core = Core(options, self)
-        self.submit = self.core.submit
-        self.guard = nullcontext()
+        super().__init__(options)
         self._loop: asyncio.AbstractEventLoop | None = None
         self._dirty: list[Link] = []
-        self._buffer = bytearray(1 << 16)
+        self._buffer = bytearray(BUFFER)
         self._ticking: asyncio.TimerHandle | None = None
         self._tasks: set[asyncio.Task[Any]] = set()
 
-    def _renew(self) -> None:
-        """Start again with an empty core."""
-        self.core = Core(self.core.options, self)
-        self.submit = self.core.submit
+    def forked(self) -> None:
+        """Start again without touching the loop, whose selector the parent shares."""
+        super().forked()
+        self._loop = self._ticking = None
 
     # Called by the core
 
@@ -70,10 +63,11 @@ class AsyncioIO:
 
     def close(self, link: Link) -> None:
         """Close a connection's socket."""
-        transport, link.transport = link.transport, None
+        transport = link.transport
         if transport is not None:
             self._running().remove_reader(transport.fd)
             self._running().remove_writer(transport.fd)
+            link.transport = None
             transport.sock.close()
 
     def flush_soon(self, link: Link) -> None:
@@ -84,7 +78,7 @@ class AsyncioIO:
             self._flush(link)
             return
         if not self._dirty:
-            self._running().call_soon(self._flush_all)
+            self._running().call_soon(self.change, self._flush_all)
         self._dirty.append(link)
 
     def wake(self) -> None:
@@ -99,7 +93,7 @@ class AsyncioIO:
         self._start(self._work(work, then))
 
     async def _work(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
-        then(await self._running().run_in_executor(None, work))
+        self.change(then, await self._running().run_in_executor(None, work))
 
     def _start(self, coroutine: Coroutine[Any, Any, None]) -> None:
         task = self._running().create_task(coroutine)
@@ -108,26 +102,42 @@ class AsyncioIO:
 
     # Called by the client
 
-    def begin(self) -> None:
-        """Start on the running loop; a second call does nothing. On another loop, start again with an empty
-        core."""
+    def begin(self) -> Self:
+        """Start on the running loop; a second call does nothing. After another loop, start again with an
+        empty core. Raises RuntimeError while that loop runs."""
         loop = asyncio.get_running_loop()
         if self._loop is not loop:
             if self._loop is not None:
+                if self._loop.is_running():
+                    raise RuntimeError("this client is in use on another event loop; make one for each loop")
+                self._stop()
                 self._renew()
             self._loop = loop
             self._dirty.clear()
             self._tasks.clear()
             self._tick()
+        return self
 
-    def new_call(self, pool: Pool, command: Command, place: int, request: bytes, timeout: float) -> Waiting:
+    def _stop(self) -> None:
+        """Stop the timer, and close every connection."""
+        if self._ticking is not None:
+            self._ticking.cancel()
+            self._ticking = None  # otherwise a connection that ends now would restart the timer
+        if self._running().is_closed():
+            for call in self.core.calls:
+                call.is_over = True  # its future can wake no task
+        self.change(self.core.connections.end)
+
+    def new_call(
+        self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
+    ) -> Waiting:
         """A call for the running task."""
-        now = monotonic()
-        call = Waiting(pool, command, place, request, now, now + timeout)
+        call = Waiting.__new__(Waiting)
         call.future = self._running().create_future()
+        Call.__init__(call, pool, command, place, request, started, deadline)
         return call
 
-    def reply(self, call: Waiting) -> Awaitable[Any]:
+    def reply(self, call: Waiting, parts: Iterable[Call] = ()) -> Awaitable[Any]:
         """Wait for the reply."""
         return call.future
 
@@ -139,10 +149,7 @@ class AsyncioIO:
         """Close every connection, and end every task."""
         if self._loop is not asyncio.get_running_loop():
             return
-        if self._ticking is not None:
-            self._ticking.cancel()
-            self._ticking = None  # otherwise a connection that ends now would restart the timer
-        self.core.connections.end()
+        self._stop()
         while self._tasks:
             tasks = list(self._tasks)
             for task in tasks:
@@ -166,22 +173,20 @@ class AsyncioIO:
             opening.give_up()
             raise
         except OSError as error:
-            self.core.lost(link, reason(error), monotonic())
+            self.change(self._not_connected, link, reason(error), monotonic())
             return
         sock.setblocking(False)
-        transport = link.transport = Transport(link, sock, self._buffer)
-        loop.add_reader(transport.fd, self._readable, transport)
-        self.core.opened(link, monotonic())
+        self.change(self._listen, Transport(link, sock, self._buffer))
 
-    def _readable(self, transport: Transport) -> None:
-        try:
-            transport.read(monotonic())
-        except Exception as error:
-            self._ended(transport.link, error)
+    def _listen(self, transport: Transport) -> None:
+        self._connected(transport, monotonic())
+        if transport.link.transport is transport:
+            self._running().add_reader(transport.fd, self.core.change, self._read, transport)
 
-    def _ended(self, link: Link, error: Exception) -> None:
-        self.close(link)
-        self.core.lost(link, reason(error), monotonic())
+    def _read(self, transport: Transport) -> None:
+        now = monotonic()
+        if (why := transport.read(now)) is not None:
+            self._ended(transport, why, now)
 
     def _flush_all(self) -> None:
         dirty, self._dirty = self._dirty, []
@@ -193,24 +198,23 @@ class AsyncioIO:
         transport: Transport | None = link.transport
         if transport is None or transport.waits:
             return
-        try:
-            if transport.write(link.take()):
-                return
-        except OSError as error:
-            self._ended(link, error)
-            return
-        transport.waits = True
-        self._running().add_writer(transport.fd, self._writable, transport)
+        if (why := transport.write(b"" if transport.rest else link.take())) is not None:
+            self._write_failed(transport, why, monotonic())
+        elif transport.rest or link.out:
+            transport.waits = True
+            self._running().add_writer(transport.fd, self.core.change, self._writable, transport)
 
     def _writable(self, transport: Transport) -> None:
-        transport.waits = False
-        self._running().remove_writer(transport.fd)
-        self._flush(transport.link)
+        if transport.link.transport is transport:
+            transport.waits = False
+            self._running().remove_writer(transport.fd)
+            self._flush(transport.link)
 
     def _tick(self) -> None:
         wait_s = TICK_S
         self._ticking = None  # `wake` must not start a second timer
         try:
-            wait_s = self.core.tick(monotonic())
+            wait_s = self.change(self.core.tick, monotonic())
+            self.change(self._flush_all)  # an interruption may have dropped the loop's call of it
         finally:
             self._ticking = self._running().call_later(wait_s, self._tick)

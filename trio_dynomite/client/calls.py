@@ -2,26 +2,67 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+import enum
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
-from trio_dynomite.client.commands import Command
+import hiredis
+
+from trio_dynomite.client.commands import WATCH, Command
 from trio_dynomite.client.errors import ConnectionError, OutcomeUnknown
+from trio_dynomite.client.refusals import is_refusal
 
 if TYPE_CHECKING:
     from trio_dynomite.client.link import Link
-    from trio_dynomite.client.pool import Pool
+    from trio_dynomite.client.pool import Node, Pool
+
+INTERNAL = Command("question", key=0, is_read=True)
+"""The client's own requests."""
+TRANSACTION = Command("transaction", key=0)
+PIPELINE = Command("pipeline", key=0)
+READS = Command("pipeline|read", key=0, is_read=True)
+"""A pipeline that changes nothing."""
+WHOLE = Command("request", key=0)
+"""A call that is not sent itself, and gets the outcome of others."""
+ALARM = Command("alarm", key=0)
+"""A call that is not sent, and gets False at its deadline."""
+
+Request = tuple[Command, int, bytes]
+"""A command, its place in the routing table, and its bytes."""
+
+
+class Way(enum.Enum):
+    """Which connections a call may use."""
+
+    SHARED = "one that all callers share"
+    ALONE = "a reserved one, to any node"
+    PINNED = "only the one that it was given, because it depends on that connection's state"
 
 
 class Call:
     """One command, from its caller to its reply. Each driver has a subclass that wakes the caller.
 
-    A cancelled call is over but keeps its place in the connection: its reply is read and dropped."""
+    The core knows every call from its creation, and ends it at its deadline, wherever it is. A call that is
+    over keeps its place in the connection: its reply is read and dropped."""
 
-    __slots__ = ("command", "deadline", "is_over", "link", "place", "pool", "request", "started", "tried")
+    __slots__ = (
+        "command",
+        "deadline",
+        "is_over",
+        "link",
+        "place",
+        "pool",
+        "refusal",
+        "request",
+        "started",
+        "tried",
+    )
 
     count = 1
     """The number of replies that the call gets."""
+    way = Way.SHARED
+    blocks_s = 0.0
+    """How long a node may hold the call beyond its deadline."""
 
     def __init__(
         self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
@@ -33,201 +74,249 @@ class Call:
         self.started = started
         self.deadline = deadline
         self.link: Link | None = None
-        """The connection on which the call was last sent."""
-        self.tried: tuple[Link, ...] = ()
-        """The connections on which earlier attempts failed."""
+        """The connection on which the call was last sent; None while it is certain that it has not run."""
+        self.tried: tuple[Node, ...] = ()
+        """The nodes on which earlier attempts failed."""
+        self.refusal = ""
+        """The error with which a node last refused it."""
         self.is_over = False
-
-    @property
-    def is_wanted(self) -> bool:
-        """Whether a caller still waits for the reply."""
-        return not self.is_over
+        pool.core.calls[self] = None
 
     def done(self, reply: Any) -> None:
-        """Accept the reply. Ignore a second one: hedged reads may get two."""
+        """Accept a reply. Ignore it if the call is over: hedged reads may get two."""
         raise NotImplementedError
 
     def fail(self, error: Exception) -> None:
         """Fail: no reply will arrive."""
         raise NotImplementedError
 
-    def as_single(self) -> Call:
-        """The call to send again after a reply that only redirects it or postpones it."""
-        return self
+    def conclude(self, outcome: Any) -> None:
+        """Accept the outcome of an `Exchange`."""
+        if isinstance(outcome, Exception):
+            self.fail(outcome)
+        else:
+            self.done(outcome)
 
-    def unanswered(self) -> list[Call]:
-        """The calls to send to another node when this one is silent."""
-        return [self]
+    def nudge(self) -> None:
+        """Note that one of the calls for which this one waits has ended."""
 
-    def lost(self, *, is_sent: bool) -> Call | None:
-        """Handle the end of the connection. Returns the call if it may be sent again; otherwise it fails."""
-        if not self.is_wanted:
-            return None
-        if self.command.is_read or not is_sent:
-            return self
-        self.fail(unknown(self.command))
-        return None
+    def refused(self, link: Link, error: Exception) -> None:
+        """Accept an error reply, or have the call sent again."""
+        if not self._is_sent_again(link, str(error)):
+            self.done(error)
+
+    def _is_sent_again(self, link: Link, text: str) -> bool:
+        core = self.pool.core
+        return is_refusal(self.command, self.place, text, core.topology) and core.again(self, link, text)
+
+    def lost(self, *, is_sent: bool) -> Sequence[Call]:
+        """Stop waiting for a connection. Returns the calls to send elsewhere; what may have run fails."""
+        if self.is_over:
+            return ()
+        if is_sent and not self.command.is_repeatable:
+            self.fail(unknown(self.command))
+        elif self.way is Way.PINNED:
+            self.fail(ConnectionError("the connection ended"))
+        else:
+            return (self,)
+        return ()
 
 
 def unknown(command: Command, why: str = "the connection ended before the answer came") -> OutcomeUnknown:
     """The error for a write that may or may not have been executed."""
     return OutcomeUnknown(
-        f"{command.name.replace('|', ' ').upper()} was sent and may have been carried out: {why}. "
+        f"{command.title} was sent and may have been carried out: {why}. "
         "It was not sent again; read before you repeat it"
     )
 
 
-INTERNAL = Command("question", key=0)
-"""The entry in the statistics for the client's own requests."""
+def ignore(outcome: object) -> None:
+    """Do nothing with replies or an error."""
 
 
-class MultiCall(Call):
-    """Several requests in one piece on one connection; `on_replies` gets the list of their replies."""
+class Exchange(Call):
+    """Requests that run on one connection, all or none. `then` gets the list of replies, or an exception."""
 
-    __slots__ = ("count", "final", "on_replies", "replies")
+    __slots__ = ("blocks_s", "count", "replies", "sent_s", "then", "way")
 
     def __init__(
         self,
         pool: Pool,
+        command: Command,
+        place: int,
         requests: Sequence[bytes],
-        on_replies: Callable[[list[Any]], None],
-        on_failure: Callable[[Exception], None],
-        *,
-        started: float,
-        deadline: float,
-        place: int = 0,
-        command: Command = INTERNAL,
+        times: tuple[float, float],
+        then: Callable[[Any], None],
+        way: Way = Way.SHARED,
+        blocks_s: float = 0.0,
     ) -> None:
-        super().__init__(pool, command, place, b"".join(requests), started, deadline)
         self.count = len(requests)
         self.replies: list[Any] = []
-        self.on_replies = on_replies
-        self.final = on_failure
+        self.then = then
+        self.way = way
+        self.blocks_s = blocks_s
+        self.sent_s = times[0]
+        super().__init__(pool, command, place, b"".join(requests), *times)
 
     def done(self, reply: Any) -> None:
         """Collect a reply."""
         self.replies.append(reply)
-        if len(self.replies) == self.count and not self.is_over:
-            self.is_over = True
-            self.on_replies(self.replies)
+        if len(self.replies) == self.count:
+            self._end(self.replies)
+
+    def refused(self, link: Link, error: Exception) -> None:
+        """Collect an error. If the last request is refused, the first error says why."""
+        replies = [*self.replies, error] if len(self.replies) + 1 == self.count else []
+        # If MULTI was refused, the commands behind it have run one by one.
+        if replies and (self.count == 1 or replies[0].__class__ is not hiredis.ReplyError):
+            if not self._is_sent_again(link, str(first_error(replies))):
+                self.replies = replies
+                self._end(replies)
+        else:
+            self.done(error)
 
     def fail(self, error: Exception) -> None:
         """Report that the replies will not arrive."""
+        self._end(error)
+
+    def _end(self, outcome: Any) -> None:
         if not self.is_over:
             self.is_over = True
-            self.final(error)
+            if self.command is WATCH and isinstance(outcome, list) and first_error(outcome) is None:
+                self.way = Way.PINNED  # the connection now belongs to the caller
+            self.then(outcome)
 
 
-class InternalCall(MultiCall):
-    """A request of the client itself about one connection, which fails when that connection ends."""
-
-    __slots__ = ()
-
-    def lost(self, *, is_sent: bool) -> Call | None:
-        """Fail: no other connection can answer."""
-        self.fail(ConnectionError("the connection ended"))
-        return None
+def first_error(replies: Iterable[Any]) -> Exception | None:
+    """The first of these replies that is an error."""
+    return next((reply for reply in replies if isinstance(reply, Exception)), None)
 
 
-PIPELINE = Command("pipeline", key=0)
-READS = Command("pipeline|read", key=0, is_read=True)
-"""A pipeline that changes nothing."""
+class Batch:
+    """A pipeline in flight. `final` gets the replies of all its parts, in the order of the commands."""
 
+    __slots__ = ("command", "final", "parts", "replies", "requests")
 
-class SentPipeline:
-    """A pipeline in flight: the replies of all its parts, in the order of the commands."""
-
-    __slots__ = ("final", "left", "replies")
-
-    def __init__(self, final: Call, count: int) -> None:
+    def __init__(self, final: Call, requests: Sequence[Request]) -> None:
         self.final = final
-        self.replies: list[Any] = [None] * count
-        self.left = count
+        self.requests = requests
+        self.command = READS if all([command.is_read for command, _, _ in requests]) else PIPELINE
+        self.replies: list[Any] = [None] * len(requests)
+        self.parts: dict[Call, None] = {}
+        """The parts that have not ended."""
 
-    def count_off(self, count: int) -> None:
-        """Note that `count` more replies have arrived."""
-        self.left -= count
-        if not self.left and not self.final.is_over:
+    def send(self) -> None:
+        """Send each node its commands in one piece.
+
+        If any command writes, reads also go to the primaries, so that they see the writes before them."""
+        pool = self.final.pool
+        table = pool.reads if self.command.is_read else pool.writes
+        groups: dict[Any, list[int]] = {}
+        for index, (_, place, _) in enumerate(self.requests):
+            link = table[place if place < len(table) else 0]
+            groups.setdefault(place if link is pool.core.parking else link, []).append(index)
+        for part in [Part(self, indices) for indices in groups.values()]:
+            pool.core.submit(part)
+
+    def ended(self, part: Call) -> None:
+        """Note that a part has stored its replies, or has left them to new parts."""
+        self.parts.pop(part, None)
+        self.final.pool.core.calls.pop(part, None)
+        if self.parts:
+            self.final.nudge()
+        else:
             self.final.done(self.replies)
 
 
-class PipelinePart(Call):
+class Part(Call):
     """The commands of a pipeline that one connection takes, in their order."""
 
-    __slots__ = ("at", "count", "indices", "items", "pipeline")
+    __slots__ = ("at", "batch", "count", "indices", "refusals")
 
-    def __init__(
-        self,
-        pool: Pool,
-        pipeline: SentPipeline,
-        items: Sequence[tuple[Command, int, bytes]],
-        indices: Sequence[int],
-        started: float,
-        deadline: float,
-    ) -> None:
-        request = b"".join([request for _, _, request in items])
-        command = READS if pipeline.final.command is READS else PIPELINE
-        super().__init__(pool, command, 0, request, started, deadline)
-        self.count = len(items)
-        self.pipeline = pipeline
-        self.items = items
-        """The command, place and request of each."""
+    def __init__(self, batch: Batch, indices: Sequence[int]) -> None:
+        final, requests = batch.final, batch.requests
+        self.count = len(indices)
+        self.batch = batch
         self.indices = indices
-        """Their positions in the whole pipeline."""
+        """The positions of its commands in the whole pipeline."""
         self.at = 0
         """The number of replies that have come."""
+        self.refusals: dict[int, str] = {}
+        """The errors of the commands that have not run, by their positions."""
+        request = b"".join([requests[index][2] for index in indices])
+        place = requests[indices[0]][1]
+        super().__init__(final.pool, batch.command, place, request, final.started, final.deadline)
+        batch.parts[self] = None
 
     def done(self, reply: Any) -> None:
         """Store the next reply."""
-        if self.is_over:
-            return
-        at = self.at
-        self.pipeline.replies[self.indices[at]] = reply
-        self.at = at = at + 1
-        if at == len(self.indices):
-            self.is_over = True
-            self.pipeline.count_off(at)
+        if not self.is_over:
+            at = self.at
+            self.batch.replies[self.indices[at]] = reply
+            self.at = at + 1
+            if at + 1 == self.count:
+                self._end(is_sent=True)
+
+    def refused(self, link: Link, error: Exception) -> None:
+        """Store an error. Whether its command is sent again depends on the replies behind it."""
+        if not self.is_over:
+            index = self.indices[self.at]
+            command, place, _ = self.batch.requests[index]
+            if is_refusal(command, place, str(error), self.pool.core.topology):
+                self.refusals[index] = str(error)
+            self.done(error)
 
     def fail(self, error: Exception) -> None:
         """Store the error in place of every missing reply."""
-        while not self.is_over:
-            self.done(error)
-
-    def as_single(self) -> Call:
-        """Split off the command whose reply has just arrived, as a call of its own."""
-        index, (command, place, request) = self.indices[self.at], self.items[self.at]
-        call = PipelineCall(self.pool, command, place, request, self.started, self.deadline)
-        call.pipeline, call.index = self.pipeline, index
-        self.pipeline.left += 1
-        self.done(None)
-        return call
-
-    def unanswered(self) -> list[Call]:
-        """Split off the commands without a reply, as calls of their own. Late replies are dropped."""
-        return [self.as_single() for _ in range(self.at, self.count)]
-
-    def lost(self, *, is_sent: bool) -> Call | None:
-        """Split off one command: the connection calls this once for each missing reply."""
-        if self.is_over:
-            return None
-        return self.as_single().lost(is_sent=is_sent)
-
-
-class PipelineCall(Call):
-    """One command of a pipeline that is sent by itself."""
-
-    __slots__ = ("index", "pipeline")
-
-    pipeline: SentPipeline
-    index: int
-
-    def done(self, reply: Any) -> None:
-        """Store the reply."""
         if not self.is_over:
             self.is_over = True
-            self.pipeline.replies[self.index] = reply
-            self.pipeline.count_off(1)
+            for index in self.indices[self.at :]:
+                self.batch.replies[index] = error
+            self.batch.ended(self)
 
-    def fail(self, error: Exception) -> None:
-        """Store the error in place of the reply."""
-        self.done(error)
+    def lost(self, *, is_sent: bool) -> Sequence[Call]:
+        """Stop waiting for a connection. Returns new parts for the commands that may be sent again."""
+        return () if self.is_over else self._end(is_sent=is_sent)
+
+    def _end(self, *, is_sent: bool) -> Sequence[Call]:
+        """Have refused commands sent again, and return new parts for those without a reply."""
+        self.is_over = True
+        groups = self._repeatable(is_sent=is_sent) if self.refusals or self.at < self.count else []
+        parts = [Part(self.batch, indices) for indices in groups]
+        self.batch.ended(self)
+        unanswered = []
+        for part in parts:
+            part.tried, text = self.tried, self.refusals.get(part.indices[0])
+            if text is None or self.link is None:
+                unanswered.append(part)
+            elif not self.pool.core.again(part, self.link, text):
+                part.is_over = True  # the errors stay
+                self.batch.ended(part)
+        return unanswered
+
+    def _repeatable(self, *, is_sent: bool) -> list[list[int]]:
+        """The commands that may be sent again, in groups with one place. Others without a reply get an error.
+
+        A command must not run after a later one on the same place, unless both only read."""
+        requests, replies = self.batch.requests, self.batch.replies
+        used: set[int] = set()
+        written: set[int] = set()
+        found: list[int] = []
+        for at, index in reversed(list(enumerate(self.indices))):
+            command, place, _ = requests[index]
+            is_missing = at >= self.at
+            is_undone = index in self.refusals or (is_missing and (command.is_read or not is_sent))
+            if is_undone and place not in (written if command.is_read else used):
+                found.append(index)
+                continue
+            if is_missing:
+                replies[index] = ConnectionError("the connection ended") if is_undone else unknown(command)
+            if not is_undone:
+                used.add(place)
+                if not command.is_read:
+                    written.add(place)
+        groups: dict[object, list[int]] = {}
+        for index in reversed(found):
+            is_asked = self.refusals.get(index, "").startswith("ASK ")  # ASKING is valid for one command
+            groups.setdefault((index,) if is_asked else requests[index][1], []).append(index)
+        return list(groups.values())

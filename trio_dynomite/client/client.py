@@ -2,65 +2,37 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from copy import copy
-from math import inf
 from time import monotonic
-from typing import Any, Protocol, Self
+from typing import Any, Self
 
 import hiredis
 
 from trio_dynomite.client import redis_cluster
 from trio_dynomite.client.api import AsyncCommands, S
-from trio_dynomite.client.calls import PIPELINE, READS, MultiCall
-from trio_dynomite.client.commands import COMMANDS, Command, lookup
-from trio_dynomite.client.core import Core, Driver
-from trio_dynomite.client.errors import TEMPORARY, WatchError, of_reply
+from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Request, Way
+from trio_dynomite.client.commands import COMMANDS, SETTINGS, Command, lookup, split
+from trio_dynomite.client.converters import raw
+from trio_dynomite.client.core import Core
+from trio_dynomite.client.driver import IO
+from trio_dynomite.client.errors import DataError, ResponseError, WatchError, of_reply
 from trio_dynomite.client.extras import Extras
 from trio_dynomite.client.link import Link
-from trio_dynomite.client.locks import AsyncLock
-from trio_dynomite.client.options import Options, level_name
-from trio_dynomite.client.pipeline import AsyncPipeline, send_all
-from trio_dynomite.client.pool import Node, Pool
+from trio_dynomite.client.locks import AsyncLock, make_lock
+from trio_dynomite.client.options import Options, checked_timeout, level_name
+from trio_dynomite.client.pipeline import AsyncPipeline
+from trio_dynomite.client.pool import Pool
 from trio_dynomite.client.pubsub import AsyncSubscription
 from trio_dynomite.client.scripts import AsyncScript
 from trio_dynomite.client.shadow import Shadow
 from trio_dynomite.client.statistics import statistics
 from trio_dynomite.client.telemetry import Tracer
-from trio_dynomite.client.topology import Address
-from trio_dynomite.client.wire import as_key, packed
+from trio_dynomite.client.topology import Address, Topology
+from trio_dynomite.client.wire import Encoder, as_key, pack, packed
 from trio_dynomite.model import Level
 
 _PING = COMMANDS["ping"]
-_SCAN = COMMANDS["scan"]
-_EXCHANGE = Command("transaction", key=0)
-_FOREVER = 1e9
-_MOVED = TEMPORARY | {"MOVED", "ASK", "UNBLOCKED"}
-"""Errors of a Redis Cluster after which another node may accept the command."""
-_PAUSE_S = 0.05
-
-
-class IO(Driver, Protocol):
-    """The methods of a driver that the client calls."""
-
-    core: Core
-    guard: Any
-    """A context manager for every change of the core."""
-
-    def begin(self) -> None:
-        """Start the background work, unless it runs already."""
-
-    def submit(self, call: Any) -> None:
-        """Call `Core.submit` for the running task or thread."""
-
-    def new_call(self, pool: Pool, command: Command, place: int, request: bytes, timeout: float) -> Any:
-        """A call for the running task or thread."""
-
-    def reply(self, call: Any) -> Awaitable[Any]:
-        """Wait for the reply. Raises the error that the call failed with."""
-
-    async def sleep(self, seconds: float) -> None:
-        """Wait for some seconds."""
 
 
 class AsyncClient(AsyncCommands[S]):
@@ -72,18 +44,11 @@ class AsyncClient(AsyncCommands[S]):
         self._level = options.level
         self._timeout = options.timeout
         self._hedge = options.hedge
-        self._extras: Extras | None = None
-        if options.compress or options.cache:
-            self._extra()
+        self._extras = Extras(options)
 
     @property
     def _core(self) -> Core:
         return self._io.core
-
-    def _extra(self) -> Extras:
-        if self._extras is None:
-            self._extras = Extras(self._io, self._options.compress)
-        return self._extras
 
     # Views, statistics, pipelines, locks, subscriptions
 
@@ -98,7 +63,7 @@ class AsyncClient(AsyncCommands[S]):
         if level is not None:
             view._level = level_name(level)
         if timeout is not None:
-            view._timeout = timeout
+            view._timeout = checked_timeout(timeout)
         if hedge is not None:
             view._hedge = hedge
         return view
@@ -106,7 +71,7 @@ class AsyncClient(AsyncCommands[S]):
     def where(self, key: Any) -> tuple[Address, ...]:
         """The nodes that have a key, the primary first. Empty before the first command."""
         topology = self._core.topology
-        return () if topology is None else topology.nodes_of(as_key(key))
+        return () if topology is None else topology.nodes_of(as_key(self._extras.encoder.word(key)))
 
     def stats(self) -> dict[str, Any]:
         """Calls and latencies by command, counts of errors and retries, and the state of each node."""
@@ -115,7 +80,7 @@ class AsyncClient(AsyncCommands[S]):
         cache = self._core.cache
         if cache is not None:
             found["cache"] = {"keys": len(cache), "hits": cache.hits, "misses": cache.misses}
-        if extras is not None and extras.shadow is not None:
+        if extras.shadow is not None:
             found["shadow"] = {"written": extras.shadow.written, "failed": extras.shadow.failed}
         return found
 
@@ -124,57 +89,92 @@ class AsyncClient(AsyncCommands[S]):
 
         No caller waits for the second cluster, and its errors are only counted. `share` of the returned
         object can be changed at any time."""
-        shadow = self._extra().shadow = Shadow(other, share)
+        shadow = self._extras.shadow = Shadow(other, share)
+        self._extras.is_used = True
         return shadow
 
     def trace(self, provider: Any = None) -> None:
         """Trace every command with OpenTelemetry. Without `provider`, the global one is used."""
-        self._extra().tracer = Tracer(provider)
+        self._extras.tracer, self._extras.is_used = Tracer(self._options.db, provider), True
 
-    async def execute_command(self, *words: Any) -> Any:
-        """Send any command, and return the server's reply unchanged."""
-        if len(words) == 1 and isinstance(words[0], str):
-            words = tuple(words[0].split())
-        command = lookup(words)
-        return await self._run(command, words, command.key_of(words), None)
+    def get_encoder(self) -> Encoder:
+        """The conversion between values and bytes, as in redis-py."""
+        return self._extras.encoder
 
-    def pipeline(self, transaction: bool = False) -> AsyncPipeline[S]:
+    async def execute_command(self, *words: Any, **options: Any) -> Any:
+        """Send any command, and return the server's reply unchanged.
+
+        As in redis-py, the option NEVER_DECODE keeps bytes, and EMPTY_RESPONSE replaces an error."""
+        if unknown := options.keys() - {"NEVER_DECODE", "EMPTY_RESPONSE", "keys"}:
+            raise DataError(f"{min(unknown)} is no option of a command")
+        request, view, convert = split(words), self, None
+        command = lookup(request)
+        if "NEVER_DECODE" in options:
+            view, convert = copy(self), raw
+            view._extras = self._extras.without_decoding()
+        try:
+            return await view._run(command, request, command.key_of(request), convert)
+        except ResponseError:
+            if "EMPTY_RESPONSE" not in options:
+                raise
+            return options["EMPTY_RESPONSE"]
+
+    def pipeline(self, transaction: bool = False, shard_hint: Any = None) -> AsyncPipeline[S]:
         """Collect commands, and send them together. With `transaction` they are executed atomically."""
         return AsyncPipeline(self, transaction=transaction)
 
     async def transaction(
-        self, change: Callable[[AsyncPipeline[S]], Awaitable[object]], *watches: Any
-    ) -> list[Any]:
-        """Run `change`, which reads the watched keys and queues commands, until no watched key changes."""
+        self,
+        change: Callable[[AsyncPipeline[S]], object],
+        *watches: Any,
+        value_from_callable: bool = False,
+        watch_delay: float | None = None,
+        shard_hint: Any = None,
+    ) -> Any:
+        """Run `change`, which reads the watched keys and queues commands, until no watched key changes.
+
+        Returns the replies, or with `value_from_callable` the result of `change`."""
         while True:
             async with self.pipeline(transaction=True) as queue:
-                if watches:
-                    await queue.watch(*watches)
-                await change(queue)
                 try:
-                    return await queue.execute()
+                    if watches:
+                        await queue.watch(*watches)
+                    value = change(queue)
+                    if isinstance(value, Awaitable):
+                        value = await value
+                    replies = await queue.execute()
                 except WatchError:
-                    continue
+                    pass
+                else:
+                    return value if value_from_callable else replies
+            await self._io.sleep(watch_delay or 0)
 
     def lock(
         self,
         name: str,
-        ttl: float = 10.0,
+        ttl: float | None = None,
         *,
         sleep: float = 0.1,
         wait: float | None = None,
-        renew: bool = True,
+        renew: bool | None = None,
+        **others: Any,
     ) -> AsyncLock:
         """A lock for `async with`, at DC_QUORUM unless this view has another quorum level.
 
         Args:
-            ttl: Seconds until the lock expires if its holder stops renewing it.
+            ttl: Seconds until the lock expires if its holder stops renewing it; by default 10.
             sleep: Seconds between two attempts.
             wait: Seconds after which to give up; None waits forever.
-            renew: Renew the lock while it is held.
+            renew: Renew the lock while it is held; by default unless it has a `timeout`.
+            others: redis-py's arguments.
         """
-        sure = self if self._level not in ("", "DC_ONE") else self.at("DC_QUORUM")
-        return AsyncLock(sure, name, ttl, sleep, wait, renew=renew)
+        sure = self._at_quorum()
+        if (kind := others.pop("lock_class", None)) is not None:
+            return kind(sure, name, sleep=sleep, **others)  # type: ignore[no-any-return]
+        return make_lock(sure, name, ttl, sleep, wait, renew, **others)
+
+    def _at_quorum(self) -> Self:
+        return self if self._level not in ("", "DC_ONE") else self.at("DC_QUORUM")
 
     def pubsub(self) -> AsyncSubscription[S]:
         """A subscription without channels."""
@@ -184,7 +184,7 @@ class AsyncClient(AsyncCommands[S]):
         """Subscribe to channels and patterns, for `async with` and `async for`."""
         return AsyncSubscription(self, channels, patterns)
 
-    def register_script(self, script: str) -> AsyncScript:
+    def register_script(self, script: str | bytes) -> AsyncScript:
         """A Lua script to be called with `keys` and `args`."""
         return AsyncScript(self, script)
 
@@ -194,30 +194,14 @@ class AsyncClient(AsyncCommands[S]):
         self, match: Any = None, count: int | None = None, _type: str | None = None
     ) -> AsyncIterator[S]:
         """All keys of the cluster. A key that exists throughout the scan appears at least once."""
-        await self._connected()
-        cursor = 0
-        while True:
-            words: list[Any] = ["SCAN", cursor]
-            words += [] if match is None else ["MATCH", match]
-            words += [] if count is None else ["COUNT", count]
-            words += [] if _type is None else ["TYPE", _type]
-            scan = (
-                redis_cluster.scan(self, _SCAN, words)
-                if self._core.is_redis_cluster
-                else self._ask(_SCAN, words, 0)
-            )
-            found, keys = await scan
-            for key in keys:
-                yield key
-            cursor = int(found)
-            if not cursor:
-                return
+        async for found in self._scanned(lambda cursor: self.scan(cursor, match, count, _type)):
+            yield found
 
     async def hscan_iter(
-        self, name: Any, match: Any = None, count: int | None = None
-    ) -> AsyncIterator[tuple[S, S]]:
-        """All fields of a hash with their values."""
-        async for found in self._scanned(lambda cursor: self.hscan(name, cursor, match, count)):
+        self, name: Any, match: Any = None, count: int | None = None, no_values: bool = False
+    ) -> AsyncIterator[Any]:
+        """All fields of a hash, with their values unless `no_values` is true."""
+        async for found in self._scanned(lambda cursor: self.hscan(name, cursor, match, count, no_values)):
             yield found
 
     async def sscan_iter(self, name: Any, match: Any = None, count: int | None = None) -> AsyncIterator[S]:
@@ -226,10 +210,12 @@ class AsyncClient(AsyncCommands[S]):
             yield found
 
     async def zscan_iter(
-        self, name: Any, match: Any = None, count: int | None = None
+        self, name: Any, match: Any = None, count: int | None = None, score_cast_func: Any = float
     ) -> AsyncIterator[tuple[S, float]]:
         """All members of a sorted set with their scores."""
-        async for found in self._scanned(lambda cursor: self.zscan(name, cursor, match, count)):
+        async for found in self._scanned(
+            lambda cursor: self.zscan(name, cursor, match, count, score_cast_func)
+        ):
             yield found
 
     async def _scanned(self, scan: Callable[[int], Awaitable[tuple[int, Any]]]) -> AsyncIterator[Any]:
@@ -241,154 +227,120 @@ class AsyncClient(AsyncCommands[S]):
             if not cursor:
                 return
 
-    # Internals
+    # Sending. A call has one deadline, counted from `started`, and the core decides about all retries.
 
-    async def _run(self, command: Command, words: Any, key: Any, convert: Any) -> Any:
-        io = self._io
-        pool = io.core.pools.get(self._level)
-        if pool is None or command.is_special or self._extras is not None or key is None or self._hedge:
-            if self._extras is None:
-                reply = await self._send(command, words, key)
-            else:
-                reply = await self._extras.run(self, command, words, key)
+    def _run(self, command: Command, words: Any, key: Any, convert: Any) -> Awaitable[Any]:
+        # No coroutine: each one in between costs time when the caller wakes up.
+        if self._extras.is_used:
+            return self._extras.run(self, (command, words, key, convert), self._send)
+        return self._send(command, words, key, convert)
+
+    async def _send(self, command: Command, words: Any, key: Any, convert: Any = None) -> Any:
+        """Send a command to a node that has the key. Raises an error reply."""
+        io, started = self._io.begin(), monotonic()
+        core = io.core
+        topology = core.topology or await self._connected(started)
+        if (command.is_special or key is None) and self._is_unusual(command, words):
+            reply = await self._send_unusual(command, words, key, started)
         else:
-            # The common case, without `_send`: each coroutine in between costs time when the caller wakes up.
-            topology = io.core.topology
-            if topology is None:
-                await self._connected()
-                topology = io.core.topology
-            place = topology.place_of(key if key.__class__ is bytes else as_key(key))  # type: ignore[union-attr]
-            call = io.new_call(pool, command, place, packed(words), self._timeout)
-            io.submit(call)
-            reply = await io.reply(call)
-        if reply.__class__ is hiredis.ReplyError:
-            raise of_reply(str(reply))
+            if key is None:
+                place = 0 if command.spread == "scan" else core.anywhere()
+            else:
+                place = topology.place_of(key if key.__class__ is bytes else as_key(key))
+            pool = core.pools.get(self._level) or self._pool(io)
+            call = io.new_call(pool, command, place, packed(words), started, started + self._timeout)
+            try:
+                io.change(pool.core.submit, call)
+                if self._hedge and command.is_read:
+                    io.change(pool.core.hedging.add, call)
+                reply = await io.reply(call)
+            finally:
+                call.is_over = True
+                pool.core.calls.pop(call, None)
+        if isinstance(reply, Exception):
+            raise of_reply(str(reply)) if reply.__class__ is hiredis.ReplyError else reply
         return reply if convert is None else convert(reply)
 
-    async def _send(self, command: Command, words: Any, key: Any) -> Any:
-        """Send a command to a node that has the key. The reply may be an error."""
-        io = self._io
-        core = io.core
-        topology = core.topology
-        if topology is None:
-            await self._connected()
-            return await self._send(command, words, key)
-        if command.is_special:
-            if command.blocks and command.waits(words):
-                return await self._wait_for(words, key)
-            if core.is_redis_cluster and command.spread:
-                return await redis_cluster.in_parts(self, command, words)
-        if key is None:
-            place = core.anywhere()
-        else:
-            place = topology.place_of(key if key.__class__ is bytes else as_key(key))
-        pool = core.pools.get(self._level) or self._pool()
-        call = io.new_call(pool, command, place, packed(words), self._timeout)
-        io.submit(call)
-        if self._hedge and command.is_read:
-            with io.guard:
-                core.hedging.add(call)
-        return await io.reply(call)
+    def _is_unusual(self, command: Command, words: Any) -> bool:
+        """Whether a request needs more than one shared connection."""
+        if command.blocks:
+            return bool(command.blocks_s(words))
+        return self._io.begin().core.is_redis_cluster if command.spread else command.name in SETTINGS
 
-    async def _ask(self, command: Command, words: Any, place: int) -> Any:
-        """Send a command to a place of the routing table. Raises an error reply."""
-        return (await self._ask_with_node(command, words, place))[0]
-
-    async def _ask_with_node(self, command: Command, words: Any, place: int) -> tuple[Any, Node | None]:
-        """As `_ask`, with the node that answered."""
-        io = self._io
-        call = io.new_call(self._pool(), command, place, packed(words), self._timeout)
-        io.submit(call)
-        reply = await io.reply(call)
-        if reply.__class__ is hiredis.ReplyError:
-            raise of_reply(str(reply))
-        return reply, None if call.link is None else call.link.node
-
-    async def _send_together(self, items: list[tuple[Command, int, bytes]]) -> list[Any]:
-        """Send commands to their places, in one piece for each node. Errors stand among the replies."""
-        is_read = all(command.is_read for command, _, _ in items)
-        final = self._io.new_call(self._pool(), READS if is_read else PIPELINE, 0, b"", self._timeout)
-        with self._io.guard:
-            send_all(self._core, final, items)
-        replies: list[Any] = await self._io.reply(final)
-        return replies
-
-    def _pool(self) -> Pool:
-        with self._io.guard:
-            return self._core.pool(self._level)
-
-    async def _connected(self) -> None:
-        """Wait until the topology is known."""
-        self._io.begin()
-        if self._core.topology is None:
-            await self._ask(_PING, (b"PING",), 0)
-
-    async def _wait_for(self, words: Any, key: Any) -> Any:
-        """Run a command that may block on a connection of its own, without a deadline."""
-
-        async def attempt() -> list[Any]:
-            link = self._reserve(key)
-            try:
-                return await self._exchange([packed(words)], key, link, ends_after=_FOREVER)
-            finally:
-                self._release(link)
-
-        (reply,) = await self._retry_moved(attempt)
+    async def _send_unusual(self, command: Command, words: Any, key: Any, started: float) -> Any:
+        topology, blocks_s = await self._connected(started), command.blocks_s(words)
+        if command.spread == "scan":
+            return await redis_cluster.scan(self, topology, words, started)
+        if command.spread:
+            parts, combine = redis_cluster.divided(topology, command, words)
+            requests = [(command, place, packed(part)) for place, part in parts]
+            replies = await self._send_together(requests, started + min(blocks_s, 1e7))
+            return redis_cluster.one_reply(command, combine, replies)
+        place = 0 if key is None else topology.place_of(as_key(key))
+        way = Way.ALONE if blocks_s else Way.SHARED
+        (reply,) = (await self._exchange(command, place, [packed(words)], started, way, blocks_s)).replies
+        if command.name in SETTINGS and not isinstance(reply, Exception):
+            io = self._io.begin()
+            io.change(io.core.connections.remember, repr(words[1:-1]).lower(), packed(words))
         return reply
 
-    async def _retry_moved(self, attempt: Callable[[], Awaitable[list[Any]]]) -> list[Any]:
-        """The replies of an attempt, which is repeated while a Redis Cluster reports that the keys have
-        moved.
-
-        Such a reply means that nothing was executed. The client asks for the new topology meanwhile."""
-        until = inf
-        while True:
-            replies = await attempt()
-            refusal = next((reply for reply in replies if reply.__class__ is hiredis.ReplyError), "")
-            if str(refusal).partition(" ")[0] not in _MOVED or monotonic() > until:
-                return replies
-            until = min(until, monotonic() + self._timeout)
-            with self._io.guard:
-                self._core.discovery.soon(monotonic())
-            await self._io.sleep(_PAUSE_S)
-
-    def _place(self, key: Any) -> int:
-        topology = self._core.topology
-        return 0 if key is None or topology is None else topology.place_of(as_key(key))
-
-    def _reserve(self, key: Any) -> Link:
-        """Reserve a connection to the primary of a key until `_release`."""
-        pool, place, core = self._pool(), self._place(key), self._core
-        with self._io.guard:
-            link = pool.writes[place]
-            nodes = core.nodes_at(place) or core.seeds
-            return core.connections.reserve(pool, link.node.address if isinstance(link, Link) else nodes[0])
-
-    def _release(self, link: Link) -> None:
-        with self._io.guard:
-            self._core.connections.release(link, monotonic())
+    async def _send_together(self, requests: Sequence[Request], started: float) -> list[Any]:
+        """Send commands to their places, in one piece for each node. Errors stand among the replies."""
+        io = self._io.begin()
+        final = io.new_call(self._pool(io), WHOLE, 0, b"", min(started, monotonic()), started + self._timeout)
+        batch = Batch(final, requests)
+        try:
+            io.change(batch.send)
+            replies: list[Any] = await io.reply(final, batch.parts)
+        finally:
+            io.change(_retire, final, batch.parts)
+        return replies
 
     async def _exchange(
-        self, requests: list[bytes], key: Any, link: Link | None = None, *, ends_after: float | None = None
-    ) -> list[Any]:
-        """Send requests in one piece, to the primary of a key or on a reserved connection."""
-        await self._connected()
-        io, pool, place = self._io, self._pool(), self._place(key)
-        final = io.new_call(pool, _EXCHANGE, place, b"", self._timeout if ends_after is None else ends_after)
-        exchange = MultiCall(
-            pool,
-            requests,
-            final.done,
-            final.fail,
-            started=final.started,
-            deadline=final.deadline,
-            place=place,
-            command=_EXCHANGE,
+        self,
+        command: Command,
+        place: int,
+        requests: Sequence[bytes],
+        started: float,
+        way: Way | Link = Way.SHARED,
+        blocks_s: float = 0.0,
+    ) -> Exchange:
+        """Send requests in one piece, to a place or on a reserved connection. Returns with all replies."""
+        io, deadline = self._io.begin(), started + self._timeout
+        pool, kind = self._pool(io), way if isinstance(way, Way) else Way.PINNED
+        final = io.new_call(pool, WHOLE, place, b"", started, deadline + blocks_s)
+        exchange = Exchange(
+            pool, command, place, requests, (started, deadline), final.conclude, kind, blocks_s
         )
-        if link is None:
-            io.submit(exchange)
-        else:
-            with io.guard:
-                link.send(exchange)
-        replies: list[Any] = await io.reply(final)
-        return replies
+        try:
+            if isinstance(way, Way):
+                io.change(pool.core.submit, exchange)
+            elif way.pool is pool:
+                io.change(pool.core.send, exchange, way)
+            else:  # the client was closed, or the process has forked
+                io.change(lambda: exchange.lost(is_sent=False))
+            await io.reply(final, [exchange])
+        except BaseException:
+            exchange.is_over, exchange.way = True, kind  # no caller takes over the connection of a WATCH
+            raise
+        finally:
+            io.change(_retire, final, [exchange])
+        return exchange
+
+    def _pool(self, io: IO) -> Pool:
+        return io.core.pools.get(self._level) or io.change(io.core.pool, self._level)
+
+    def _now(self) -> float:
+        return monotonic()
+
+    async def _connected(self, started: float | None = None) -> Topology:
+        """Wait until the topology is known."""
+        while (topology := self._io.begin().core.topology) is None:
+            await self._exchange(_PING, 0, [pack("PING")], started or monotonic())
+        return topology
+
+
+def _retire(final: Call, parts: Any) -> None:
+    """Forget the calls of a caller that waits no more."""
+    for call in [*parts, final]:
+        final.pool.core.retire(call)

@@ -1,11 +1,12 @@
 """How the client treats each command: whether it may be sent again, and which key routes it."""
 
 from collections.abc import Sequence
+from math import inf
 
 from attrs import define, field
 
 from trio_dynomite.client.errors import DataError
-from trio_dynomite.client.facts import GROUPS, SPREADS
+from trio_dynomite.client.facts import GROUPS, SEVERAL_KEYS, SPREADS
 
 Word = bytes | str | int | float | memoryview
 """The types that can be sent."""
@@ -17,7 +18,7 @@ _REPEATABLE = (
     "cluster|countkeysinslot cluster|getkeysinslot script|exists script|show function|list function|dump "
     "function|stats pubsub|channels pubsub|numpat pubsub|numsub pubsub|shardchannels pubsub|shardnumsub "
     "slowlog|get slowlog|len latency|latest latency|history latency|histogram memory|stats memory|doctor "
-    "acl|cat acl|getuser acl|list acl|users acl|whoami acl|dryrun module|list wait waitaof"
+    "acl|cat acl|getuser acl|list acl|users acl|whoami acl|dryrun module|list"
 )
 """Commands on nodes and connections that may be sent twice."""
 
@@ -33,12 +34,17 @@ _OWN = {
     "db=… or a path in the URL": "select",
     "username=… and password=…": "auth hello",
     "at(level)": "dyno_config:conn_consistency",
+    "at(timeout=…)": "dyno_config:conn_deadline",
     "cache=…": "client|tracking client|caching",
     "close()": "quit reset",
     "redis-cli": "monitor sync psync replconf client|reply readonly readwrite asking",
 }
 """Commands that change a connection, which all callers share → their replacement."""
+SETTINGS = frozenset(["client|setname", "client|setinfo", "client|no-evict", "client|no-touch"])
+"""Commands that describe the client. They apply to all its connections, present and future."""
+_SCRIPTS = frozenset(["eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro"])
 _INSTEAD = {name: advice for advice, names in _OWN.items() for name in names.split()}
+STATEFUL = frozenset(_INSTEAD)
 
 
 @define(eq=False)
@@ -59,32 +65,76 @@ class Command:
     """The keys follow the word STREAMS."""
     spread: str = ""
     """How a client of a Redis Cluster divides the command and combines the replies: gather, scatter or sum
-    for keys on several nodes, all for every node, scan for one node after the other."""
+    for keys on several nodes, all for every node, scan for one node after the other. With least, every
+    client asks all primaries."""
+    has_several_keys: bool = False
+    """The command may name keys besides the first."""
     is_special: bool = field(init=False)
-    """The command blocks, or a client of a Redis Cluster must divide it."""
+    """The command blocks, or may have to be divided."""
+    is_repeatable: bool = field(init=False)
+    """The command may be sent again although it may have run."""
+    is_script: bool = field(init=False)
 
-    @is_special.default
-    def _special(self) -> bool:
-        return self.blocks or bool(self.spread)
+    def __attrs_post_init__(self) -> None:
+        self.is_special = self.blocks or bool(self.spread)
+        self.is_repeatable = self.is_read or self.name == "watch"
+        self.is_script = self.name in _SCRIPTS
+
+    @property
+    def title(self) -> str:
+        """The name as users write it: `XINFO STREAM`."""
+        return self.name.replace("|", " ").upper()
 
     def key_of(self, words: Sequence[Word]) -> Word | None:
         """The first key among the words of a command; None when it has none."""
         at = self.key
         if self.counted:
-            at = self.counted + 1 if int(words[self.counted]) else 0
+            at = self.counted + 1 if _number(words, self.counted) else 0
         elif self.is_streams:
-            at = 1 + next((at for at, word in enumerate(words) if _lower(word) == "streams"), -1)
+            at = _option(words, "streams")
         return words[at] if 0 < at < len(words) else None
 
-    def waits(self, words: Sequence[Word]) -> bool:
-        """Whether this request may wait. Reads of streams wait only with the option BLOCK."""
-        return self.blocks and (not self.is_streams or any(_lower(word) == "block" for word in words))
+    def has_one_key(self, words: Sequence[Word]) -> bool:
+        """Whether this request certainly concerns exactly one key."""
+        if self.counted:
+            return _number(words, self.counted) == 1
+        if self.spread and self.key:
+            return len(words) == 2 + (self.spread == "scatter")
+        return bool(self.key) and not self.has_several_keys
+
+    def blocks_s(self, words: Sequence[Word]) -> float:
+        """How long a server may hold this request; 0 if it does not block."""
+        at = _option(words, "block") if self.is_streams else 1 if self.counted else len(words) - 1
+        number = _number(words, at) if self.blocks and at else None
+        if number is None or not number >= 0:
+            return 0.0
+        return (number / 1000 if self.is_streams or self.spread else number) or inf
+
+
+def _number(words: Sequence[Word], at: int) -> float | None:
+    """A word as a number. None if it is none, which the server will report."""
+    try:
+        return float(words[at])
+    except (IndexError, TypeError, ValueError):
+        return None
+
+
+def _option(words: Sequence[Word], name: str) -> int:
+    """The index of the value of an option of XREAD or XREADGROUP; 0 if it is missing."""
+    at = 1
+    while at < len(words):
+        word = _lower(words[at])
+        if word in (name, "streams"):
+            return at + 1 if word == name else 0
+        at += {"group": 3, "noack": 1}.get(word, 2)
+    return 0
 
 
 def _commands() -> dict[str, Command]:
     spreads = {name: spread for spread, names in SPREADS.items() for name in names.split()}
     spreads |= {**dict.fromkeys(_ALL_PRIMARIES.split(), "all"), "scan": "scan"}
-    repeatable = frozenset(_REPEATABLE.split())
+    spreads |= {"wait": "least", "waitaof": "least"}
+    repeatable, several = frozenset(_REPEATABLE.split()), frozenset(SEVERAL_KEYS.split())
     found = {}
     for group, names in GROUPS.items():
         kind, _, place = group.partition(" ")
@@ -97,19 +147,35 @@ def _commands() -> dict[str, Command]:
                 counted=int(place.removeprefix("count ")) if place.startswith("count ") else 0,
                 is_streams=place == "streams",
                 spread=spreads.get(name, ""),
+                has_several_keys=name in several,
             )
     return found
 
 
 COMMANDS = _commands()
+WATCH = COMMANDS["watch"]
 _PARENTS = {name.partition("|")[0] for name in COMMANDS if "|" in name}
+
+
+def name_of(words: Sequence[Word]) -> str:
+    """The name of the command with these words, as in the command table."""
+    if not words:
+        raise DataError("a command needs at least its name")
+    name = _lower(words[0])
+    return f"{name}|{_lower(words[1])}" if name in _PARENTS and len(words) > 1 else name
+
+
+def split(words: Sequence[Word]) -> Sequence[Word]:
+    """The words of a command whose first argument may be several words, as with redis-py: `CONFIG GET`."""
+    first = words[0] if words else None
+    if (isinstance(first, str) and " " in first) or (isinstance(first, bytes) and b" " in first):
+        return (*first.split(), *words[1:])
+    return words
 
 
 def lookup(words: Sequence[Word]) -> Command:
     """The command with these words. An unknown one is treated as a write of its first argument."""
-    name = _lower(words[0])
-    if name in _PARENTS and len(words) > 1:
-        name = f"{name}|{_lower(words[1])}"
+    name = name_of(words)
     if name in _INSTEAD:
         raise DataError(
             f"{name.replace('|', ' ').upper()} would change a connection that all callers share; "
@@ -117,7 +183,7 @@ def lookup(words: Sequence[Word]) -> Command:
         )
     found = COMMANDS.get(name)
     if found is None:
-        found = COMMANDS[name] = Command(name)
+        found = COMMANDS[name] = Command(name, has_several_keys=True)
     return found
 
 

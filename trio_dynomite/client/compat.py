@@ -1,38 +1,49 @@
 """A `redis.Redis` for libraries that require one: `from trio_dynomite.client.compat import Redis`.
 
 Commands and pipelines use this package's client. Subscriptions use redis-py's connections, to a node that is
-up. `install` replaces redis-py's classes, for libraries that create their clients themselves.
+up, and so do `single_connection_client` and a pool whose connections have state that shared ones cannot
+have. `install` replaces redis-py's classes, for libraries that create their clients themselves.
 """
 
 from __future__ import annotations
 
-import ssl
+import inspect
+from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, Self
+from urllib.parse import parse_qsl
 
 import redis
+from attrs import evolve
 from redis.backoff import ConstantBackoff, NoBackoff
-from redis.client import NEVER_DECODE, PubSub
+from redis.client import EMPTY_RESPONSE, NEVER_DECODE, PubSub
 from redis.connection import parse_url as parse_redis_url
 from redis.retry import Retry
 
 from trio_dynomite.client import errors
-from trio_dynomite.client.commands import lookup
-from trio_dynomite.client.converters import raw
+from trio_dynomite.client.commands import SETTINGS, STATEFUL, lookup, name_of, split
 from trio_dynomite.client.options import Options, make_options, parse_url
+from trio_dynomite.client.pipeline import of_whole
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.sync import Pipeline as Queue
-from trio_dynomite.client.thread_io import finish
+from trio_dynomite.client.wire import as_key, decoded, packed
 
 if int(redis.__version__.partition(".")[0]) < 8:
     raise ImportError(f"{__name__} needs redis-py 8 or newer; {redis.__version__} is installed")
 
 _OWN_URLS = ("dyno://", "dynos://")
-_SHARED = ("host", "port", "db", "username", "password", "decode_responses", "encoding", "client_name")
-"""Settings that apply to the pool and to this package's client."""
+_COMMON = ("db", "username", "password", "client_name", "decode_responses", "encoding", "encoding_errors")
+"""Settings that the pool and this package's client have under one name."""
+_SHARED = (*_COMMON, "credential_provider", "socket_timeout", "socket_connect_timeout", "protocol")
+_OWN_CONNECTIONS = ("redis_connect_func", "cache", "cache_config", "connection_pool")
+"""Settings that only redis-py's connections can honour. The last is a Sentinel's."""
 _TLS_FILES = ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile")
 _REDIS, _POOL = redis.Redis, redis.ConnectionPool
+_ARGUMENTS = inspect.signature(_REDIS.__init__)
 _RESUBSCRIBES = 50
+_LEVEL = "dyno_config:conn_consistency"
+_STATEFUL = STATEFUL | SETTINGS
+_LEAVE_NO_STATE = ("quit", "unwatch", "discard", "exec")
 
 
 class OutcomeUnknown(redis.ConnectionError):
@@ -41,12 +52,12 @@ class OutcomeUnknown(redis.ConnectionError):
 
 @cache
 def client_of(options: Options) -> Dynomite[Any]:
-    """The client for these settings, which all pools of the process share."""
-    return Dynomite._of(options)
+    """The client for these settings, which all pools of the process share. Its replies are bytes."""
+    return Dynomite._of(evolve(options, decode_responses=False))
 
 
 class _Moving:
-    """A connection that chooses a node that is up each time it connects."""
+    """A connection that chooses a node that is up each time it connects, and has the client's level."""
 
     host: str
     port: int
@@ -56,13 +67,25 @@ class _Moving:
         super().__init__(*args, **settings)
 
     def _connect(self) -> Any:
-        client = client_of(self._dynomite)
-        try:
-            finish(client._client._connected())
-        except errors.ClientError as error:
-            raise redis.ConnectionError(str(error)) from error
-        self.host, self.port = client._core.subscription_node(None)
+        if not isinstance(self, redis.UnixDomainSocketConnection):
+            client = client_of(self._dynomite)
+            try:
+                client._io.run(client._client._connected())
+            except errors.ClientError as error:
+                raise translated(error) from error
+            self.host, self.port = client._core.subscription_node(None)
         return super()._connect()  # type: ignore[misc]
+
+    def on_connect_check_health(self: Any, check_health: bool = True) -> None:
+        """Configure a new connection."""
+        super().on_connect_check_health(check_health)  # type: ignore[misc]
+        if self._dynomite.level:
+            self.send_command(_LEVEL, self._dynomite.level, check_health=False)
+            try:
+                self.read_response()
+            except redis.ResponseError as error:
+                if not str(error).startswith("unknown command"):  # other servers have no levels
+                    raise
 
 
 @cache
@@ -73,16 +96,19 @@ def _moving(kind: type, *, tls: bool) -> type:
     return type(kind.__name__, (_Moving, *added, kind), {})
 
 
-def _take_tls(settings: dict[str, Any]) -> dict[str, Any]:
-    """Remove the settings for TLS, and return them as this package's client takes them."""
-    given = {name: settings.pop(name) for name in list(settings) if name.startswith(("ssl", "tls"))}
-    if given.pop("ssl_cert_reqs", "required") in (None, "none", ssl.CERT_NONE):
-        given["tls_verify"] = False
-    given.pop("ssl_check_hostname", None)  # a certificate that is verified must always name its host
-    for name, value in given.items():
-        if value and name.startswith("ssl_") and name not in _TLS_FILES:
+def _shared(settings: dict[str, Any]) -> dict[str, Any]:
+    """The settings for this package's client. Removes those for TLS."""
+    tls = {name: settings.pop(name) for name in list(settings) if name.startswith(("ssl", "tls"))}
+    for name, value in tls.items():
+        if (
+            value
+            and name.startswith("ssl_")
+            and name not in (*_TLS_FILES, "ssl_cert_reqs", "ssl_check_hostname")
+        ):
             raise redis.DataError(f"{name} is not supported; use {', '.join(_TLS_FILES)} and ssl_cert_reqs")
-    return {name: value for name, value in given.items() if value or name == "tls_verify"}
+    found = {name: value for name, value in tls.items() if value or name in ("tls_verify", "ssl_cert_reqs")}
+    found |= {name: settings[name] for name in _SHARED if settings.get(name) not in (None, 0)}
+    return {"encoding_errors": "strict", **found, "db": int(found.get("db", 0))}
 
 
 def _ssl_settings(options: Options) -> dict[str, Any]:
@@ -98,13 +124,26 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
     def __init__(
         self, connection_class: type = redis.Connection, max_connections: int | None = None, **settings: Any
     ) -> None:
-        options, tls = settings.pop("dynomite", None), _take_tls(settings)
-        if options is None:
-            known = {name: settings[name] for name in _SHARED if settings.get(name) is not None}
-            host, port = known.pop("host", "localhost"), int(known.pop("port", 6379))
-            if issubclass(connection_class, redis.SSLConnection):
-                tls["ssl"] = True
-            options = make_options(str(host), port, known | tls)
+        if path := settings.pop("unix_socket_path", None):
+            connection_class, settings["path"] = redis.UnixDomainSocketConnection, path
+            for name in ("host", "port", "socket_keepalive", "socket_keepalive_options"):
+                settings.pop(name, None)
+        options, shared = settings.pop("dynomite", None), _shared(settings)
+        try:
+            if options is None:
+                shared["unix_socket_path"] = settings.get("path")
+                if issubclass(connection_class, redis.SSLConnection):
+                    shared["ssl"] = True
+                options = make_options(
+                    settings.get("host") or "localhost", int(settings.get("port") or 6379), shared
+                )
+        except errors.DataError as error:
+            raise translated(error) from None
+        options = evolve(options, resp=int(settings.get("protocol") or 3))
+        if options.cache and options.resp == 2:
+            raise redis.DataError("cache needs protocol 3")
+        self.has_state = any(settings.get(name) is not None for name in _OWN_CONNECTIONS)
+        """Its connections have state that shared ones cannot have, so all commands use them."""
         settings.update(_ssl_settings(options), retry=Retry(NoBackoff(), 0))
         kind = _moving(connection_class, tls=options.tls)
         super().__init__(kind, max_connections, dynomite=options, **settings)
@@ -113,58 +152,111 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
     def from_url(cls, url: str, **settings: Any) -> Self:
         """A pool for the cluster that a URL names: redis-py's, or `dyno://` with several nodes."""
         if not url.startswith(_OWN_URLS):
-            return cls(**{**parse_redis_url(url), **settings})  # type: ignore[no-untyped-call]
-        shared = {name: settings[name] for name in _SHARED if settings.get(name) is not None}
-        options = parse_url(url, shared | _take_tls(settings))
-        own = {name: getattr(options, name) for name in _SHARED[2:] if getattr(options, name)}
-        return cls(dynomite=options, **{**settings, **own})
+            kind = {name: settings[name] for name in settings.keys() & {"connection_class"}}
+            return cls(**{**settings, **parse_redis_url(url), **kind})  # type: ignore[no-untyped-call]
+        try:
+            options = parse_url(url, _shared(settings))
+        except errors.DataError as error:
+            raise translated(error) from None
+        settings |= {name: getattr(options, name) for name in _COMMON if getattr(options, name) != ""}
+        if protocol := dict(parse_qsl(url.partition("?")[2])).get("protocol"):
+            settings["protocol"] = int(protocol)
+        return cls(dynomite=options, **settings)
+
+    def prepare_login(self, words: Sequence[Any]) -> None:
+        """Let new connections log in as this AUTH does, if they cannot log in otherwise."""
+        try:
+            self.release(self.get_connection())
+        except redis.AuthenticationError:
+            self.changed(words)
+            self.reset()
+
+    def changed(self, words: Sequence[Any]) -> None:
+        """Note a command that has changed a connection. The change now holds for the whole pool."""
+        name, options = name_of(words), self.connection_kwargs["dynomite"]
+        last = as_key(words[-1]).decode(errors="surrogateescape")
+        common: dict[str, Any] = {}
+        if name == "select":
+            common = {"db": int(last)}
+        elif name == "auth" and options.credential_provider is None:
+            common = {"username": as_key(words[1]).decode() if len(words) > 2 else "", "password": last}
+        elif name == "client|setname":
+            common = {"client_name": last}
+        elif name == _LEVEL:
+            options = evolve(options, level=last)
+        elif name in SETTINGS:
+            options = options.with_setting(repr(words[1:-1]).lower(), packed(words))
+        elif name not in _LEAVE_NO_STATE:
+            self.has_state = True
+        self.connection_kwargs.update(common, dynomite=evolve(options, **common))
 
 
 class Redis(_REDIS):  # type: ignore[misc,valid-type]
     """redis-py's client on top of this package's."""
 
-    def __init__(
-        self, host: str = "localhost", port: int = 6379, db: int = 0, *args: Any, **settings: Any
-    ) -> None:
-        pool = settings.pop("connection_pool", None)
+    def __init__(self, *args: Any, **settings: Any) -> None:
+        tls = {name: settings.pop(name) for name in list(settings) if name.startswith("tls")}
+        given = {**_ARGUMENTS.bind(self, *args, **settings).arguments, **tls}
+        del given["self"]
+        pool, is_single = given.pop("connection_pool", None), given.pop("single_connection_client", False)
+        owns_pool = pool is None
         if pool is None:
-            pool = ConnectionPool(host=host, port=port, db=db, **settings)
-        elif "dynomite" not in pool.connection_kwargs:
-            pool = ConnectionPool(pool.connection_class, **pool.connection_kwargs)
-        super().__init__(connection_pool=pool)
-        self._options: Options = pool.connection_kwargs["dynomite"]
+            pool = ConnectionPool(**{"host": "localhost", "port": 6379, "db": 0, **given})
+        elif not isinstance(pool, ConnectionPool) and "connection_pool" not in pool.connection_kwargs:
+            pool = ConnectionPool(pool.connection_class, pool.max_connections, **pool.connection_kwargs)
+        super().__init__(connection_pool=pool, single_connection_client=is_single)
+        self.auto_close_connection_pool = owns_pool
 
     @classmethod
     def from_url(cls, url: str, **settings: Any) -> Self:
         """A client of the cluster that a URL names."""
-        return cls(connection_pool=ConnectionPool.from_url(url, **settings))
+        is_single = settings.pop("single_connection_client", False)
+        client = cls(
+            connection_pool=ConnectionPool.from_url(url, **settings), single_connection_client=is_single
+        )
+        client.auto_close_connection_pool = True
+        return client
+
+    @property
+    def _options(self) -> Options:
+        options: Options = self.connection_pool.connection_kwargs["dynomite"]
+        return options
 
     def execute_command(self, *args: Any, **options: Any) -> Any:
         """Run a command with this package's client."""
-        words = words_of(args)
+        pool, words = self.connection_pool, split(args)
+        if self.connection is not None or not isinstance(pool, ConnectionPool):
+            return super().execute_command(*args, **options)
+        if (name := name_of(words)) in _STATEFUL:
+            if name == "auth":
+                pool.prepare_login(words)
+            reply = super().execute_command(*args, **options)
+            pool.changed(words)
+            return reply
+        if pool.has_state:
+            return super().execute_command(*args, **options)
+        client, command = client_of(self._options), lookup(words)
         try:
-            command = lookup(words)
-        except errors.DataError:
-            return super().execute_command(*args, **options)  # it changes the connection
-        client = client_of(self._options)._client
-        try:
-            reply = finish(client._run(command, words, command.key_of(words), None))
+            reply = client._run(command, words, command.key_of(words), None)
         except errors.ClientError as error:
-            if isinstance(error, errors.ResponseError) and redis.client.EMPTY_RESPONSE in options:
-                return options[redis.client.EMPTY_RESPONSE]
+            if isinstance(error, errors.ResponseError) and EMPTY_RESPONSE in options:
+                return options[EMPTY_RESPONSE]
             raise translated(error) from error
         return converted(self, args[0], reply, options)
 
-    def pipeline(self, transaction: bool | None = None, shard_hint: Any = None) -> Pipeline:
+    def pipeline(self, transaction: bool | None = None, shard_hint: Any = None) -> Any:
         """Collect commands. With None they are a transaction, except on a Redis Cluster."""
+        if getattr(self.connection_pool, "has_state", True):
+            return super().pipeline(transaction is None or transaction, shard_hint)
         return Pipeline(self, transaction, shard_hint)
 
     def pubsub(self, **settings: Any) -> PubSub:
         """redis-py's subscriptions. They reconnect to another node when theirs fails."""
-        kwargs = dict(self.connection_pool.connection_kwargs)
-        pool = ConnectionPool(self.connection_pool.connection_class, **kwargs)
-        # Subscribing is idempotent, so retries are safe.
-        pool.connection_kwargs["retry"] = Retry(ConstantBackoff(0.1), _RESUBSCRIBES)
+        pool = self.connection_pool
+        if isinstance(pool, ConnectionPool):
+            pool = ConnectionPool(pool.connection_class, **pool.connection_kwargs)
+            # Subscribing is idempotent, so retries are safe.
+            pool.connection_kwargs["retry"] = Retry(ConstantBackoff(0.1), _RESUBSCRIBES)
         return PubSub(pool, **settings)
 
 
@@ -175,46 +267,54 @@ class Pipeline(redis.client.Pipeline):
     """redis-py's pipeline, whose commands go to the nodes that have their keys."""
 
     def __init__(self, client: Redis, transaction: bool | None, shard_hint: Any) -> None:
-        super().__init__(client.connection_pool, client.response_callbacks, transaction, shard_hint)
+        is_transaction = transaction is None or transaction
+        super().__init__(client.connection_pool, client.response_callbacks, is_transaction, shard_hint)
         self._client = client
-        self._is_transaction = transaction
+        self._is_default = transaction is None
         self._watched: Queue[Any] | None = None
         """The pipeline that holds the connection on which keys are watched."""
 
+    @property
+    def _own(self) -> Dynomite[Any]:
+        return client_of(self._client._options)
+
     def immediate_execute_command(self, *args: Any, **options: Any) -> Any:
         """Run a command immediately: WATCH, and the commands between it and MULTI."""
-        name, words = args[0], words_of(args)
+        name, words = args[0], split(args)
         if name == "WATCH" and self._watched is None:
-            self._watched = client_of(self._client._options).pipeline()
-        if self._watched is None:
+            self._watched = self._own.pipeline()
+        if self._watched is None or name in ("SCRIPT EXISTS", "SCRIPT LOAD"):
             return self._client.execute_command(*args, **options)
         try:
             if name == "WATCH":
-                self.watching = True
-                return self._watched.watch(*words[1:])
-            if name == "UNWATCH":
-                self.reset()
+                self.watching = self._watched.watch(*words[1:])
                 return True
+            if name == "UNWATCH":
+                self.watching = False
+                return self._watched.unwatch()
             return converted(self, name, self._watched.execute_command(*words), options)
         except errors.ClientError as error:
+            if isinstance(error, errors.ResponseError) and EMPTY_RESPONSE in options:
+                return options[EMPTY_RESPONSE]
+            if isinstance(error, errors.WatchError):
+                self.reset()
             raise translated(error) from error
 
     def execute(self, raise_on_error: bool = True) -> list[Any]:
         """Send the queued commands."""
         commands = self.command_stack
+        stateful = [words for args, _ in commands if name_of(words := split(args)) in _STATEFUL]
+        if stateful and not self.watching:
+            found: list[Any] = super().execute(raise_on_error)
+            if any(name_of(words) not in _LEAVE_NO_STATE for words in stateful):
+                self._client.connection_pool.has_state = True
+            return found
         try:
             if self.scripts:
                 self.load_scripts()  # type: ignore[no-untyped-call]
-            replies = self._send([words_of(args) for args, _ in commands]) if commands else []
-        except errors.ClientError as error:
-            raise translated(error) from error
+            replies = self._send(commands) if commands or self.watching else []
         finally:
             self.reset()
-        for at, reply in enumerate(replies):
-            if isinstance(reply, errors.ClientError):
-                replies[at] = translated(reply)
-                if not isinstance(replies[at], redis.ResponseError):
-                    raise replies[at] from reply
         if raise_on_error:
             self.raise_first_error(commands, replies)  # type: ignore[no-untyped-call]
         return [
@@ -223,18 +323,36 @@ class Pipeline(redis.client.Pipeline):
         ]
 
     def _send(self, commands: list[Any]) -> list[Any]:
-        queue, client = self._watched, client_of(self._client._options)
-        if queue is None:
-            finish(client._client._connected())
-            chosen = self._is_transaction or self.explicit_transaction
-            queue = client.pipeline(
-                chosen or (self._is_transaction is None and not client._core.is_redis_cluster)
-            )
-        else:
-            queue.multi()
-        for words in commands:
-            queue.execute_command(*words)
-        return queue.execute(raise_on_error=False)
+        """The replies, with redis-py's exceptions for errors. Raises those that are no server's reply."""
+        sent = [args for args, options in commands if EMPTY_RESPONSE not in options]
+        try:
+            queue = self._queue()
+            for args in sent:
+                queue.execute_command(*args)
+            replies = queue.execute(raise_on_error=False)
+            for reply in replies:
+                if isinstance(reply, errors.ClientError) and not isinstance(reply, errors.ResponseError):
+                    raise of_whole(reply, [lookup(split(args)) for args in sent], replies)
+        except errors.ClientError as error:
+            found = translated(error)
+            if error.position:
+                self.annotate_exception(found, error.position, sent[error.position - 1])  # type: ignore[no-untyped-call]
+            raise found from error
+        left = iter(
+            [translated(reply) if isinstance(reply, errors.ClientError) else reply for reply in replies]
+        )
+        return [
+            options[EMPTY_RESPONSE] if EMPTY_RESPONSE in options else next(left) for _, options in commands
+        ]
+
+    def _queue(self) -> Queue[Any]:
+        if self._watched is not None and self.watching:
+            self._watched.multi()
+            return self._watched
+        own = self._own
+        own._io.run(own._client._connected())
+        is_divided = self._is_default and own._core.is_redis_cluster
+        return own.pipeline(self.explicit_transaction or (bool(self.transaction) and not is_divided))
 
     def reset(self) -> None:  # type: ignore[override]  # redis-py's own is no better
         """Drop the queued commands, and stop watching."""
@@ -244,42 +362,49 @@ class Pipeline(redis.client.Pipeline):
             watched.reset()
 
     def __del__(self) -> None:
-        """Release the connection from a timer, since the garbage collector may call this at any point."""
-        if self._watched is not None:
-            client_of(self._client._options)._core.at(0, self._watched.reset)
-
-
-def words_of(args: tuple[Any, ...]) -> tuple[Any, ...]:
-    """The words of a command. Some of redis-py's command names consist of two words."""
-    return (*args[0].split(), *args[1:]) if isinstance(args[0], str) and " " in args[0] else args
+        """Do nothing: the garbage collector may call this at any point, and `_watched` cleans up itself."""
 
 
 def converted(client: Any, name: Any, reply: Any, options: dict[str, Any]) -> Any:
-    """Convert a reply as redis-py does."""
-    if options.pop(NEVER_DECODE, None) is not None:
-        reply = raw(reply)
+    """Decode and convert a reply as redis-py does."""
+    settings = client.connection_pool.connection_kwargs["dynomite"]
+    if options.pop(NEVER_DECODE, None) is None and settings.decode_responses:
+        reply = decoded(reply, settings.encoding, settings.encoding_errors)
+    if reply.__class__ is list and as_key(name).upper().startswith((b"EVAL", b"FCALL")):
+        reply = _with_errors(reply)
     options.pop("keys", None)
-    options.pop(redis.client.EMPTY_RESPONSE, None)
+    options.pop(EMPTY_RESPONSE, None)
     callback = client.response_callbacks.get(name)
     return reply if callback is None else callback(reply, **options)
+
+
+def _with_errors(reply: Any) -> Any:
+    """The reply of a script, with redis-py's exceptions for the errors in it."""
+    if isinstance(reply, Exception):
+        return translated(errors.of_reply(str(reply)))
+    return [_with_errors(part) for part in reply] if isinstance(reply, list) else reply
+
+
+_KINDS: Mapping[type, type[Exception]] = {
+    errors.OutcomeUnknown: OutcomeUnknown,
+    errors.AuthenticationError: redis.AuthenticationError,
+    errors.ConnectionError: redis.ConnectionError,
+    errors.TimeoutError: redis.TimeoutError,
+    errors.DataError: redis.DataError,
+    errors.WatchError: redis.WatchError,
+}
 
 
 def translated(error: errors.ClientError) -> Exception:
     """The exception of redis-py for an error of this client."""
     text = str(error)
-    if isinstance(error, errors.OutcomeUnknown):
-        return OutcomeUnknown(text)
-    if isinstance(error, errors.AuthenticationError):
-        return redis.AuthenticationError(text)
-    if isinstance(error, errors.ConnectionError):
-        return redis.ConnectionError(text)
-    if isinstance(error, errors.TimeoutError):
-        return redis.TimeoutError(text)
-    if isinstance(error, errors.DataError):
-        return redis.DataError(text)
-    if isinstance(error, errors.WatchError):
-        return redis.WatchError(text)
+    if type(error) in _KINDS:
+        return _KINDS[type(error)](text)
+    if isinstance(error, errors.NoPermissionError):
+        return redis.exceptions.NoPermissionError(text.removeprefix("NOPERM "))
     found: Exception = redis._parsers.base.BaseParser.parse_error(text)  # type: ignore[no-untyped-call]
+    if isinstance(found, redis.exceptions.NoScriptError) and not isinstance(error, errors.NoScriptError):
+        return redis.ResponseError(text)  # a script has returned it, and redis-py would run that again
     return found
 
 

@@ -2,14 +2,20 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import hiredis
 
-from trio_dynomite.client.calls import InternalCall
-from trio_dynomite.client.errors import TEMPORARY, AuthenticationError, ClientError, ConnectionError
-from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.calls import WHOLE, Call, first_error, unknown
+from trio_dynomite.client.errors import (
+    TEMPORARY,
+    AuthenticationError,
+    ClientError,
+    ConnectionError,
+    NoPermissionError,
+)
+from trio_dynomite.client.link import DEADLINE, Link, State
 from trio_dynomite.client.pool import Pool
 from trio_dynomite.client.topology import Address, Location
 from trio_dynomite.client.wire import as_key, pack
@@ -21,6 +27,7 @@ if TYPE_CHECKING:
 _RETRY_S = (0.05, 0.1, 0.25, 0.5, 1.0, 2.0)
 """Delays before the next attempts to connect to a node."""
 _LOGIN_ERRORS = frozenset(["WRONGPASS", "NOAUTH", "NOPERM"])
+_LEVEL = "DYNO_CONFIG:CONN_CONSISTENCY"
 
 
 class Connections:
@@ -31,8 +38,14 @@ class Connections:
 
     def open(self, link: Link) -> None:
         """Start to connect."""
-        link.state = State.OPENING
-        self.core.driver.open(link)
+        link.state = State.DOWN if self.core.is_ended else State.OPENING
+        if not self.core.is_ended:
+            self.core.driver.open(link)
+
+    def all(self) -> list[Link]:
+        """The shared and the private connections of all pools."""
+        pools = list(self.core.pools.values())
+        return [link for pool in pools for link in [*list(pool.links.values()), *list(pool.private)]]
 
     def reserve(self, pool: Pool, address: Address) -> Link:
         """Reserve a connection for one caller until `release`."""
@@ -46,104 +59,142 @@ class Connections:
         self.open(link)
         return link
 
-    def release(self, link: Link, now: float) -> None:
+    def release(self, link: Link) -> None:
         """Release a private connection. It is closed if requests are still in flight."""
-        if link.state is State.UP and not link.waiting:
+        now = self.core.now
+        if link.state is not State.UP or link.waiting:
+            self.drop(link)
+        elif link.is_watching:
+            link.is_watching = False
+            times = now, now + self.core.options.timeout
+            link.send(link.question([pack("UNWATCH")], times, partial(self._unwatched, link)))
+        else:
+            link.is_asked = False
             link.pool.idle.setdefault(link.node.address, []).append((now, link))
+
+    def _unwatched(self, link: Link, replies: Any) -> None:
+        if isinstance(replies, list) and first_error(replies) is None:
+            self.release(link)
         else:
             self.drop(link)
 
     def drop(self, link: Link) -> None:
         """Close a private connection."""
+        link.state, link.is_up = State.DOWN, False
+        self.core.driver.close(link)
         link.pool.private.discard(link)
-        if link.state in (State.OPENING, State.UP):
-            link.state, link.is_up = State.DOWN, False
-            self.core.driver.close(link)
 
     def opened(self, link: Link, now: float) -> None:
         """Log in on a socket that has just connected, and configure the connection."""
-        options, pool = self.core.options, link.pool
-        if link.state is not State.OPENING:  # closed while it was connecting
-            self.core.driver.close(link)
-            return
+        options, level = self.core.options, link.pool.level
         link.reset()
         link.quiet_since = now
-        hello: list[str | int] = ["HELLO", 3]
-        if options.password:
-            hello += ["AUTH", options.username or "default", options.password]
+        username, password = link.login
+        hello: list[str | int] = ["HELLO", options.resp]
+        if password:
+            hello += ["AUTH", username or "default", password]
         if options.client_name:
             hello += ["SETNAME", options.client_name]
-        requests = [pack(*hello), pack("CLIENT", "SETINFO", "LIB-NAME", "trio-dynomite")]
+        # Each request with what it is for. If one with a purpose is refused, the connection is not used.
+        steps = [(pack(*hello), "the login"), (pack("CLIENT", "SETINFO", "LIB-NAME", "trio-dynomite"), "")]
+        steps += [(request, "an earlier CLIENT command") for _, request in options.on_connect]
         if options.db:
-            requests.append(pack("SELECT", options.db))
-        if pool.level:
-            requests.append(pack("DYNO_CONFIG:CONN_CONSISTENCY", pool.level))
-        if not link.is_private:
-            requests += [pack("CLIENT", "TRACKING", "ON")] if self.core.cache is not None else []
-            # Without READONLY, a replica of a Redis Cluster sends all reads to its primary.
-            requests += [pack("READONLY")] if pool.level == Level.DC_ONE.name else []
-        greeting = InternalCall(
-            pool,
-            requests,
-            lambda replies: self._greeted(link, replies),
-            lambda error: self._greeting_failed(link, str(error)),
-            started=now,
-            deadline=now + options.connect_timeout,
-        )
-        link.put(greeting)
+            steps.append((pack("SELECT", options.db), f"database {options.db}"))
+        if level:
+            steps.append((pack(_LEVEL, level), f"the level {level}"))
+        if self.core.cache is not None and not link.is_private:
+            steps.append((pack("CLIENT", "TRACKING", "ON"), "to report changes to the cache"))
+        if level == Level.DC_ONE.name and not link.is_private:
+            steps.append((pack("READONLY"), ""))  # else a replica of a Redis Cluster redirects all reads
+        steps.append((pack(DEADLINE), ""))
+        requests, purposes = zip(*steps, strict=True)
+        then = partial(self._greeted, link, purposes)
+        link.put(link.question(requests, (now, now + options.connect_timeout), then))
 
-    def _greeted(self, link: Link, replies: Sequence[Any]) -> None:
-        refusals = [replies[0], *(replies[2:3] if self.core.options.db else [])]
-        refusal = next((reply for reply in refusals if isinstance(reply, hiredis.ReplyError)), None)
-        if refusal is not None:
-            self._refused(link, str(refusal))
+    def remember(self, subject: str, request: bytes) -> None:
+        """Send a request on every connection, now and in future."""
+        core = self.core
+        core.options = core.options.with_setting(subject, request)
+        for link in self.all():
+            if link.state in (State.OPENING, State.UP):
+                link.send(link.question([request], (core.now, core.now + core.options.timeout)))
+
+    def _greeted(self, link: Link, purposes: tuple[str, ...], replies: Any) -> None:
+        core = self.core
+        if link.state is not State.OPENING:
             return
+        if isinstance(replies, Exception):
+            self.cut(link, "it does not answer")
+            return
+        for purpose, reply in zip(purposes, replies, strict=True):
+            # Other servers have no consistency levels.
+            is_foreign = purpose.startswith("the level") and str(reply).startswith("ERR unknown command")
+            if purpose and isinstance(reply, hiredis.ReplyError) and not is_foreign:
+                self._refused(link, purpose, str(reply))
+                return
+        link.read_clock(replies)
         link.state, link.is_up, link.tries = State.UP, True, 0
         link.node.problem = ""
-        zone = {as_key(name): value for name, value in dict(replies[0]).items()}.get(b"availability_zone")
+        hello = replies[0]
+        facts = hello.items() if isinstance(hello, dict) else zip(hello[::2], hello[1::2], strict=True)
+        zone = {as_key(name): value for name, value in facts}.get(b"availability_zone")
         if zone:  # only Valkey reports its zone
             link.node.location = Location(rack=as_key(zone).decode())
         link.node.silent = None
-        self.core.events["connections"] += 1
+        core.events["connections"] += 1
         if link.on_open is not None:
             link.on_open()
+        for call in link.early:
+            if call.deadline <= core.now:
+                core.expire(call)
         early, link.early = link.early, []
         for call in early:
-            if call.is_wanted:
-                link.put(call)
+            if not call.is_over:
+                link.send(call)
         if not link.is_private:
-            self.core.discovery.greeted(link)
-            self.core.arrange()
+            core.discovery.greeted(link)
+            core.arrange()
 
-    def _greeting_failed(self, link: Link, reason: str) -> None:
-        """Close a connection whose greeting was not answered: the node hangs."""
-        if link.state is State.OPENING:
-            self.core.driver.close(link)
-            self.lost(link, reason, self.core.now)
-
-    def _refused(self, link: Link, text: str) -> None:
+    def _refused(self, link: Link, purpose: str, text: str) -> None:
         """Handle a server that refuses the connection: fail the calls that wait for it."""
         core, word = self.core, text.partition(" ")[0]
-        if word in TEMPORARY:
-            core.driver.close(link)
-            self.lost(link, text, core.now)
-            return
+        kind: type[ClientError] = ConnectionError
         if word in _LOGIN_ERRORS:
-            error: ClientError = AuthenticationError(f"{link.node} refuses the login: {text}")
-        else:
-            error = ConnectionError(f"{link.node} refuses the connection: {text}")
-        waiting, link.early = link.early, []
-        if core.topology is None or len(core.topology.nodes) == 1:
-            waiting += core.parked
-            core.parked = []
-        for call in waiting:
-            call.fail(error)
-        core.driver.close(link)
-        self.lost(link, str(error), core.now)
+            kind = AuthenticationError if word != "NOPERM" or purpose == "the login" else NoPermissionError
+        error = kind(f"{link.node} refuses {purpose}: {text}")
+        if word not in TEMPORARY:
+            waiting: list[Call] = link.early
+            if word in _LOGIN_ERRORS or core.topology is None or len(core.topology.nodes) == 1:
+                waiting = waiting + [call for call in core.parked if call.pool is link.pool]
+            for call in waiting:
+                call.fail(error)
+        self.cut(link, str(error))
+
+    def cut(self, link: Link, reason: str) -> None:
+        """Close a connection, and go on without it."""
+        self.core.driver.close(link)
+        self.lost(link, reason, self.core.now)
+
+    def cut_all(self) -> None:
+        """Replace all connections, because their state cannot be trusted."""
+        core, links = self.core, self.all()
+        for link in links:  # first all, so that no call is moved to one of them
+            link.state, link.is_up, link.unsent, link.tries = State.DOWN, False, 0, 0
+            core.driver.close(link)
+        core.discovery.forget()
+        if core.cache is not None:
+            core.cache.clear()
+        for link in links:
+            self.lost(link, "a call was interrupted", core.now)
+        for link in links:
+            if not link.is_private:
+                link.state = State.NEW
+        core.arrange()
 
     def lost(self, link: Link, reason: str, now: float) -> None:
         """Handle a connection that has ended or could not be made."""
         core, was_up = self.core, link.state is State.UP
+        core.now = now
         link.state, link.is_up = State.DOWN, False
         link.node.problem = reason
         if link.node.silent is link:
@@ -162,7 +213,7 @@ class Connections:
             core.arrange()
         core.driver.wake()
         for call in again:
-            core.retry(call, link, now)
+            core.retry(call, link)
 
     def _lost_private(self, link: Link, reason: str) -> None:
         pool = link.pool
@@ -177,16 +228,20 @@ class Connections:
     def end(self) -> None:
         """Close every connection, and fail every waiting call."""
         core = self.core
-        calls = [*core.parked, *[call for _, call in core.later]]
-        for pool in core.pools.values():
-            for link in [*pool.links.values(), *pool.private]:
-                if link.state is not State.DOWN:
-                    link.state, link.is_up = State.DOWN, False
-                    core.driver.close(link)
-                    calls += link.end()
+        core.is_ended = True
+        for link in self.all():
+            link.state, link.is_up = State.DOWN, False
+            core.driver.close(link)
+            for call in link.end():
+                call.link = None
         for callback in list(core.on_end):
             callback()
+        for pool in core.pools.values():
+            pool.reads = pool.writes = [core.parking]
         core.pools.clear()
         core.parked, core.later, core.timers = [], [], []
-        for call in calls:
-            call.fail(ConnectionError("the client was closed"))
+        for call in reversed(list(core.calls)):  # parts before their wholes
+            may_have_run = call.command is WHOLE or (call.link is not None and not call.command.is_repeatable)
+            why = "the client was closed"
+            call.fail(unknown(call.command, why) if may_have_run else ConnectionError(why))
+        core.calls.clear()

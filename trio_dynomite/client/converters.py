@@ -7,6 +7,11 @@ from datetime import datetime
 from typing import Any
 
 Convert = Callable[[Any], Any]
+_CLIENT_NUMBERS = "id age idle db sub psub multi qbuf qbuf-free obl argv-mem oll omem tot-mem"
+_COMMAND_FACTS = (
+    "name arity flags first_key_pos last_key_pos step_count acl_categories tips "
+    "key_specifications subcommands"
+)
 
 
 def ok(reply: Any) -> Any:
@@ -36,6 +41,10 @@ def integers(reply: Any) -> tuple[int, ...]:
 
 def raw(reply: Any) -> Any:
     """Bytes, also when the connection decodes replies."""
+    if isinstance(reply, list):
+        return [raw(part) for part in reply]
+    if isinstance(reply, dict):
+        return {raw(name): raw(value) for name, value in reply.items()}
     return reply.encode("utf-8", "surrogateescape") if isinstance(reply, str) else reply
 
 
@@ -64,7 +73,55 @@ def scored(reply: Any) -> list[tuple[Any, float]]:
 
 def cast(convert: Convert) -> Convert:
     """Members with their scores, converted by `convert`."""
-    return scored if convert is float else lambda reply: [(member, convert(score)) for member, score in reply]
+    if convert is float:
+        return scored
+    return lambda reply: [(member, _cast(convert, score, member)) for member, score in reply]
+
+
+def ranked(convert: Convert) -> Convert:
+    """A rank with its score, converted by `convert`."""
+    return lambda reply: reply and [reply[0], _cast(convert, reply[1], b"")]
+
+
+def _cast(convert: Convert, score: Any, member: Any) -> Any:
+    """As in redis-py, the function gets the score as RESP2 has it, or as a float if it cannot read that."""
+    try:
+        return convert(_written(score, member) if isinstance(score, float) else score)
+    except (TypeError, ValueError):
+        return convert(float(score))
+
+
+def _written(score: float, member: Any) -> Any:
+    """A score as text or as bytes, like its member."""
+    written = repr(score).removesuffix(".0")
+    return written if isinstance(member, str) else written.encode()
+
+
+def flat_scores(reply: Any) -> list[Any]:
+    """Members and their scores in one list, as RESP2 has them."""
+    return [word for member, score in reply for word in (member, _written(score, member))]
+
+
+def popped_from(reply: Any) -> Any:
+    """A key with its popped members, whose scores are as RESP2 has them."""
+    return reply and [reply[0], [[member, _written(score, member)] for member, score in reply[1]]]
+
+
+def number(reply: Any) -> float | None:
+    """A float, or None."""
+    return None if reply is None else float(reply)
+
+
+def flattened(reply: Any) -> Any:
+    """A reply with lists of names and values in place of maps, as RESP2 has it."""
+    if isinstance(reply, dict):
+        return [word for name, value in reply.items() for word in (name, flattened(value))]
+    return [flattened(part) for part in reply] if isinstance(reply, list) else reply
+
+
+def flat_texts(reply: Any) -> list[Any]:
+    """A map as a list of texts."""
+    return texts(flattened(reply))
 
 
 def popped(reply: Any) -> list[tuple[Any, float]]:
@@ -101,7 +158,10 @@ def scanned_pairs(reply: Any) -> tuple[int, dict[Any, Any]]:
 
 def scanned_scores(convert: Convert) -> Convert:
     """The next cursor, and members with their scores."""
-    return lambda reply: (int(reply[0]), [(name, convert(score)) for name, score in _pairs(reply[1])])
+    return lambda reply: (
+        int(reply[0]),
+        [(name, _cast(convert, score, name)) for name, score in _pairs(reply[1])],
+    )
 
 
 def positions(reply: Any) -> list[Any]:
@@ -123,11 +183,11 @@ def _number(part: Any) -> Any:
 
 def entries(reply: Any) -> list[Any]:
     """Entries of a stream; (None, None) for a deleted one."""
-    return [(None, None) if row is None else (row[0], _fields(row[1])) for row in reply or []]
+    return [(None, None) if row is None else (row[0], _fields(row[1]), *row[2:]) for row in reply or []]
 
 
 def _fields(words: Any) -> Any:
-    return None if words is None else dict(_pairs(words))
+    return dict(_pairs(words or ()))
 
 
 def streams_read(reply: Any) -> list[Any]:
@@ -150,6 +210,16 @@ def fact(reply: Any) -> dict[str, Any]:
     return {text(name): value for name, value in reply.items()}
 
 
+def text_fact(reply: Any) -> dict[str, Any]:
+    """A map whose names and values are text."""
+    return {text(name): text(value) for name, value in reply.items()}
+
+
+def memory_facts(reply: Any) -> dict[str, Any]:
+    """The reply to MEMORY STATS."""
+    return {name: fact(value) if isinstance(value, dict) else value for name, value in fact(reply).items()}
+
+
 def facts(reply: Any) -> list[dict[str, Any]]:
     """Maps whose names are text."""
     return [fact(one) for one in reply]
@@ -162,6 +232,13 @@ def stream_facts(reply: Any) -> dict[str, Any]:
         if found.get(name) is not None:
             found[name] = entries([found[name]])[0]
     return found
+
+
+def full_stream_facts(reply: Any) -> dict[str, Any]:
+    """The reply to XINFO STREAM FULL."""
+    found = fact(reply)
+    groups = [group | {"consumers": facts(group["consumers"])} for group in facts(found["groups"])]
+    return found | {"entries": dict(entries(found["entries"])), "groups": groups}
 
 
 def pending(reply: Any) -> dict[str, Any]:
@@ -193,6 +270,49 @@ def client_lines(reply: Any) -> list[dict[str, str]]:
     return [dict(word.split("=", 1) for word in line.split(" ") if "=" in word) for line in lines if line]
 
 
+def client_facts(reply: Any) -> dict[str, Any]:
+    """The reply to CLIENT INFO."""
+    found = next(iter(client_lines(reply)), {})
+    return {name: int(value) if name in _CLIENT_NUMBERS.split() else value for name, value in found.items()}
+
+
+def denials(reply: Any) -> list[dict[str, Any]]:
+    """The reply to ACL LOG."""
+    return [one | {"client-info": client_facts(one["client-info"])} for one in map(text_fact, reply)]
+
+
+def user_facts(reply: Any) -> dict[str, Any] | None:
+    """The reply to ACL GETUSER, with a list for each kind of rule."""
+    if reply is None:
+        return None
+    found = fact(reply)
+    for name in found.keys() & {"flags", "passwords", "commands", "keys", "channels"}:
+        found[name] = texts(found[name]) if isinstance(found[name], list) else text(found[name]).split()
+    if "selectors" in found:
+        found["selectors"] = [flat_texts(selector) for selector in found["selectors"]]
+    rules = found["commands"]
+    found["commands"] = [rule for rule in rules if "@" not in rule]
+    return found | {"categories": [rule for rule in rules if "@" in rule], "enabled": "on" in found["flags"]}
+
+
+def command_facts(reply: Any) -> dict[str, Any]:
+    """The reply to COMMAND, by name."""
+    found = [dict(zip(_COMMAND_FACTS.split(), row, strict=False)) for row in reply]
+    for one in found:
+        one.update({name: texts(one[name]) for name in one.keys() & {"flags", "acl_categories"}})
+        one["name"] = text(one["name"])
+    return {one["name"]: one for one in found}
+
+
+def slow_commands(reply: Any) -> list[dict[str, Any]]:
+    """The reply to SLOWLOG GET."""
+    names = ("id", "start_time", "duration", "command", "client_address", "client_name")
+    found = [dict(zip(names, row, strict=False)) for row in reply]
+    for one in found:
+        one["command"] = (" " if isinstance(one["command"][0], str) else b" ").join(one["command"])
+    return found
+
+
 def information(reply: Any) -> dict[str, Any]:
     """The reply to INFO. Numbers are converted, and lists of fields become dicts."""
     lines = [line for line in text(reply).splitlines() if ":" in line and not line.startswith("#")]
@@ -200,7 +320,7 @@ def information(reply: Any) -> dict[str, Any]:
 
 
 def _value(value: str) -> Any:
-    if "," in value and "=" in value:
+    if "=" in value:
         return {name: _value(part) for name, _, part in (one.partition("=") for one in value.split(","))}
     try:
         return float(value) if "." in value else int(value)

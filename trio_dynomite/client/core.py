@@ -1,36 +1,37 @@
 """The client without I/O: where each command goes, and when it is sent again.
 
 Drivers report events with the time (`opened`, `lost`, `tick`, and bytes to a `Link`), and implement `Driver`.
+They and the callers do so through `change`.
 The clients for Trio, asyncio and threads use the same core, and so does the simulated cluster.
 """
 
 from __future__ import annotations
 
 import os
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Callable, Sequence
 from math import inf
-from typing import Protocol, TypeVar
+from typing import Any, Protocol, TypeVar
 
 from trio_dynomite.client.cache import Cache
-from trio_dynomite.client.calls import Call, InternalCall, MultiCall, unknown
-from trio_dynomite.client.commands import Command
+from trio_dynomite.client.calls import ALARM, WHOLE, Call, Exchange, Way, unknown
+from trio_dynomite.client.commands import WATCH, Command
 from trio_dynomite.client.connections import Connections
 from trio_dynomite.client.discovery import Discovery
-from trio_dynomite.client.errors import TEMPORARY, ConnectionError, TimeoutError
+from trio_dynomite.client.errors import LATE, ConnectionError, TimeoutError
 from trio_dynomite.client.hedging import Hedging
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.maintenance import Maintenance
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Node, Parking, Pool
+from trio_dynomite.client.refusals import OF_ONE_NODE, REDIRECTION
 from trio_dynomite.client.topology import NOWHERE, Address
 from trio_dynomite.client.wire import pack
 
 T = TypeVar("T")
 _PAUSE_S = 0.05
 """Delay before a command is sent again after a temporary error."""
-_TRY_ANOTHER_NODE = frozenset(["NOREPLICAS", "TIMEOUT"])
-"""Errors of one node's view. The command was not executed, and another node may accept it."""
+_SHARED = Way.SHARED
 
 
 class Driver(Protocol):
@@ -69,11 +70,18 @@ class Core:
         self.nodes: dict[Address, Node] = {}
         self.pools: dict[str, Pool] = {}
         self.parking = Parking(self)
+        self.calls: dict[Call, None] = {}
+        """All calls, oldest first. Those that are over leave at the next tick at the latest."""
         self.parked: list[Call] = []
         """Calls that wait for a connection."""
         self.later: list[tuple[float, Call]] = []
         """Calls to send again, with the time."""
         self.timers: list[tuple[float, Callable[[], object]]] = []
+        self.abandoned: deque[Link] = deque()
+        """Reserved connections whose users were collected as garbage, which may happen at any point."""
+        self.is_torn = False
+        """A change has begun and not ended."""
+        self.is_ended = False
         self.counts: dict[Command, list[int]] = defaultdict(_buckets)
         """Answered calls by latency: entry n counts those below 2**n microseconds."""
         self.events: dict[str, int] = defaultdict(int)
@@ -92,6 +100,18 @@ class Core:
         self.lost = self.connections.lost
         self.tick = self.maintenance.tick
         self._turn = 0
+
+    def change(self, act: Callable[..., T], *arguments: Any) -> T:
+        """Call `act`, which changes the core or its connections.
+
+        An exception from a signal handler can end `act` at any point. Requests and replies may then no longer
+        match, so the next change begins with new connections."""
+        if self.is_torn:
+            self.connections.cut_all()
+        self.is_torn = True
+        result = act(*arguments)
+        self.is_torn = False
+        return result
 
     def at(self, when: float, act: Callable[[], object]) -> None:
         """Call `act` at a time."""
@@ -173,110 +193,139 @@ class Core:
             pool.arrange()
         parked, self.parked = self.parked, []
         for call in parked:
-            if call.is_wanted:
-                self.submit(call)
+            self.resume(call)
+
+    def resume(self, call: Call) -> None:
+        """Send a call that has waited, unless it is too late."""
+        if call.deadline <= self.now:
+            self.expire(call)
+        else:
+            self.submit(call)
 
     def submit(self, call: Call) -> None:
         """Send a command to the node for its place."""
-        pool = call.pool
-        table = pool.reads if call.command.is_read else pool.writes
-        table[call.place if call.place < len(table) else 0].send(call)
-
-    # Retries
-
-    def retry(self, call: Call, link: Link, now: float) -> None:
-        """Send a command that was not executed to another node."""
-        if not call.is_wanted:
-            return
-        if now >= call.deadline:
-            self.expire(call)
-            return
-        self.events["retries"] += 1
-        call.tried = (*call.tried, link)
-        other = call.pool.other(call)
-        if other is None:
-            call.tried = ()
-            self.later.append((now + _PAUSE_S, call))
-            self.driver.wake()
-        else:
-            other.send(call)
-
-    def handle_error(self, link: Link, call: Call, error: str, now: float) -> bool:
-        """Handle an error reply. Returns False if the caller must get the error."""
-        word, _, rest = error.partition(" ")
-        if isinstance(call, MultiCall) or now >= call.deadline:
-            return False
-        if word in TEMPORARY:
-            self.discovery.soon(now)
-            if call.command.is_read and call.pool.reads_replicas and self._ask_another(link, call):
-                return True
-            self.later.append((now + _PAUSE_S, call.as_single()))
-            return True
-        if word in ("MOVED", "ASK"):
-            host, _, port = rest.split(" ")[1].rpartition(":")
-            self.events["redirections"] += 1
-            self.discovery.soon(now)
-            single = call.as_single()
-            if link in single.tried:  # two nodes name each other
-                single.tried = ()
-                self.later.append((now + _PAUSE_S, single))
-            else:
-                single.tried = (*single.tried, link)
-                self._redirect(single, call.pool.link((host or link.node.address[0], int(port))), word)
-            return True
-        may_ask = word in _TRY_ANOTHER_NODE and (word != "TIMEOUT" or call.command.is_read)
-        return may_ask and len(call.tried) < len(call.pool.links) - 1 and self._ask_another(link, call)
-
-    def _ask_another(self, link: Link, call: Call) -> bool:
-        """Send a call to the next node. Returns False if all were tried."""
-        before, call.tried = call.tried, (*call.tried, link)
-        other = call.pool.other(call)
-        if other is None:
-            call.tried = before
-            return False
-        single = call.as_single()
-        single.tried = call.tried
-        other.send(single)
-        return True
-
-    def _redirect(self, call: Call, link: Link, word: str) -> None:
-        if (link.state is State.DOWN and self.now < link.retry_at) or link.node.silent is not None:
-            self.later.append((self.now + _PAUSE_S, call))
-            return
-        if link.state in (State.NEW, State.DOWN):
-            self.connections.open(link)
-        if word == "ASK":
-            asking = InternalCall(
-                call.pool,
-                [pack("ASKING")],
-                lambda replies: None,
-                lambda error: None,
-                started=call.started,
-                deadline=call.deadline,
-            )
-            link.send(asking)
-        link.send(call)
-
-    def expire(self, call: Call, link: Link | None = None) -> None:
-        """Fail a call at its deadline; `link` is the connection on which it was sent."""
         if call.is_over:
             return
-        self.events["timeouts"] += 1
-        before = call.link
-        if link is None and call.command.is_read and before is not None and before.node.silent is not None:
-            link = before  # no other node could be asked
-        waited = f"{call.deadline - call.started:g} s"
-        name = call.command.name.replace("|", " ").upper()
-        if link is None:
-            problems = [f"{node}: {node.problem}" for node in self.nodes.values() if node.problem]
-            problems += [self.discovery.problem] if self.discovery.problem else []
-            why = f" ({', '.join(problems)})" if problems else ""
-            text = f"no node accepted {name} within {waited}; nothing was sent{why}"
-            call.fail(ConnectionError(text))
-        elif call.command.is_read:
-            call.fail(TimeoutError(f"{name} was not answered within {waited}; {link.node} was asked last"))
+        pool = call.pool
+        table = pool.reads if call.command.is_read else pool.writes
+        link = table[call.place if call.place < len(table) else 0]
+        if call.way is _SHARED or isinstance(link, Parking):
+            link.send(call)
         else:
-            call.fail(unknown(call.command, f"{link.node} did not answer within {waited}"))
+            self.send(call, link)
+
+    def send(self, call: Call, link: Link, *, asks: bool = False) -> None:
+        """Send a call to the node of a connection; with `asks`, for a slot that is moving there."""
+        if isinstance(call, Exchange) and call.way is Way.ALONE:
+            call.sent_s = max(call.sent_s, self.now)
+            link = self.connections.reserve(call.pool, link.node.address)
+            link.is_watching, link.is_asked = call.command is WATCH, asks
+        if asks or link.is_asked:
+            link.send(link.question([pack("ASKING")], (call.started, call.deadline)))
+        link.send(call)
+
+    def retire(self, call: Call) -> None:
+        """Forget a call for which no caller waits any more, and release its connection."""
+        call.is_over = True
+        if call.way is Way.ALONE and (link := call.link) is not None:
+            call.link = None
+            self.connections.release(link)
+        self.calls.pop(call, None)
+
+    # Retries. A call is sent again only if it has not run, or may run twice; and only before its deadline.
+
+    def retry(self, call: Call, link: Link) -> None:
+        """Send a call to another node: this connection has ended or is silent."""
+        self._take_back(call)
+        if self.now >= call.deadline:
+            self.expire(call)
+        elif not call.is_over:
+            self.events["retries"] += 1
+            if not self._ask_another(call, link):
+                self._postpone(call)
+
+    def again(self, call: Call, link: Link, refusal: str) -> bool:
+        """Send a call again that a node has refused. Returns False if the caller must get the error."""
+        if refusal == LATE:
+            link.until = -inf  # the node's clock may have leapt
+        if call.is_over or call.way is Way.PINNED:
+            return False
+        self._take_back(call)
+        call.refusal = refusal
+        if self.now >= call.deadline:
+            return False
+        if refusal.partition(" ")[0] in OF_ONE_NODE:
+            return self._ask_another(call, link)
+        self.discovery.soon(self.now)
+        moved = REDIRECTION.fullmatch(refusal)
+        if moved is not None:
+            target = call.pool.link((moved["host"] or link.node.address[0], int(moved["port"])))
+            self._redirect(call, link, target, asks=moved["word"] == "ASK")
+        elif not (call.command.is_read and call.pool.reads_replicas and self._ask_another(call, link)):
+            self._postpone(call)
+        return True
+
+    def _take_back(self, call: Call) -> None:
+        """Note that a call is with no node."""
+        link, call.link = call.link, None
+        if not isinstance(call, Exchange):
+            return
+        call.replies = []
+        if link is not None and call.way is Way.ALONE:
+            blocked_s = min(max(self.now - call.sent_s, 0.0), call.blocks_s)
+            call.deadline, call.blocks_s = call.deadline + blocked_s, call.blocks_s - blocked_s
+            self.connections.release(link)
+
+    def _ask_another(self, call: Call, link: Link) -> bool:
+        """Send a call to the next node. Returns False if all were tried."""
+        call.tried = (*call.tried, link.node)
+        other = call.pool.other(call)
+        if other is not None:
+            self.send(call, other)
+        return other is not None
+
+    def _postpone(self, call: Call) -> None:
+        """Begin again with the first node, after a pause."""
+        call.tried = ()
+        self.later.append((self.now + _PAUSE_S, call))
+        self.driver.wake()
+
+    def _redirect(self, call: Call, link: Link, target: Link, *, asks: bool) -> None:
+        self.events["redirections"] += 1
+        is_down = target.state is State.DOWN and self.now < target.retry_at
+        if is_down or target.node.silent is not None or link.node in call.tried:  # nodes may name each other
+            self._postpone(call)
+            return
+        call.tried = (*call.tried, link.node)
+        if target.state in (State.NEW, State.DOWN):
+            self.connections.open(target)
+        self.send(call, target, asks=asks)
+
+    def expire(self, call: Call) -> None:
+        """End a call at its deadline."""
+        if call.is_over:
+            return
+        command, link = call.command, call.link
+        if command is ALARM:
+            call.done(False)
+            return
+        self.events["timeouts"] += 1
+        waited = f"{call.deadline - call.started:g} s"
+        if command is WHOLE:
+            call.fail(unknown(command, f"no reply came within {waited}"))
+        elif link is None or call in link.early:
+            problems = [f"{node}: {node.problem}" for node in self.nodes.values() if node.problem]
+            problems += [problem for problem in (self.discovery.problem, call.refusal) if problem]
+            why = f" ({', '.join(problems)})" if problems else ""
+            call.fail(
+                ConnectionError(f"no node accepted {command.title} within {waited}; nothing was sent{why}")
+            )
+        elif command.is_repeatable:
+            call.fail(
+                TimeoutError(f"{command.title} was not answered within {waited}; {link.node} was asked last")
+            )
+        else:
+            call.fail(unknown(command, f"{link.node} did not answer within {waited}"))
 
 
 def _buckets() -> list[int]:

@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
-from trio_dynomite.client.calls import InternalCall
-from trio_dynomite.client.link import Link, State
+from trio_dynomite.client.link import DEADLINE, Link, State
 from trio_dynomite.client.topology import Topology, interchangeable, of_slots, single
 from trio_dynomite.client.wire import pack
 
@@ -18,6 +16,8 @@ if TYPE_CHECKING:
 _ANSWER_S = 1.0
 _SOON_S = 0.2
 _PING_S = 5.0
+_CACHE_PING_S = 1.0
+"""A cache sends no requests, so only pings show that a node reports no more changes."""
 _AGAIN_S = 0.5
 _PLACES = ("node:", "datacenter:", "rack:", "peer_")
 
@@ -50,6 +50,10 @@ class Discovery:
         """Ask again soon: something has changed."""
         self._due_s = min(self._due_s, now + _SOON_S)
 
+    def forget(self) -> None:
+        """Begin again: the last answer may be half used."""
+        self._known, self._is_asking, self._due_s = None, False, 0.0
+
     def tick(self, now: float) -> None:
         """Send the requests that are due."""
         core = self.core
@@ -70,7 +74,7 @@ class Discovery:
 
             self._map_due_s = inf
             core.driver.in_thread(partial(read, core.options), self._map_read)
-        if now - self._pinged_s > _PING_S:
+        if now - self._pinged_s > (_PING_S if core.cache is None else _CACHE_PING_S):
             self._pinged_s = now
             for link in up:
                 if not link.waiting:
@@ -92,32 +96,26 @@ class Discovery:
     def measure(self, link: Link, now: float) -> None:
         """Measure the round trip to a node. A node that does not answer is found silent."""
 
-        def answered(replies: list[Any]) -> None:
-            link.node.rtt_s = self.core.now - now
+        def answered(replies: Any) -> None:
+            if isinstance(replies, list):
+                link.node.rtt_s = self.core.now - now
+                link.read_clock(replies)
 
-        self._ask(link, now, [pack("PING")], answered, lambda error: None)
-
-    def _ask(
-        self,
-        link: Link,
-        now: float,
-        requests: list[bytes],
-        then: Callable[[list[Any]], None],
-        failed: Callable[[Exception], None],
-    ) -> None:
-        link.put(InternalCall(link.pool, requests, then, failed, started=now, deadline=now + _ANSWER_S))
+        # Unlike PING, every user may send these.
+        request = pack("HELLO", self.core.options.resp) if link.until is None else pack(DEADLINE)
+        link.put(link.question([request], (now, now + _ANSWER_S), answered))
 
     def _ask_for_topology(self, link: Link, now: float) -> None:
-        def failed(error: Exception) -> None:
-            self._is_asking = False
-
         self._is_asking = True
         requests = [pack("CLUSTER", "SLOTS"), pack("INFO", "dynomite")]
-        self._ask(link, now, requests, lambda replies: self._answered(link, replies), failed)
+        link.send(link.question(requests, (now, now + _ANSWER_S), partial(self._answered, link)))
 
-    def _answered(self, link: Link, replies: list[Any]) -> None:
+    def _answered(self, link: Link, replies: Any) -> None:
         """Build the topology from a node's answers."""
         self._is_asking = False
+        if isinstance(replies, Exception):
+            self.soon(self.core.now)
+            return
         slots = replies[0] if isinstance(replies[0], list) else []
         info = replies[1].decode() if isinstance(replies[1], bytes) else replies[1]
         text = info if isinstance(info, str) else ""
@@ -155,3 +153,5 @@ class Discovery:
             del link.pool.links[link.node.address]
             link.state, link.is_up = State.DOWN, False
             self.core.driver.close(link)
+            if self.core.cache is not None:
+                self.core.cache.clear()

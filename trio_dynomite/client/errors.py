@@ -9,6 +9,9 @@ from trio_dynomite.errors import DynomiteError
 class ClientError(DynomiteError):
     """The base class of all errors of the client."""
 
+    position = 0
+    """The number of the command, from 1, that made a server discard a transaction; otherwise 0."""
+
 
 class ConnectionError(ClientError):
     """No node could be reached in time. Nothing was sent, so nothing was executed."""
@@ -36,12 +39,28 @@ class NoScriptError(ResponseError):
     """EVALSHA names a script that the servers do not know."""
 
 
-class DataError(ClientError):
+class NoPermissionError(ResponseError):
+    """The user may not run this command, or use this key or channel."""
+
+
+class ExecAbortError(ResponseError):
+    """A transaction was discarded."""
+
+
+class OutOfMemoryError(ResponseError):
+    """A server has no room for a write."""
+
+
+class ReadOnlyError(ResponseError):
+    """A write was sent to a replica of Redis."""
+
+
+class DataError(ClientError, ValueError):
     """An argument is of a type that cannot be sent, or two arguments exclude each other."""
 
 
 class WatchError(ClientError):
-    """A watched key was changed, so the transaction was not executed."""
+    """A watched key was changed, or is no longer watched. The transaction was not executed."""
 
 
 class LockError(ClientError):
@@ -52,17 +71,26 @@ class LockLost(LockError):  # noqa: N818 - names an event
     """A lock expired or was taken over while its holder was working."""
 
 
+RedisError, LockNotOwnedError = ClientError, LockLost
+"""redis-py's names for these."""
+
 TEMPORARY = frozenset(["TRYAGAIN", "CLUSTERDOWN", "LOADING", "MASTERDOWN", "READONLY"])
 """The first words of temporary errors: nothing was executed, and the command may soon succeed."""
+LATE = "LATE the deadline of this connection has passed; nothing was written"
+"""A node's reply to a write that it has read too late."""
+_KINDS: dict[str, type[ClientError]] = {
+    "UNKNOWN": OutcomeUnknown,
+    "NOAUTH": AuthenticationError,
+    "WRONGPASS": AuthenticationError,
+    "NOPERM": NoPermissionError,
+    "EXECABORT": ExecAbortError,
+    "OOM": OutOfMemoryError,
+    "READONLY": ReadOnlyError,
+}
 
 
 def of_reply(text: str) -> ClientError:
     """The exception for an error reply."""
-    word = text.partition(" ")[0]
-    if word == "UNKNOWN":
-        return OutcomeUnknown(text)
-    if word == "NOSCRIPT":
+    if text.startswith("NOSCRIPT No matching script"):  # with other words, a script has run and returned it
         return NoScriptError(text)
-    if word in ("NOAUTH", "WRONGPASS"):
-        return AuthenticationError(text)
-    return ResponseError(text)
+    return ConnectionError(text) if text == LATE else _KINDS.get(text.partition(" ")[0], ResponseError)(text)

@@ -1,125 +1,204 @@
-"""Optional steps of a command: compression, cache, copies to a second cluster, tracing."""
+"""Optional steps of a command: encoding, compression, cache, copies to a second cluster, tracing.
+
+Single commands, pipelines and transactions all pass here.
+"""
 
 from __future__ import annotations
 
 import zlib
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from contextlib import nullcontext
+from copy import copy
 from time import monotonic
 from typing import TYPE_CHECKING, Any
 
-import hiredis
-
-from trio_dynomite.client.cache import PENDING, Cache
+from trio_dynomite.client.cache import KEPT, Cache
+from trio_dynomite.client.calls import first_error, ignore
 from trio_dynomite.client.commands import Command
-from trio_dynomite.client.errors import of_reply
+from trio_dynomite.client.options import Options
+from trio_dynomite.client.wire import Encoder, as_key, packed
 
 if TYPE_CHECKING:
-    from trio_dynomite.client.client import IO, AsyncClient
+    from trio_dynomite.client.client import AsyncClient
     from trio_dynomite.client.shadow import Shadow
     from trio_dynomite.client.telemetry import Tracer
+
+Item = tuple[Command, Any, Any, Any]
+"""A command, its words, its key, and the function that converts its reply."""
 
 MARK = b"\x1fdz1"
 """The prefix of compressed values."""
 _VALUES = {
-    "set": slice(2, 3),
-    "setnx": slice(2, 3),
-    "getset": slice(2, 3),
-    "setex": slice(3, 4),
-    "psetex": slice(3, 4),
-    "mset": slice(2, None, 2),
-    "msetnx": slice(2, None, 2),
-    "hset": slice(3, None, 2),
-    "hmset": slice(3, None, 2),
-    "hsetnx": slice(3, 4),
+    **dict.fromkeys(["set", "setnx", "getset", "delifeq"], slice(2, 3)),
+    **dict.fromkeys(["setex", "psetex", "hsetnx"], slice(3, 4)),
+    **dict.fromkeys(["mset", "msetnx"], slice(2, None, 2)),
+    **dict.fromkeys(["hset", "hmset"], slice(3, None, 2)),
 }
 """The positions of the values that may be compressed."""
-_READS = ("get", "getset", "getdel", "getex", "mget", "hget", "hgetall", "hmget", "hvals", "set")
+_WITH_VALUES = "get getset getdel getex mget set hget hgetall hmget hvals hgetex hgetdel hscan hrandfield"
+_READS = frozenset(_WITH_VALUES.split())
+_BINARY = ("dump", "function|dump")
+_OF_ALL_KEYS = ("flushall", "flushdb", "swapdb")
 
 
 class Extras:
     """The optional steps of a client and its views."""
 
-    def __init__(self, io: IO, compress: int) -> None:
-        self._io = io
-        self.compress = compress
+    def __init__(self, options: Options) -> None:
+        self.encoder = Encoder(options.encoding, options.encoding_errors, options.decode_responses)
+        self._compress = options.compress
+        self._decodes = options.decode_responses and not options.reads_text
         self.shadow: Shadow | None = None
         self.tracer: Tracer | None = None
+        self.is_used = bool(options.compress or options.cache or self._decodes or not self.encoder.is_usual)
 
-    @property
-    def cache(self) -> Cache | None:
-        """The cache of the present core: a process creates a new core after a fork."""
-        return self._io.core.cache
+    def without_decoding(self) -> Extras:
+        """The same steps, except that they leave replies as they come."""
+        others = copy(self)
+        others._decodes = False
+        return others
 
     def outgoing(self, command: Command, words: Any) -> Any:
         """The words to send."""
-        return compressed(command.name, words, self.compress) if self.compress else words
+        words = self._encoded(words)
+        return compressed(command.name, words, self._compress) if self._compress else words
 
-    def incoming(self, command: Command, words: Any, key: Any, reply: Any) -> Any:
-        """The reply for the caller. Also copies an executed write to the second cluster."""
-        if (
-            not command.is_read
-            and reply.__class__ is not hiredis.ReplyError
-            and not isinstance(reply, Exception)
-        ):
-            cache = self.cache
-            if cache is not None and key is not None:
-                cache.forget(key)
-            if self.shadow is not None:
-                self.shadow.copy(command, words, key, monotonic())
-        return inflated(command.name, reply) if self.compress else reply
+    def _encoded(self, words: Any) -> Any:
+        return words if self.encoder.is_usual else (words[0], *map(self.encoder.word, words[1:]))
 
-    async def run(self, client: AsyncClient[Any], command: Command, words: Any, key: Any) -> Any:
-        """Run a command with all its steps."""
+    def decode(self, reply: Any) -> Any:
+        """A reply as text, if the caller wants that and the connection has not done it."""
+        return self.encoder.decode(reply) if self._decodes else reply
+
+    def _incoming(self, command: Command, reply: Any) -> Any:
+        if self._compress and command.name in _READS:
+            reply = _inflated(reply)
+        return reply if command.name in _BINARY else self.decode(reply)
+
+    async def run(self, client: AsyncClient[Any], item: Item, send: Callable[..., Awaitable[Any]]) -> Any:
+        """Run a command with `send`, and with all its steps."""
+        command, words, key, convert = item
+        with self._span(client, command.title, key):
+            sent, key = self.outgoing(command, words), self.encoder.word(key)
+            # Between WATCH and MULTI, reads must come from the node that watches.
+            if command.name in KEPT and send == client._send and command.has_one_key(sent):
+                reply = await self._cached(client, command, sent, key)
+            else:
+                try:
+                    reply = await send(command, sent, key)
+                finally:
+                    self._forget(client, [item])
+                self._copy([item], [reply], is_atomic=False)
+        reply = self._incoming(command, reply)
+        return reply if convert is None else convert(reply)
+
+    async def run_all(
+        self,
+        client: AsyncClient[Any],
+        items: Sequence[Item],
+        send: Callable[[Sequence[Item]], Awaitable[list[Any]]],
+        *,
+        is_atomic: bool,
+    ) -> list[Any]:
+        """Run a pipeline or a transaction with `send`, and with all steps. Errors stand among the replies."""
+        name, key = "MULTI" if is_atomic else "PIPELINE", items[0][2] if is_atomic and items else None
+        with self._span(client, name, key, len(items)) as failed:
+            word = self.encoder.word
+            sent = [
+                (command, self.outgoing(command, words), word(key), None) for command, words, key, _ in items
+            ]
+            try:
+                replies = await send(sent)
+            finally:
+                self._forget(client, items)
+            if (error := first_error(replies)) is not None:
+                failed(error)
+        self._copy(items, replies, is_atomic=is_atomic)
+        return [self._incoming(item[0], reply) for item, reply in zip(items, replies, strict=True)]
+
+    def _span(self, client: AsyncClient[Any], name: str, key: Any, size: int = 1) -> Any:
         if self.tracer is None:
-            return await self._run(client, command, words, key)
-        with self.tracer.span(client, command, key):
-            return await self._run(client, command, words, key)
+            return nullcontext(ignore)
+        return self.tracer.span(name, () if key is None else client.where(key), size)
 
-    async def _run(self, client: AsyncClient[Any], command: Command, words: Any, key: Any) -> Any:
-        words = self.outgoing(command, words)
-        cache = self.cache
-        if cache is not None and (kept := cache.find(command.name, words)) is not PENDING:
-            return inflated(command.name, kept) if self.compress else kept
-        reply = await client._send(command, words, key)
-        if reply.__class__ is hiredis.ReplyError:
-            raise of_reply(str(reply))
-        if cache is not None:
-            cache.keep(words, reply)
-        return self.incoming(command, words, key, reply)
+    async def _cached(self, client: AsyncClient[Any], command: Command, words: Any, key: Any) -> Any:
+        io = client._io.begin()
+        if io.core.cache is None:
+            return await client._send(command, words, key)
+        request = client._level, packed(words)
+        replies = io.change(io.core.cache.replies, as_key(key), request)
+        if request not in replies:
+            replies[request] = await client._send(command, words, key)
+        return _copied(replies[request])
+
+    def _forget(self, client: AsyncClient[Any], items: Sequence[Item]) -> None:
+        """Drop what these commands may have changed from the cache, before the nodes report it."""
+        io = client._io
+        if io.core.cache is None:
+            return
+        for command, words, key, _ in items:
+            if command.name in _OF_ALL_KEYS:
+                io.begin().change(Cache.clear, io.core.cache)
+            elif not command.is_read and key is not None:
+                keys = [key] if command.has_one_key(words) else words[1:]
+                io.begin().change(Cache.forget, io.core.cache, [self.encoder.word(word) for word in keys])
+
+    def _copy(self, items: Sequence[Item], replies: Sequence[Any], *, is_atomic: bool) -> None:
+        """Copy the writes that have run to the second cluster."""
+        if self.shadow is not None:
+            writes = [
+                (command, self._encoded(words))
+                for (command, words, _, _), reply in zip(items, replies, strict=True)
+                if not (
+                    command.is_repeatable or isinstance(reply, Exception) or (command.blocks and not reply)
+                )
+            ]
+            self.shadow.copy(writes, monotonic(), is_atomic=is_atomic)
+
+
+def _copied(reply: Any) -> Any:
+    """A reply that its caller may change."""
+    if reply.__class__ is list:
+        return [_copied(part) for part in reply]
+    return dict(reply) if reply.__class__ is dict else reply
 
 
 def compressed(name: str, words: Sequence[Any], least: int) -> Sequence[Any]:
     """The words of a command, with values of `least` bytes and more compressed."""
-    where = _VALUES.get(name)
-    if where is None:
-        return words
-    found = list(words)
-    found[where] = [_compress(word, least) for word in found[where]]
+    found, places = list(words), range(len(words))
+    values = [*places[_VALUES.get(name, slice(0))]]
+    if name in ("set", "delex", "hsetex"):
+        first = 3 if name == "set" else 2
+        options = {as_key(words[at]).upper(): at for at in reversed(places[first : first + 6])}
+        values += [options[word] + 1 for word in (b"IFEQ", b"IFNE") if word in options and name != "hsetex"]
+        values += places[options[b"FIELDS"] + 3 :: 2] if name == "hsetex" and b"FIELDS" in options else ()
+    elif name == "msetex" and len(words) > 1 and as_key(words[1]).isdigit():
+        values += places[3 : 2 + 2 * int(words[1]) : 2]
+    for at in values:
+        if at < len(found):
+            found[at] = _compress(found[at], least)
     return found
 
 
 def _compress(value: Any, least: int) -> Any:
-    data = value.encode() if isinstance(value, str) else value
-    if not isinstance(data, bytes) or len(data) < least:
+    if not isinstance(value, str | bytes | bytearray | memoryview):
+        return value
+    data = as_key(value)
+    looks_compressed = data.startswith(MARK)  # it would be read as another value
+    if len(data) < least and not looks_compressed:
         return value
     short = MARK + zlib.compress(data, 6)
-    return short if len(short) < len(data) else value
+    return short if len(short) < len(data) or looks_compressed else value
 
 
-def inflated(name: str, reply: Any) -> Any:
-    """A reply with its values decompressed."""
-    return _inflate(reply) if name in _READS else reply
-
-
-def _inflate(reply: Any) -> Any:
+def _inflated(reply: Any) -> Any:
     if isinstance(reply, list):
-        return [_inflate(part) for part in reply]
+        return [_inflated(part) for part in reply]
     if isinstance(reply, dict):
-        return {name: _inflate(value) for name, value in reply.items()}
+        return {name: _inflated(value) for name, value in reply.items()}
     if isinstance(reply, bytes) and reply.startswith(MARK):
-        return zlib.decompress(reply[len(MARK) :])
-    if isinstance(reply, str) and reply.startswith(MARK.decode("latin-1")):
-        return zlib.decompress(reply.encode("utf-8", "surrogateescape")[len(MARK) :]).decode(
-            errors="surrogateescape"
-        )
+        try:
+            return zlib.decompress(reply[len(MARK) :])
+        except zlib.error:
+            pass  # another client has written it
     return reply

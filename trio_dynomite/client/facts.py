@@ -39,12 +39,13 @@ GROUPS = {
         "readwrite asking cluster cluster|count-failure-reports cluster|countkeysinslot cluster|forget "
         "cluster|getkeysinslot cluster|help cluster|info cluster|keyslot cluster|links cluster|meet "
         "cluster|myid cluster|myshardid cluster|nodes cluster|repair cluster|shards cluster|slots time role "
-        "dyno_config:conn_consistency slowlog slowlog|get slowlog|help slowlog|len slowlog|reset commandlog "
-        "commandlog|get commandlog|help commandlog|len commandlog|reset latency latency|doctor "
-        "latency|graph latency|help latency|histogram latency|history latency|latest latency|reset memory "
-        "memory|doctor memory|help memory|malloc-stats memory|purge memory|stats module module|help "
-        "module|list module|load module|loadex module|unload monitor debug save bgsave bgrewriteaof "
-        "lastsave shutdown replicaof slaveof failover replconf psync sync"
+        "dyno_config:conn_consistency dyno_config:conn_deadline slowlog slowlog|get slowlog|help "
+        "slowlog|len slowlog|reset commandlog commandlog|get commandlog|help commandlog|len "
+        "commandlog|reset latency latency|doctor latency|graph latency|help latency|histogram "
+        "latency|history latency|latest latency|reset memory memory|doctor memory|help memory|malloc-stats "
+        "memory|purge memory|stats module module|help module|list module|load module|loadex module|unload "
+        "monitor debug save bgsave bgrewriteaof lastsave shutdown replicaof slaveof failover replconf psync "
+        "sync"
     ),
     "read 2": (
         "object|encoding object|freq object|idletime object|refcount xinfo|consumers xinfo|groups "
@@ -73,3 +74,10 @@ SPREADS = {
     "sum": "del unlink exists touch",
 }
 """How to combine the replies for keys on several nodes → names of commands."""
+SEVERAL_KEYS = (
+    "mget mset msetnx lcs del unlink exists touch rename renamenx copy move smove sinter sunion sdiff "
+    "sinterstore sunionstore sdiffstore zrangestore bzpopmin bzpopmax zunionstore zinterstore "
+    "zdiffstore geosearchstore georadius georadiusbymember lmove rpoplpush blpop brpop blmove "
+    "brpoplpush sort sort_ro bitop pfcount pfmerge watch ssubscribe sunsubscribe spublish migrate "
+)
+"""Commands that may name keys besides their first argument."""

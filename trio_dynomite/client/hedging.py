@@ -51,7 +51,7 @@ class Hedging:
             self._measured_s, self.late_s = now, self._quantile()
         left: deque[tuple[Call, Link, int]] = deque()
         for call, link, reads in self._waiting:
-            if call.is_wanted and not self._ask_again(call, link, reads, now):
+            if not call.is_over and not self._ask_again(call, link, reads, now):
                 left.append((call, link, reads))
         self._waiting = left
         return _PACE_S
@@ -61,7 +61,7 @@ class Hedging:
         is_silent = link.receives == reads and age >= _SILENT_S
         if not is_silent and (age < self.late_s or self._saved < 1):
             return False
-        call.tried = (*call.tried, link)
+        call.tried = (*call.tried, link.node)
         other = call.pool.other(call)
         if other is not None:
             if not is_silent:

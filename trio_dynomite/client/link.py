@@ -4,19 +4,28 @@ from __future__ import annotations
 
 import enum
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 import hiredis
 
+from trio_dynomite.client.calls import INTERNAL, Call, Exchange, Way, ignore
 from trio_dynomite.client.errors import ConnectionError
+from trio_dynomite.client.wire import pack
 
 if TYPE_CHECKING:
-    from trio_dynomite.client.calls import Call
     from trio_dynomite.client.pool import Node, Pool
 
 MORE: Any = object()
 """The result of the reader while no reply is complete."""
+DEADLINE = "DYNO_CONFIG:CONN_DEADLINE"
+"""Sets the time after which a node starts no write of this connection, and returns the node's time."""
+_EARLY, _EARLIEST = 0.01, 0.1
+"""The node's deadline is earlier than a write's by this share of the timeout. The first applies when it is
+sent. Later writes use it until the second is reached, so that most writes need no request for it."""
+_DRIFT = 0.001
+"""Two clocks move apart by at most this many seconds in a second."""
 
 
 class State(enum.Enum):
@@ -32,11 +41,16 @@ class Link:
     """A connection to a node, shared by all callers of a pool unless it `is_private`."""
 
     __slots__ = (
-        "answered",
+        "_ahead_s",
+        "_last_taken",
+        "_measured_s",
         "early",
+        "is_asked",
         "is_private",
         "is_up",
+        "is_watching",
         "last_count",
+        "login",
         "node",
         "on_closed",
         "on_open",
@@ -48,11 +62,11 @@ class Link:
         "receives",
         "receives_at_tick",
         "retry_at",
-        "sent",
-        "sent_before",
         "state",
         "transport",
         "tries",
+        "unsent",
+        "until",
         "waiting",
     )
 
@@ -74,41 +88,89 @@ class Link:
         self.on_push: Callable[[Any], None] | None = None
         self.on_open: Callable[[], None] | None = None
         self.on_closed: Callable[[str], None] | None = None
+        options = pool.core.options
+        self.login = options.username, options.password
+        self.is_watching = False
+        """The server may watch keys for this connection."""
+        self.is_asked = False
+        """It is reserved for keys that are moving to its node, so each request needs ASKING."""
         self.retry_at = 0.0
         self.tries = 0
         self.reset()
 
     def reset(self) -> None:
         """Begin a new connection."""
-        options = self.pool.core.options
-        encoding = options.encoding if options.decode_responses else None
-        self.reader = hiredis.Reader(notEnoughData=MORE, encoding=encoding, errors=options.encoding_errors)
-        self.answered = self.sent = self.sent_before = 0
-        """Replies received; their number once all written requests are answered; the same before the last
-        write."""
+        encoding = "utf-8" if self.pool.core.options.reads_text else None
+        self.reader = hiredis.Reader(notEnoughData=MORE, encoding=encoding, errors="surrogateescape")
+        self.waiting.clear()
+        self.out.clear()
+        self.unsent = self._last_taken = 0
+        """How many of the last replies in `waiting` belong to requests that were not written; how many
+        belong to the last write."""
         self.last_count = 0
         """How many replies arrived together last."""
         self.receives = self.receives_at_tick = 0
         """How often data arrived; the same at the last tick."""
         self.quiet_since = 0.0
+        self.until: float | None = None
+        """The node's deadline for writes, in this machine's time. None if it takes no deadlines."""
+        self._ahead_s, self._measured_s = -inf, 0.0
+        """The node's clock is at least this far ahead of ours; when that was measured."""
+
+    def question(
+        self, requests: Sequence[bytes], times: tuple[float, float], then: Callable[[Any], None] = ignore
+    ) -> Call:
+        """A call of the client itself about this connection."""
+        return Exchange(self.pool, INTERNAL, 0, requests, times, then, Way.PINNED)
 
     def send(self, call: Call) -> None:
-        """Send a command at the end of this turn."""
+        """Send a command at the end of this turn, or once the connection is up."""
         if self.is_up:
             self.put(call)
+        elif self.state is State.DOWN:
+            for again in call.lost(is_sent=False):
+                self.pool.core.retry(again, self)
         else:
             self.early.append(call)
+            call.link = self
+            self.pool.core.driver.wake()
 
     def put(self, call: Call) -> None:
         """As `send`, in any state: greetings are sent before the connection is up."""
-        if call.count == 1:
+        call.link = self
+        out, until = self.out, self.until
+        is_first = not out
+        if until is not None and not call.command.is_repeatable:
+            deadline = call.deadline
+            if not 0 <= deadline - until <= (deadline - call.started) * _EARLIEST:
+                self._put_deadline(call)
+        count = call.count
+        if count == 1:
             self.waiting.append(call)
         else:
-            self.waiting.extend([call] * call.count)
-        call.link = self
-        self.out.append(call.request)
-        if len(self.out) == 1:
+            self.waiting.extend([call] * count)
+        self.unsent += count
+        out.append(call.request)
+        if is_first:
             self.pool.core.driver.flush_soon(self)
+
+    def _put_deadline(self, call: Call) -> None:
+        self.until = call.deadline - (call.deadline - call.started) * _EARLY
+        request = pack(DEADLINE, max(int((self.until + self._ahead_s) * 1000), 1))
+        self.waiting.append(self.question([request], (call.started, call.deadline), self.read_clock))
+        self.unsent += 1
+        self.out.append(request)
+
+    def read_clock(self, replies: Any) -> None:
+        """Learn the node's time from the last of these replies, if that is one to `DEADLINE`.
+
+        The reply is older than its arrival, so a deadline in the node's time is never too late."""
+        if isinstance(replies, list) and isinstance(replies[-1], int):
+            now = self.pool.core.now
+            known_s = self._ahead_s - (now - self._measured_s) * _DRIFT
+            self._ahead_s, self._measured_s = max(replies[-1] / 1000 - now, known_s), now
+            if self.until is None:
+                self.until = -inf
 
     def write_unanswered(self, request: bytes) -> None:
         """Send a request without a direct reply: servers push the replies to subscriptions."""
@@ -119,18 +181,17 @@ class Link:
     def take(self) -> bytes:
         """Take all requests that wait to be written."""
         out = self.out
+        self._last_taken, self.unsent = self.unsent, 0
         data = out[0] if len(out) == 1 else b"".join(out)
         out.clear()
-        self.sent_before = self.sent
-        self.sent = self.answered + len(self.waiting)
         return data
 
     def unsend(self) -> None:
         """Note that nothing taken last was written, so it may be sent elsewhere."""
-        self.sent = self.sent_before
+        self.unsent += self._last_taken
 
     def received(self, buffer: bytearray, size: int, now: float) -> None:
-        """Pass every complete reply to its call."""
+        """Pass every complete reply to its call. Raises ConnectionError if the bytes are no replies."""
         self.receives += 1
         self.pool.core.now = now
         self.reader.feed(buffer, 0, size)  # type: ignore[arg-type]  # its stub knows no bytearray
@@ -139,20 +200,26 @@ class Link:
         try:
             while (reply := gets()) is not MORE:
                 kind = reply.__class__
-                if kind is hiredis.PushNotification:
+                if kind is hiredis.PushNotification or (kind is hiredis.ReplyError and self._subscribes):
                     self._pushed(reply)
                     continue
+                if not waiting:
+                    raise ConnectionError(f"{self.node} sent a reply without a request")
                 call = waiting.popleft()
                 answered += 1
                 counts[call.command][int((now - call.started) * 1e6).bit_length()] += 1
-                if kind is hiredis.ReplyError and self.pool.core.handle_error(self, call, str(reply), now):
-                    continue
-                call.done(reply)
-        except (hiredis.ProtocolError, IndexError) as error:
+                if kind is hiredis.ReplyError:
+                    call.refused(self, reply)
+                else:
+                    call.done(reply)
+        except hiredis.ProtocolError as error:
             raise ConnectionError(f"{self.node} sent an invalid reply: {error}") from error
-        finally:
-            self.last_count = answered
-            self.answered += answered
+        self.last_count = answered
+
+    @property
+    def _subscribes(self) -> bool:
+        """Whether an error is the reply to a subscription, which no call waits for."""
+        return self.is_up and self.on_push is not None
 
     def _pushed(self, push: Any) -> None:
         if self.on_push is not None:
@@ -162,10 +229,9 @@ class Link:
 
     def end(self) -> list[Call]:
         """End every call. Returns those that may be sent elsewhere; the others fail."""
-        unanswered, self.waiting = self.waiting, deque()
-        early, self.early = self.early, []
+        waiting, early = list(self.waiting), self.early
+        sent = set(waiting[: max(len(waiting) - self.unsent, 0)])
+        self.waiting.clear()
         self.out.clear()
-        sent = self.sent - self.answered
-        found = [call.lost(is_sent=at < sent) for at, call in enumerate(unanswered)]
-        found += [call.lost(is_sent=False) for call in early]
-        return list(dict.fromkeys(call for call in found if call is not None))
+        self.early, self.unsent = [], 0
+        return [again for call in dict.fromkeys(waiting + early) for again in call.lost(is_sent=call in sent)]

@@ -3,24 +3,25 @@
 from __future__ import annotations
 
 import secrets
+from math import ceil
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Self
 
-import hiredis
-
-from trio_dynomite.client.calls import MultiCall
-from trio_dynomite.client.errors import ConnectionError, LockError, LockLost, OutcomeUnknown
-from trio_dynomite.client.wire import packed
+from trio_dynomite.client.calls import Exchange
+from trio_dynomite.client.commands import COMMANDS
+from trio_dynomite.client.errors import DataError, LockError, LockLost, OutcomeUnknown, ResponseError
+from trio_dynomite.client.wire import as_key, packed
 
 if TYPE_CHECKING:
     from trio_dynomite.client.client import AsyncClient
+    from trio_dynomite.client.core import Core
 
-# An owner that repeats its request because the reply was lost gets the same lock.
+# An owner that repeats its request because the reply was lost gets the same lock, for the whole time.
 _ACQUIRE = """
 local owner = redis.call('GET', KEYS[1])
-if owner == ARGV[1] then return redis.call('GET', KEYS[2]) end
-if owner then return false end
+if owner and owner ~= ARGV[1] then return false end
 redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2])
+if owner then return redis.call('GET', KEYS[2]) end
 return tostring(redis.call('INCR', KEYS[2]))
 """
 _RENEW = """
@@ -33,6 +34,7 @@ return redis.call('DEL', KEYS[1])
 """
 _RENEWALS = 3
 """Renewals within the time to live of a lock."""
+_TTL_S = 10.0
 
 
 def token_key(name: str) -> str:
@@ -40,6 +42,36 @@ def token_key(name: str) -> str:
     start = name.find("{")
     end = name.find("}", start + 1)
     return f"{name}:token" if start >= 0 and end > start + 1 else f"{{{name}}}:token"
+
+
+def make_lock(
+    client: AsyncClient[Any],
+    name: str,
+    ttl: float | None,
+    sleep: float,
+    wait: float | None,
+    renew: bool | None,
+    *,
+    timeout: float | None = None,
+    blocking: bool = True,
+    blocking_timeout: float | None = None,
+    thread_local: bool = False,
+    raise_on_release_error: bool = True,
+) -> AsyncLock:
+    """A lock from this client's arguments or redis-py's. As there, one with a `timeout` is not renewed."""
+    if thread_local:
+        raise DataError("thread_local is not supported; make a lock for each thread")
+    seconds = next(given for given in (ttl, timeout, _TTL_S) if given is not None)
+    wait = 0 if not blocking else blocking_timeout if wait is None else wait
+    lock = AsyncLock(client, name, seconds, sleep, wait, renew=timeout is None if renew is None else renew)
+    lock.adds_time, lock.reports_loss = timeout is not None, raise_on_release_error
+    return lock
+
+
+def _checked(ttl: float) -> float:
+    if not ttl >= 0.001:
+        raise DataError(f"a lock needs a time to live of at least a millisecond, not {ttl!r} s")
+    return ttl
 
 
 class AsyncLock:
@@ -62,14 +94,20 @@ class AsyncLock:
     ) -> None:
         self._client = client
         self.name = name
-        self.ttl = ttl
+        self.ttl = _checked(ttl)
         self.token = 0
         """The token of this holder; 0 while the lock is not held here."""
+        self.adds_time = False
+        """`extend` adds to the remaining time by default, as in redis-py."""
+        self.reports_loss = True
+        """The end of `async with` raises LockLost."""
         self._sleep = sleep
         self._wait = wait
         self._renews = renew
         self._owner = ""
         self._until_s = 0.0
+        self._turn = 0
+        """Counts changes of the owner or the time to live. Renewals of an earlier turn are void."""
 
     async def __aenter__(self) -> Self:
         if not await self.acquire():
@@ -81,7 +119,7 @@ class AsyncLock:
             if self._owner:
                 await self.release()
         except LockError:
-            if error is None:
+            if error is None and self.reports_loss:
                 raise
 
     @property
@@ -89,26 +127,39 @@ class AsyncLock:
         """Whether the lock is certainly held, by this machine's clock."""
         return bool(self.token) and monotonic() < self._until_s
 
-    async def acquire(self, blocking: bool = True, wait: float | None = None) -> bool:
-        """Acquire the lock, and wait for it if necessary. Returns whether that succeeded."""
-        wait = self._wait if wait is None else wait
-        until = monotonic() + (0 if not blocking else 1e9 if wait is None else wait)
-        owner = secrets.token_hex(16)
+    async def acquire(
+        self, blocking: bool = True, wait: float | None = None, *, blocking_timeout: float | None = None
+    ) -> bool:
+        """Acquire the lock, and wait for it if necessary. Returns whether that succeeded.
+
+        Attempts without an answer or without a quorum are repeated, which is safe for the same owner. If that
+        goes on for the client's timeout, or until the time is over, their error is raised."""
+        wait = next((given for given in (wait, blocking_timeout, self._wait) if given is not None), 1e9)
+        until, owner = monotonic() + (wait if blocking else 0), secrets.token_hex(16)
+        failing_since: float | None = None
         while True:
-            began = monotonic()
+            began, ttl = monotonic(), self.ttl
             try:
-                token = await self._call(_ACQUIRE, owner, self._ttl_ms)
-            except OutcomeUnknown:
-                continue  # repeating this for the same owner is safe
-            if token:
-                self._owner, self.token = owner, int(token)
-                self._until_s = began + self.ttl
-                if self._renews:
-                    with self._client._io.guard:
-                        self._renew_later(owner)
-                return True
-            if monotonic() + self._sleep > until:
-                return False
+                token = await self._call(_ACQUIRE, owner, ttl)
+                if token and monotonic() >= began + ttl:
+                    raise OutcomeUnknown(
+                        f"the lock {self.name!r} expired before the reply came; raise its ttl"
+                    )
+            except (OutcomeUnknown, ResponseError) as error:
+                if isinstance(error, ResponseError) and not str(error).startswith("NOREPLICAS"):
+                    raise
+                if failing_since is None:
+                    failing_since = monotonic()
+                elif monotonic() >= min(until, failing_since + self._client._timeout):
+                    raise
+            else:
+                if token:
+                    self._until_s, self._owner, self.token = began + ttl, owner, int(token)
+                    self._begin_turn()
+                    return True
+                if monotonic() + self._sleep > until:
+                    return False
+                failing_since = None
             await self._client._io.sleep(self._sleep)
 
     async def release(self) -> None:
@@ -116,6 +167,7 @@ class AsyncLock:
         owner, self._owner, self.token = self._owner, "", 0
         if not owner:
             raise LockError(f"the lock {self.name!r} is not held here")
+        self._turn += 1
         try:
             was_held = await self._call(_RELEASE, owner)
         except OutcomeUnknown:
@@ -123,53 +175,77 @@ class AsyncLock:
         if not was_held:
             raise LockLost(f"the lock {self.name!r} had expired, or was taken away, before it was released")
 
-    async def extend(self, ttl: float) -> None:
-        """Let the lock expire in `ttl` seconds. Raises LockLost when it is not held any more."""
-        self.ttl, began = ttl, monotonic()
-        if not await self._call(_RENEW, self._owner, self._ttl_ms):
-            self.token = 0
-            raise LockLost(f"the lock {self.name!r} has expired, or was taken away")
-        self._until_s = began + ttl
+    async def extend(self, ttl: float, replace_ttl: bool | None = None) -> bool:
+        """Let the lock expire in `ttl` seconds. If `replace_ttl` is false, add them to its remaining time.
 
-    @property
-    def _ttl_ms(self) -> int:
-        return round(self.ttl * 1000)
+        Raises LockLost when it is not held any more."""
+        if not self._owner:
+            raise LockError(f"the lock {self.name!r} is not held here")
+        began = monotonic()
+        if self.adds_time if replace_ttl is None else not replace_ttl:
+            ttl += max(self._until_s - began, 0)
+        elif not self.adds_time:
+            self.ttl = _checked(ttl)
+        self._turn += 1
+        self._until_s = min(self._until_s, began + _checked(ttl))  # the reply may be lost
+        try:
+            if not await self._call(_RENEW, self._owner, ttl):
+                self.token = 0
+                raise LockLost(f"the lock {self.name!r} has expired, or was taken away")
+            self._until_s = began + ttl
+        finally:
+            self._begin_turn()
+        return True
 
-    def _words(self, script: str, *arguments: Any) -> tuple[Any, ...]:
-        return ("EVAL", script, 2, self.name, token_key(self.name), *arguments)
+    async def reacquire(self) -> bool:
+        """Give the lock its whole time to live again. Raises LockLost when it is not held any more."""
+        return await self.extend(self.ttl, replace_ttl=True)
 
-    async def _call(self, script: str, *arguments: Any) -> Any:
-        return await self._client.execute_command(*self._words(script, *arguments))
+    async def locked(self) -> bool:
+        """Whether any client holds the lock."""
+        return await self._holder() is not None
 
-    def _renew_later(self, owner: str) -> None:
-        core = self._client._io.core
-        core.at(monotonic() + self.ttl / _RENEWALS, lambda: self._renew(owner))
+    async def owned(self) -> bool:
+        """Whether the servers have this object as the holder."""
+        holder = await self._holder()
+        return holder is not None and as_key(holder) == self._owner.encode()
 
-    def _renew(self, owner: str) -> None:
+    async def _holder(self) -> Any:
+        key = self._client.get_encoder().encode(self.name)
+        return await self._client._send(COMMANDS["get"], ("GET", key), key)  # never from the cache
+
+    def _words(self, script: str, owner: str, ttl: float) -> tuple[Any, ...]:
+        keys = [self._client.get_encoder().encode(key) for key in (self.name, token_key(self.name))]
+        return ("EVAL", script, 2, *keys, owner, ceil(ttl * 1000))
+
+    async def _call(self, script: str, owner: str, ttl: float = 0.0) -> Any:
+        return await self._client.execute_command(*self._words(script, owner, ttl))
+
+    def _begin_turn(self) -> None:
+        self._turn += 1
+        if self._renews and self.token and not self._client._core.is_ended:
+            io = self._client._io.begin()
+            io.change(self._renew_later, io.core, self._turn)
+
+    def _renew_later(self, core: Core, turn: int) -> None:
+        core.at(monotonic() + self.ttl / _RENEWALS, lambda: self._renew(core, turn))
+
+    def _renew(self, core: Core, turn: int) -> None:
         """Send a renewal, and handle the reply when it arrives. No caller waits for it."""
-        if self._owner != owner:
+        began, ttl = monotonic(), self.ttl
+        if turn != self._turn or not self.token or began >= self._until_s:
             return
-        client, began = self._client, monotonic()
-        core = client._io.core
-        topology = core.topology
-        exchange = MultiCall(
-            core.pool(client._level),
-            [packed(self._words(_RENEW, owner, self._ttl_ms))],
-            lambda replies: self._renewed(owner, replies[0], began),
-            lambda error: self._renewed(owner, error, began),
-            started=began,
-            deadline=began + self.ttl / _RENEWALS,
-            place=0 if topology is None else topology.place_of(self.name.encode()),
-        )
-        core.submit(exchange)
+        self._renew_later(core, turn)
+        if self._until_s > began + ttl:
+            return  # `extend` has given it more
 
-    def _renewed(self, owner: str, reply: Any, began: float) -> None:
-        if self._owner != owner:
-            return
-        if reply == 0:
-            self.token = 0
-            return
-        if not isinstance(reply, hiredis.ReplyError | ConnectionError):
-            self._until_s = began + self.ttl
-        if monotonic() < self._until_s:
-            self._renew_later(owner)
+        def renewed(replies: Any) -> None:
+            if turn == self._turn and replies == [1]:
+                self._until_s = max(self._until_s, began + ttl)
+            elif turn == self._turn and replies == [0]:
+                self.token = 0
+
+        words = self._words(_RENEW, self._owner, ttl)
+        place = 0 if core.topology is None else core.topology.place_of(words[3])
+        pool, times = core.pool(self._client._level), (began, began + ttl / _RENEWALS)
+        core.submit(Exchange(pool, COMMANDS["eval"], place, [packed(words)], times, renewed))

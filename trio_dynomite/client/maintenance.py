@@ -5,6 +5,7 @@ from __future__ import annotations
 from math import inf
 from typing import TYPE_CHECKING
 
+from trio_dynomite.client.calls import Call, Way
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.pool import Pool
 
@@ -37,28 +38,47 @@ class Maintenance:
         is_late = now - self._ticked_s > 4 * TICK_S
         self._ticked_s = core.now = now
         is_busy = bool(core.parked or core.later)
+        next_s = self._expire(now)
+        while core.abandoned:
+            core.connections.release(core.abandoned.popleft())
+        for link in core.connections.all():
+            is_busy |= link.receives != link.receives_at_tick
+            is_busy |= self._check(link, now, is_late=is_late)
         for pool in list(core.pools.values()):
-            for link in [*pool.links.values(), *pool.private]:
-                is_busy |= self._check(link, now, is_late=is_late)
             self._close_idle(pool, now)
         self._run_due(now)
         core.discovery.tick(now)
         if is_busy:
             self._busy_s = now
         self.is_asleep = now - self._busy_s > _ASLEEP_S
-        next_s = min([when - now for when, _ in core.timers], default=inf)
+        next_s = min([next_s, *[when for when, _ in core.timers]]) - now
         return max(min(_ASLEEP_S if self.is_asleep else TICK_S, core.hedging.tick(now), next_s), 0.001)
 
+    def _expire(self, now: float) -> float:
+        """End the calls whose deadline has passed. Returns the next deadline."""
+        core, next_s = self.core, inf
+        for call in reversed(list(core.calls)):  # parts before their wholes
+            is_held = call.blocks_s and call.link is not None and call.link.is_up
+            deadline = call.deadline + call.blocks_s if is_held else call.deadline
+            if deadline <= now:
+                core.expire(call)
+            if not call.is_over:
+                next_s = min(next_s, deadline)
+            elif (
+                call.way is not Way.ALONE or deadline <= now
+            ):  # until then, its caller may need the connection
+                core.retire(call)
+        return next_s
+
     def _check(self, link: Link, now: float, *, is_late: bool) -> bool:
-        """Check deadlines, silence and reconnection of one connection. Returns whether it has work in
-        flight."""
+        """Check silence and reconnection of one connection. Returns whether it has work in flight."""
         if link.state is State.DOWN and not link.is_private and now >= link.retry_at:
             core = self.core
             nodes = () if core.topology is None else core.topology.nodes
             if link.node.address in (nodes if nodes and not core.is_lost else (*nodes, *core.seeds)):
                 self.core.connections.open(link)
             else:
-                del link.pool.links[link.node.address]
+                link.pool.links.pop(link.node.address, None)
             return True
         if not link.waiting and not link.early:
             self._answered_again(link)
@@ -77,11 +97,6 @@ class Maintenance:
                 self._answered_again(link)
         elif now - link.quiet_since >= self.core.options.silence:
             self._silent(link, now)
-        last = None
-        for call in [*link.waiting, *link.early]:
-            if call is not last and call.deadline <= now and not call.is_over:
-                self.core.expire(call, link if link.state is State.UP else None)
-            last = call
         return True
 
     def _silent(self, link: Link, now: float) -> None:
@@ -94,19 +109,34 @@ class Maintenance:
         if link.node.silent is None:
             core.events["silent_nodes"] += 1
             link.node.silent = link
+            if core.cache is not None:
+                core.cache.clear()  # the node reports no more changes
             core.discovery.soon(now)
             core.arrange()
         # The connection of another pool may have noticed the silence first, but this one has its own reads.
         for call in dict.fromkeys(link.waiting):
-            if call.command.is_read and call.is_wanted and link not in call.tried:
-                for single in call.unanswered():
-                    core.retry(single, link, now)
+            if (
+                call.command.is_read
+                and call.way is Way.SHARED
+                and call.link is link
+                and self._has_other(call)
+            ):
+                for again in call.lost(is_sent=True):
+                    core.retry(again, link)
         if now - link.quiet_since >= _GONE_S and all(call.is_over for call in link.waiting):
+            # Commands that block without a limit would wait for this node forever.
+            for other in core.connections.all():
+                if other.node is link.node and other.waiting and other.waiting[0].blocks_s == inf:
+                    self._give_up(other, now)
             self._give_up(link, now)
 
+    def _has_other(self, call: Call) -> bool:
+        """Whether a node that is not silent can be asked."""
+        other = call.pool.other(call)
+        return other is not None and other.node.silent is None
+
     def _give_up(self, link: Link, now: float) -> None:
-        self.core.driver.close(link)
-        self.core.lost(link, f"silent for {now - link.quiet_since:.1f} s", now)
+        self.core.connections.cut(link, f"silent for {now - link.quiet_since:.1f} s")
 
     def _answered_again(self, link: Link) -> None:
         """Note that a node answers again, or has no overdue replies."""
@@ -115,19 +145,13 @@ class Maintenance:
             self.core.arrange()
 
     def _run_due(self, now: float) -> None:
-        """Send calls that are due, fail expired ones, and run due timers."""
+        """Send calls that are due, and run due timers."""
         core = self.core
-        for call in core.parked:
-            if call.deadline <= now:
-                core.expire(call)
-        core.parked = [call for call in core.parked if call.is_wanted]
+        core.parked = [call for call in core.parked if not call.is_over]
         due = [call for at, call in core.later if at <= now]
         core.later = [(at, call) for at, call in core.later if at > now]
         for call in due:
-            if call.deadline <= now:
-                core.expire(call)
-            elif call.is_wanted:
-                core.submit(call)
+            core.resume(call)
         acts = [act for at, act in core.timers if at <= now]
         core.timers = [(at, act) for at, act in core.timers if at > now]
         for act in acts:

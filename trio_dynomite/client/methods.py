@@ -13,6 +13,7 @@ from trio_dynomite.client.spec import METHODS
 
 _NAMESPACE = {**vars(arguments), **vars(converters)}
 _OPTION = re.compile(r"(\w*)([=?])(.+)")
+_CHECK = "*one_of("
 
 
 def lines() -> Iterator[tuple[str, str]]:
@@ -47,12 +48,17 @@ def source(line: str) -> str:
     parameters = ", ".join(filter(None, ["self", ast.unparse(function.args)]))
     fixed = []
     rest = list(words)
-    while rest and (not _OPTION.fullmatch(rest[0]) or "(" in rest[0].partition("=")[0]):
+    while rest and not _OPTION.fullmatch(rest[0]) and not rest[0].startswith(_CHECK):
         fixed.append(_item(rest.pop(0), names))
     body = [f"words = [{', '.join(fixed)}]" if rest else f"words = ({', '.join(fixed)},)"]
     for word in rest:
+        if word.startswith(_CHECK):
+            # Most calls give none of these arguments, and should not pay for the check.
+            given = [pair.partition("=")[2] for pair in word[len(_CHECK) : -1].split(",")]
+            body.append(f"if {' or '.join(given)}: {word[1:]}")
+            continue
         option = _OPTION.fullmatch(word)
-        if option is None or "(" in option[1]:
+        if option is None:
             body.append(f"words += ({_item(word, names)},)")
             continue
         literal, kind, value = option.groups()
@@ -66,13 +72,15 @@ def source(line: str) -> str:
         key = "command.key_of(words)"
     elif any(word.startswith("*") for word in words[: command.key + 1]):
         key = f"words[{command.key}] if len(words) > {command.key} else None"
+    if command.name == "mget":  # servers refuse it without keys, and redis-py returns an empty list
+        body.append("if len(words) == 1: return self._run(ping, (b'PING',), None, lambda reply: [])")
     body.append(f"return self._run(command, words, {key}, {convert})")
     return f"def {function.name}({parameters}):\n" + "".join(f"    {part}\n" for part in body)
 
 
 def _item(word: str, names: set[str]) -> str:
     """One word as an expression."""
-    is_literal = word not in names and word.replace("_", "").isalnum() and word.isupper()
+    is_literal = word not in names and word.replace("_", "").replace("-", "").isalnum() and word.isupper()
     return f"b'{word}'" if is_literal else word
 
 
@@ -97,7 +105,7 @@ class Method:
 def make(line: str) -> Callable[..., Any]:
     """The function of a line."""
     _, words, _ = parse(line)
-    namespace = {**_NAMESPACE, "command": command_of(words)}
+    namespace = {**_NAMESPACE, "command": command_of(words), "ping": COMMANDS["ping"]}
     made: dict[str, Any] = {}
     exec(compile(source(line), "<trio_dynomite.client.spec>", "exec"), namespace, made)
     function: Callable[..., Any] = made[line.partition("(")[0]]

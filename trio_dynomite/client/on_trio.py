@@ -21,16 +21,32 @@ class Dynomite(AsyncClient[S]):
         self: Dynomite[str],
         host: str = ...,
         port: int = ...,
+        db: int = ...,
+        password: str | None = ...,
         *,
         decode_responses: Literal[True],
         **settings: Any,
     ) -> None: ...
 
     @overload
-    def __init__(self: Dynomite[bytes], host: str = ..., port: int = ..., **settings: Any) -> None: ...
+    def __init__(
+        self: Dynomite[bytes],
+        host: str = ...,
+        port: int = ...,
+        db: int = ...,
+        password: str | None = ...,
+        **settings: Any,
+    ) -> None: ...
 
-    def __init__(self, host: str = "localhost", port: int = 8102, **settings: Any) -> None:
-        self._set_up(make_options(host, port, settings))
+    def __init__(
+        self,
+        host: str = "localhost",
+        port: int = 8102,
+        db: int = 0,
+        password: str | None = None,
+        **settings: Any,
+    ) -> None:
+        self._set_up(make_options(host, port, {"db": db, "password": password, **settings}))
 
     def _set_up(self, options: Options) -> None:
         self._trio = TrioIO(options)
@@ -55,6 +71,7 @@ class Dynomite(AsyncClient[S]):
         return made
 
     async def __aenter__(self) -> Self:
+        self._stack = AsyncExitStack()
         nursery = await self._stack.enter_async_context(trio.open_nursery())
         self._stack.callback(nursery.cancel_scope.cancel)
         await nursery.start(self._trio.run)

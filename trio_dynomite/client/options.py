@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import codecs
 import os
+import ssl
 from collections.abc import Callable, Mapping
 from typing import Any
 from urllib.parse import parse_qsl, unquote, urlsplit
 
-from attrs import field, fields, frozen
+from attrs import evolve, field, fields, frozen
 
 from trio_dynomite.client.errors import DataError
 from trio_dynomite.client.topology import Address, Topology
@@ -27,6 +29,7 @@ _SCHEMES = {
     "dyno+https": _MANAGER_PORT,
 }
 _TOKEN_MAP = "/REST/v1/admin/cluster_describe"
+_FOREVER_S = 1e7
 _YES, _NO = ("1", "true", "yes", "on"), ("0", "false", "no", "off")
 
 
@@ -44,6 +47,20 @@ def level_name(level: str | Level | None) -> str:
     if name not in Level.__members__:
         raise DataError(f"{level!r} is no consistency level; use one of {', '.join(Level.__members__)}")
     return name
+
+
+def checked_timeout(seconds: float) -> float:
+    """A finite timeout. Raises DataError unless it is a positive number."""
+    if not isinstance(seconds, int | float) or not seconds > 0:
+        raise DataError(f"{seconds!r} is no timeout; give a positive number of seconds")
+    return min(seconds, _FOREVER_S)
+
+
+def _encoding_name(name: str) -> str:
+    try:
+        return codecs.lookup(name).name
+    except LookupError:
+        raise DataError(f"{name!r} is no encoding") from None
 
 
 @frozen(kw_only=True)
@@ -66,19 +83,25 @@ class Options:
     db: int = 0
     username: str = ""
     password: str = field(default="", repr=False)
+    credential_provider: Any = field(default=None, repr=False)
+    """Its `get_credentials` returns (password,) or (username, password) for each new connection."""
     client_name: str = ""
+    resp: int = 3
+    """The version of the protocol. Only `compat` uses version 2."""
+    on_connect: tuple[tuple[str, bytes], ...] = ()
+    """Requests for each new connection, each with what it sets."""
     rack: str = field(factory=_environment("LOCAL_RACK", "EC2_AVAILABILITY_ZONE"))
     """Where this program runs: reads prefer nodes in the same rack."""
     datacenter: str = field(factory=_environment("LOCAL_DATACENTER", "EC2_REGION"))
     level: str = field(default="", converter=level_name)
     """The consistency level of reads and writes; empty for the servers' setting."""
-    timeout: float = 5.0
+    timeout: float = field(default=5.0, converter=checked_timeout)
     """Seconds after which a call ends in any case. Blocking commands add their own timeout."""
-    connect_timeout: float = 2.0
+    connect_timeout: float = field(default=2.0, converter=checked_timeout)
     hedge: bool = False
     """Ask a second replica when a read takes longer than 95 % of the others."""
     decode_responses: bool = False
-    encoding: str = "utf-8"
+    encoding: str = field(default="utf-8", converter=_encoding_name)
     encoding_errors: str = "surrogateescape"
     """How to decode replies that are not valid text. The default allows encoding them again without loss."""
     refresh: float = 10.0
@@ -99,8 +122,19 @@ class Options:
     tls_key: str = ""
     tls_verify: bool = True
 
+    @property
+    def reads_text(self) -> bool:
+        """Whether connections decode replies. That is fastest, but must leave a way back to the bytes."""
+        is_lossless = self.encoding == "utf-8" and self.encoding_errors == "surrogateescape"
+        return self.decode_responses and is_lossless and not self.compress
 
-_NAMES = {attribute.name: attribute for attribute in fields(Options)}
+    def with_setting(self, subject: str, request: bytes) -> Options:
+        """These options with a request for each new connection. It replaces one on the same subject."""
+        return evolve(self, on_connect=tuple((dict(self.on_connect) | {subject: request}).items()))
+
+
+_INTERNAL = ("seeds", "token_maps", "resp", "on_connect")
+_NAMES = {attribute.name: attribute for attribute in fields(Options) if attribute.name not in _INTERNAL}
 _REDIS_NAMES = {
     "socket_timeout": "timeout",
     "socket_connect_timeout": "connect_timeout",
@@ -122,7 +156,9 @@ _MEANINGLESS = (
 def make_options(host: str, port: int, settings: Mapping[str, Any]) -> Options:
     """Options from the arguments of a client, which may have redis-py's names. Raises DataError for
     others."""
-    seeds = tuple(_address(part, port) for part in host.split(","))
+    settings = dict(settings)
+    path = settings.pop("unix_socket_path", None)
+    seeds = ((os.fspath(path), 0),) if path else tuple(_address(part, port) for part in host.split(","))
     return Options(seeds=seeds, **_known(settings))
 
 
@@ -130,7 +166,8 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
     """Options from a URL: `dyno://user:password@host1,host2:8102/0?rack=a&timeout=0.5`.
 
     `dynos` and `rediss` use TLS, `redis` has Redis's default port, and `unix:///path?db=0` is a socket.
-    `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager."""
+    `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager.
+    As in redis-py, the URL wins over `settings`."""
     # Recent versions of `urlsplit` refuse an address in brackets beside other hosts.
     head = url.partition("?")[0]
     parts = urlsplit(head.replace("[", "%5B").replace("]", "%5D") + url[len(head) :])
@@ -143,7 +180,7 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
         name: unquote(text) for name, text in {"username": username, "password": password}.items() if text
     }
     if parts.scheme == "unix":
-        return Options(seeds=((unquote(parts.path), 0),), **_known(given | dict(settings)))
+        return Options(seeds=((unquote(parts.path), 0),), **_known(settings) | _known(given))
     port = _SCHEMES[parts.scheme]
     where = where.replace("%5B", "[").replace("%5D", "]")
     addresses = tuple(_address(part, port) for part in (where or "localhost").split(","))
@@ -151,12 +188,12 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
         begin, path = parts.scheme.removeprefix("dyno+"), parts.path.rstrip("/") or _TOKEN_MAP
         hosts = [(f"[{host}]" if ":" in host else host, number) for host, number in addresses]
         maps = tuple(f"{begin}://{host}:{number}{path}" for host, number in hosts)
-        return Options(token_maps=maps, **_known(given | dict(settings)))
+        return Options(token_maps=maps, **_known(settings) | _known(given))
     if parts.path.strip("/"):
-        given["db"] = _value("db", parts.path.strip("/"))
+        given.setdefault("db", _value("db", parts.path.strip("/")))
     if parts.scheme in ("dynos", "rediss"):
         given["tls"] = True
-    return Options(seeds=addresses, **_known(given | dict(settings)))
+    return Options(seeds=addresses, **_known(settings) | _known(given))
 
 
 def _address(text: str, port: int) -> Address:
@@ -173,9 +210,15 @@ def _known(settings: Mapping[str, Any]) -> dict[str, Any]:
     found = {}
     for name, value in settings.items():
         own = _REDIS_NAMES.get(name, name)
+        if own == "protocol" and value not in (None, 2, 3, "2", "3"):
+            raise DataError(f"protocol={value!r} does not exist; use 2 or 3")
         if own in _MEANINGLESS.split():
             continue
-        if own not in _NAMES or own in ("seeds", "token_maps"):
+        if own == "ssl_cert_reqs":
+            own, value = "tls_verify", value not in (None, "none", ssl.CERT_NONE)
+        if own == "ssl_check_hostname":
+            continue  # a certificate that is verified must always name its host
+        if own not in _NAMES:
             raise DataError(f"{name!r} is no setting of a client; there are {', '.join(sorted(_NAMES))}")
         if value is not None:
             found[own] = value

@@ -2,46 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Generator, Sequence
+from itertools import groupby
 from typing import TYPE_CHECKING, Any, Self
 
 import hiredis
 
 from trio_dynomite.client import redis_cluster
 from trio_dynomite.client.api import PipelineCommands, S
-from trio_dynomite.client.calls import READS, Call, PipelineCall, PipelinePart, SentPipeline
-from trio_dynomite.client.commands import COMMANDS, Command, lookup
-from trio_dynomite.client.errors import ClientError, DataError, ResponseError, WatchError, of_reply
+from trio_dynomite.client.calls import TRANSACTION, Request, Way, first_error
+from trio_dynomite.client.commands import SETTINGS, WATCH, Command, lookup, split
+from trio_dynomite.client.errors import (
+    ClientError,
+    ConnectionError,
+    ExecAbortError,
+    OutcomeUnknown,
+    ResponseError,
+    TimeoutError,
+    WatchError,
+    of_reply,
+)
+from trio_dynomite.client.extras import Item
 from trio_dynomite.client.link import Link
 from trio_dynomite.client.wire import as_key, pack, packed
 
 if TYPE_CHECKING:
     from trio_dynomite.client.client import AsyncClient
-    from trio_dynomite.client.core import Core
 
-Item = tuple[Command, Any, Any, Any]
-"""A command, its words, its key, and the function that converts its reply."""
-
-
-def send_all(core: Core, final: Call, items: Sequence[tuple[Command, int, bytes]]) -> None:
-    """Send commands to their nodes, in one piece for each node; `final` gets the list of replies.
-
-    If any command writes, reads also go to the primaries, so that they see the writes before them."""
-    pool, started, deadline = final.pool, final.started, final.deadline
-    table = pool.reads if final.command is READS else pool.writes
-    pipeline = SentPipeline(final, len(items))
-    groups: dict[Any, list[int]] = {}
-    for index, (_, place, _) in enumerate(items):
-        groups.setdefault(table[place], []).append(index)
-    for link, indices in groups.items():
-        chosen = items if len(groups) == 1 else [items[index] for index in indices]
-        if isinstance(link, Link):
-            link.send(PipelinePart(pool, pipeline, chosen, indices, started, deadline))
-            continue
-        for index, (command, place, request) in zip(indices, chosen, strict=True):
-            call = PipelineCall(pool, command, place, request, started, deadline)
-            call.pipeline, call.index = pipeline, index
-            core.submit(call)
+_MOVING = ("MOVED ", "ASK ", "TRYAGAIN ")
 
 
 class AsyncPipeline(PipelineCommands[S]):
@@ -51,12 +39,14 @@ class AsyncPipeline(PipelineCommands[S]):
     keys must have the same primary, as keys with the same `{tag}` have."""
 
     def __init__(self, client: AsyncClient[S], *, transaction: bool) -> None:
+        self._link: Link | None = None
+        """The reserved connection while keys are watched."""
         self._client: AsyncClient[S] = client
         self._is_transaction = transaction
         self._items: list[Item] = []
-        self._link: Link | None = None
-        """The reserved connection while keys are watched."""
-        self._is_queueing = True
+        self._is_multi = self._is_discarded = False
+        self._is_lost = False
+        """The caller has been told that the keys are no longer watched."""
 
     def __len__(self) -> int:
         return len(self._items)
@@ -64,151 +54,225 @@ class AsyncPipeline(PipelineCommands[S]):
     def __bool__(self) -> bool:
         return True
 
+    def __await__(self) -> Generator[Any, None, Self]:
+        """Return the pipeline: programs for redis-py await the methods that queue commands."""
+        return self.__aenter__().__await__()
+
     async def __aenter__(self) -> Self:
         return self
 
     async def __aexit__(self, *_: object) -> None:
         await self.reset()
 
+    def __del__(self) -> None:
+        if self._link is not None:
+            self._link.pool.core.abandoned.append(self._link)
+
     def _run(self, command: Command, words: Any, key: Any, convert: Any) -> Any:
-        if not self._is_queueing:
-            return self._run_now(command, words, convert)
+        if self._link is not None and not self._is_multi:
+            return self._client._extras.run(self._client, (command, words, key, convert), self._send_now)
         self._items.append((command, words, key, convert))
         return self
 
     def execute_command(self, *words: Any) -> Any:
         """Queue any command."""
-        command = lookup(words)
-        return self._run(command, words, command.key_of(words), None)
+        request = split(words)
+        command = lookup(request)
+        return self._run(command, request, command.key_of(request), None)
 
     async def execute(self, raise_on_error: bool = True) -> list[Any]:
         """Send the queued commands. Raises the first error, or returns errors among the replies."""
-        items, self._items = self._items, []
+        items, client = self._items, self._client
+        is_atomic = self._is_transaction or self._is_multi or self._link is not None
+        send = self._transact if is_atomic else self._send
         try:
+            if self._is_discarded:
+                raise ExecAbortError("EXECABORT the pipeline was discarded; nothing was executed")
             if not items and self._link is None:
                 return []
-            if self._is_transaction or self._link is not None:
-                replies = await self._transact(items)
+            if client._extras.is_used:
+                replies = await client._extras.run_all(client, items, send, is_atomic=is_atomic)
             else:
-                replies = await self._send(items)
+                replies = await send(items)
         finally:
             await self.reset()
-        return _converted(items, replies, raise_on_error=raise_on_error)
+        if raise_on_error and (error := first_error(replies)) is not None:
+            at = next(at for at, reply in enumerate(replies) if reply is error)
+            error = of_whole(error, [item[0] for item in items], replies)
+            error.args = (f"{error} (command {at + 1} of the pipeline, {items[at][0].title})",)
+            raise error
+        return [
+            reply if convert is None or isinstance(reply, Exception) else convert(reply)
+            for (_, _, _, convert), reply in zip(items, replies, strict=True)
+        ]
 
-    async def _send(self, items: list[Item]) -> list[Any]:
-        client = self._client
-        await client._connected()
-        core, extras = client._core, client._extras
-        assert core.topology is not None
-        place_of = core.topology.place_of
-        sent: list[tuple[Command, int, bytes]] = []
-        divided: dict[int, tuple[int, redis_cluster.Combine]] = {}
-        for index, (command, words, key, _) in enumerate(items):
-            if command.blocks and command.waits(words):
-                raise DataError(
-                    f"{command.name.upper()} would block the shared connection; call it outside the pipeline"
-                )
-            place = 0 if key is None else place_of(key if key.__class__ is bytes else as_key(key))
-            if extras is not None:
-                words = extras.outgoing(command, words)
-            if command.spread and core.is_redis_cluster:
-                parts, combine = redis_cluster.divided(core.topology, command, words)
-                divided[index] = len(parts), combine
-                sent += [(command, place, packed(part)) for place, part in parts]
-            else:
-                sent.append((command, place, packed(words)))
-        found = await client._send_together(sent)
-        if divided:
-            found = redis_cluster.put_together(found, divided, len(items))
-        if extras is not None:
-            pairs = zip(items, found, strict=True)
-            return [extras.incoming(command, words, key, reply) for (command, words, key, _), reply in pairs]
+    async def _send(self, items: Sequence[Item]) -> list[Any]:
+        """Send commands together. Those that block run alone, after all earlier ones."""
+        if not any([command.is_special or key is None for command, _, key, _ in items]):
+            return await self._send_together(items)
+        for _, words, _, _ in items:
+            packed(words)  # nothing is sent unless everything can be
+        await self._client._connected()
+        found: list[Any] = []
+        for is_alone, group in groupby(items, self._runs_alone):
+            some = list(group)
+            if not is_alone:
+                found += await self._send_together(some)
+            for command, words, key, _ in some if is_alone else ():
+                try:
+                    found.append(await self._client._send(command, words, key))
+                except ClientError as error:
+                    found.append(error)
         return found
 
-    async def _transact(self, items: list[Item]) -> list[Any]:
+    def _runs_alone(self, item: Item) -> bool:
+        command, words, _, _ = item
+        is_scan = command.spread == "scan" and self._client._core.is_redis_cluster
+        return is_scan or command.name in SETTINGS or (command.blocks and bool(command.blocks_s(words)))
+
+    async def _send_together(self, items: Sequence[Item]) -> list[Any]:
+        client, started = self._client, self._client._now()
+        topology = await client._connected(started)
+        place_of, is_divided = topology.place_of, client._core.is_redis_cluster
+        requests: list[Request] = []
+        divided: dict[int, tuple[Command, int, redis_cluster.Combine]] = {}
+        spans_nodes = False
+        for index, (command, words, key, _) in enumerate(items):
+            if command.spread and is_divided:
+                parts, combine = redis_cluster.divided(topology, command, words)
+                divided[index] = command, len(parts), combine
+                requests += [(command, place, packed(part)) for place, part in parts]
+                continue
+            place = 0 if key is None else place_of(key if key.__class__ is bytes else as_key(key))
+            requests.append((command, place, packed(words)))
+            if command.has_several_keys or not command.key:
+                spans_nodes = spans_nodes or not command.has_one_key(words)
+        if spans_nodes and topology.forwards and not all([command.is_read for command, _, _ in requests]):
+            # Only one connection keeps such a command in order with those on all its keys.
+            first = requests[0][1]
+            requests = [(command, first, request) for command, _, request in requests]
+        replies = await client._send_together(requests, started)
+        return _with_exceptions(
+            redis_cluster.put_together(replies, divided, len(items)) if divided else replies
+        )
+
+    async def _transact(self, items: Sequence[Item]) -> list[Any]:
         requests = [pack("MULTI"), *[packed(words) for _, words, _, _ in items], pack("EXEC")]
-        client, link = self._client, self._link
-        await client._connected()
-        keys = [key for _, _, key, _ in items if key is not None]
-        if client._core.is_redis_cluster and len({client._place(key) for key in keys}) > 1:
-            raise ResponseError(
-                "CROSSSLOT in a Redis Cluster, the keys of a transaction must have the same {tag}; "
-                "nothing was executed"
-            )
-        key = keys[0] if keys else None
-        if link is None:
-            replies = await client._retry_moved(lambda: client._exchange(requests, key))
+        client, started = self._client, self._client._now()
+        if self._link is not None:
+            replies = await self._on_watching(TRANSACTION, requests)
         else:
-            replies = await client._exchange(requests, key, link)
+            place_of = (await client._connected(started)).place_of
+            places = [place_of(as_key(key)) for _, _, key, _ in items if key is not None] or [0]
+            if client._core.is_redis_cluster and len(set(places)) > 1:
+                raise ResponseError(
+                    "CROSSSLOT in a Redis Cluster, the keys of a transaction must have the same {tag}; "
+                    "nothing was executed"
+                )
+            replies = (await client._exchange(TRANSACTION, places[0], requests, started)).replies
+        if isinstance(replies[0], Exception) and first_error(replies[1:-1]) is None:
+            raise OutcomeUnknown(f"MULTI was refused, so the commands have run one by one: {replies[0]}")
+        if self._link is not None and not isinstance(replies[0], Exception):
+            self._link.is_watching = isinstance(replies[-1], Exception)
         if replies[-1] is None:
             raise WatchError("a watched key was changed; nothing was executed")
-        if isinstance(replies[-1], hiredis.ReplyError):
-            refusal = str(next(reply for reply in replies if isinstance(reply, hiredis.ReplyError)))
-            if link is not None and refusal.startswith("MOVED"):
-                raise WatchError("the watched keys have moved to another node; nothing was executed")
-            raise of_reply(refusal)
-        found: list[Any] = replies[-1]
-        return found
+        if isinstance(replies[-1], Exception):
+            at, refusal = next(pair for pair in enumerate(replies) if isinstance(pair[1], Exception))
+            error = of_reply(str(refusal))
+            error.position = at if at <= len(items) else 0
+            raise error
+        return _with_exceptions(replies[-1])
 
     # WATCH
+
+    @property
+    def watching(self) -> bool:
+        """Whether keys are watched."""
+        return self._link is not None
 
     async def watch(self, *names: Any) -> bool:
         """Execute the transaction only if these keys do not change. Until `multi`, commands run
         immediately."""
-        client = self._client
-        await client._connected()
-
-        async def attempt() -> list[Any]:
-            self._release_link()
-            self._link = client._reserve(names[0])
-            return await client._exchange([packed(("WATCH", *names))], None, self._link)
-
-        if self._link is None:
-            (reply,) = await client._retry_moved(attempt)
-            if reply.__class__ is hiredis.ReplyError:
-                raise of_reply(str(reply))
-        else:
-            await self._run_now(COMMANDS["watch"], ("WATCH", *names), None)
-        self._is_queueing = False
+        if self._is_lost:
+            await self.reset()
+        item = WATCH, ("WATCH", *names), names[0] if names else None, None
+        await self._client._extras.run(self._client, item, self._send_now)
+        self._is_multi = False
         return True
 
     def multi(self) -> None:
         """Queue the commands that follow."""
-        self._is_queueing = self._is_transaction = True
+        self._is_multi = True
+
+    def discard(self) -> Self:
+        """Let `execute` send nothing, and raise ExecAbortError."""
+        self._is_discarded = True
+        return self
 
     async def unwatch(self) -> bool:
         """Stop watching, and drop the queued commands."""
         await self.reset()
         return True
 
-    async def _run_now(self, command: Command, words: Any, convert: Any) -> Any:
-        (reply,) = await self._client._exchange([packed(words)], None, self._link)
-        if reply.__class__ is hiredis.ReplyError:
+    async def _send_now(self, command: Command, words: Any, key: Any) -> Any:
+        """Run a command on the connection that watches. The first WATCH reserves it."""
+        client, requests = self._client, [packed(words)]
+        if self._link is None:
+            started = client._now()
+            place = (await client._connected(started)).place_of(as_key(b"" if key is None else key))
+            exchange = await client._exchange(command, place, requests, started, Way.ALONE)
+            self._link, (reply,) = exchange.link, exchange.replies
+        else:
+            (reply,) = await self._on_watching(command, requests, command.blocks_s(words))
+        if isinstance(reply, Exception):
             raise of_reply(str(reply))
-        return reply if convert is None else convert(reply)
+        return reply
+
+    async def _on_watching(self, command: Command, requests: list[bytes], blocks_s: float = 0.0) -> list[Any]:
+        """Send requests on the connection that watches. Raises WatchError if it can no longer do that."""
+        assert self._link is not None
+        client, why = self._client, "its connection has ended"
+        try:
+            if not self._is_lost:
+                replies = (
+                    await client._exchange(command, 0, requests, client._now(), self._link, blocks_s)
+                ).replies
+                is_refused = isinstance(replies[-1], Exception) and not command.is_script
+                if not (is_refused and str(first_error(replies)).startswith(_MOVING)):
+                    return replies
+                why = "the keys are moving to another node"
+        except ConnectionError as error:
+            if isinstance(error, OutcomeUnknown):
+                raise
+        self._is_lost = True
+        raise WatchError(f"WATCH is void, because {why}; the transaction was not executed")
 
     async def reset(self) -> None:
         """Drop the queued commands, and stop watching."""
-        self._items = []
-        self._is_queueing = True
-        self._release_link()
-
-    def _release_link(self) -> None:
         link, self._link = self._link, None
-        if link is not None:
-            self._client._release(link)
+        self._items, self._is_multi, self._is_lost, self._is_discarded = [], False, False, False
+        if link is not None and not (core := link.pool.core).is_ended:
+            if (io := self._client._io.begin()).core is core:
+                io.change(core.connections.release, link)
+            else:
+                core.abandoned.append(link)
+
+    async def aclose(self) -> None:
+        """As `reset`."""
+        await self.reset()
 
 
-def _converted(items: Sequence[Item], replies: Sequence[Any], *, raise_on_error: bool) -> list[Any]:
-    found: list[Any] = []
-    for (command, _, _, convert), reply in zip(items, replies, strict=True):
-        kind = reply.__class__
-        if kind is hiredis.ReplyError or isinstance(reply, ClientError):
-            error = reply if kind is not hiredis.ReplyError else of_reply(str(reply))
-            if raise_on_error:
-                error.args = (f"{error} (command {len(found) + 1} of the pipeline, {command.name.upper()})",)
-                raise error
-            found.append(error)
-        else:
-            found.append(reply if convert is None else convert(reply))
-    return found
+def _with_exceptions(replies: list[Any]) -> list[Any]:
+    return [of_reply(str(reply)) if reply.__class__ is hiredis.ReplyError else reply for reply in replies]
+
+
+def of_whole(error: Exception, commands: Sequence[Command], replies: Sequence[Any]) -> Exception:
+    """The exception for a pipeline with this error. It must not invite a retry if any write may have run."""
+    if error.__class__ in (ConnectionError, TimeoutError) and any(
+        not command.is_read and (isinstance(reply, OutcomeUnknown) or not isinstance(reply, Exception))
+        for command, reply in zip(commands, replies, strict=True)
+    ):
+        return OutcomeUnknown(
+            f"a part of the pipeline may have been carried out, and another failed: {error}"
+        )
+    return error

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.client.errors import ConnectionError
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.topology import NOWHERE, Address, Location
 from trio_dynomite.model import Level
@@ -43,6 +44,9 @@ class Parking:
 
     def send(self, call: Call) -> None:
         """Park a call until a connection is up, or until its deadline."""
+        if self.core.is_ended:
+            call.fail(ConnectionError("the client was closed"))
+            return
         self.core.parked.append(call)
         self.core.driver.wake()
 
@@ -111,7 +115,7 @@ class Pool:
         if isinstance(chosen, Parking) or chosen.node.address == nodes[0]:
             return chosen
         detour = self.detours.get(chosen.node.address)
-        if detour is None or detour.state is State.DOWN:
+        if detour is None or detour.state in (State.NEW, State.DOWN):
             detour = self.detours[chosen.node.address] = Link(self, chosen.node, is_private=True)
             self.private.add(detour)
             self.core.connections.open(detour)
@@ -141,5 +145,5 @@ class Pool:
         links = [self.links[address] for address in nodes if address in self.links]
         if core.topology.forwards:
             links += [link for link in self.links.values() if link not in links]
-        usable = [link for link in links if link.state is State.UP and link not in call.tried]
+        usable = [link for link in links if link.state is State.UP and link.node not in call.tried]
         return min(usable, key=lambda link: link.node.silent is not None, default=None)

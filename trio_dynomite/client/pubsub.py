@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Generic, Self
 
 from attrs import frozen
 
 from trio_dynomite.client.api import S
-from trio_dynomite.client.commands import COMMANDS
-from trio_dynomite.client.errors import TimeoutError
+from trio_dynomite.client.calls import ALARM, Call
+from trio_dynomite.client.errors import TEMPORARY, ClientError, ConnectionError, TimeoutError, of_reply
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.wire import as_key, packed
 
@@ -47,11 +48,15 @@ class AsyncSubscription(Generic[S]):
         self, client: AsyncClient[S], channels: tuple[Any, ...] = (), patterns: tuple[Any, ...] = ()
     ) -> None:
         self._client: AsyncClient[S] = client
+        self._io = client._io
+        self._core = client._core
         self._first = channels, patterns
-        self._names: dict[str, dict[Any, None]] = {kind: {} for kind in _KINDS}
+        self._names: dict[str, dict[bytes, None]] = {kind: {} for kind in _KINDS}
         self._messages: deque[Message[S]] = deque()
         self._link: Link | None = None
-        self._sleeper: Any = None
+        self._sleepers: set[Call] = set()
+        self._refusal: ClientError | None = None
+        """A node's error, until a caller gets it."""
         self._missing: set[tuple[str, bytes]] = set()
         """Names that the current node has not confirmed yet."""
         self._is_moved = False
@@ -104,69 +109,94 @@ class AsyncSubscription(Generic[S]):
     async def next_message(self, timeout: float | None = None) -> Message[S] | None:  # noqa: ASYNC109
         """The next message. None if `timeout` seconds pass, or after the subscription was closed."""
         until = monotonic() + (_FOREVER if timeout is None else timeout)
-        while not self._messages:
-            left = until - monotonic()
-            if self._is_closed or left <= 0 or not await self._sleep(left):
-                return None
-        return self._messages.popleft()
+        await self._wait(lambda: bool(self._messages), until)
+        if not self._messages:
+            return None
+        found, decode = self._messages.popleft(), self._client._extras.decode
+        return Message(found.type, decode(found.channel), decode(found.data), decode(found.pattern))
 
     async def aclose(self) -> None:
         """Close the subscription."""
+        self._io.change(self._end)
+
+    async def _add(self, kind: str, names: tuple[Any, ...]) -> None:
+        client, started = self._client, monotonic()
+        encoded = [client.get_encoder().encode(name) for name in names]
+        await client._connected(started)
+        if not any(self._names.values()) and self._link is None:
+            self._io = client._io.begin()
+            self._core = self._io.core
+        self._io.change(self._subscribe, kind, encoded)
+        await self._wait(lambda: not self._missing, started + client._timeout)
+        if self._missing and (self._is_closed or self._core.is_ended):
+            raise ConnectionError("the subscription was closed")
+        if self._missing:
+            raise TimeoutError(f"no node confirmed the subscription within {client._timeout:g} s")
+
+    def _subscribe(self, kind: str, names: list[bytes]) -> None:
+        self._names[kind].update(dict.fromkeys(names))
+        self._missing |= {(kind, name) for name in names}
+        self._core.on_end.add(self._end)
+        if self._link is None:
+            self._open()
+        elif self._link.state is State.UP and names:
+            self._send_names(_KINDS[kind], names)
+
+    def _remove(self, kind: str, names: tuple[Any, ...]) -> None:
+        self._io.change(self._unsubscribe, kind, [self._client.get_encoder().encode(name) for name in names])
+
+    def _unsubscribe(self, kind: str, names: list[bytes]) -> None:
+        for name in names or list(self._names[kind]):
+            self._names[kind].pop(name, None)
+            self._missing.discard((kind, name))
+        if self._link is not None and self._link.state is State.UP:
+            self._send_names(_KINDS[kind].replace("sub", "unsub"), names)
+
+    async def _wait(self, is_true: Callable[[], bool], until: float) -> None:
+        """Wait until something is true, the time has come or the subscription ends. Raises a node's error."""
+        io, core = self._io, self._core
+
+        def is_over() -> bool:
+            return is_true() or self._refusal is not None or self._is_closed or core.is_ended
+
+        def enlist(call: Call) -> None:
+            self._sleepers.add(call)
+            io.wake()
+            if is_over():
+                self._wake()
+
+        while not is_over() and (now := monotonic()) < until:
+            call = io.new_call(self._client._pool(io.begin()), ALARM, 0, b"", now, until)
+            try:
+                io.change(enlist, call)
+                await io.reply(call)
+            finally:
+                call.is_over = True
+                self._sleepers.discard(call)
+        refusal, self._refusal = self._refusal, None
+        if refusal is not None:
+            raise refusal
+
+    def _end(self) -> None:
+        """End the subscription."""
         self._is_closed = True
-        self._client._core.on_end.discard(self._end)
+        self._core.on_end.discard(self._end)
         link, self._link = self._link, None
         if link is not None:
             link.on_closed = None
-            with self._client._io.guard:
-                self._client._io.core.connections.drop(link)
-
-    async def _add(self, kind: str, names: tuple[Any, ...]) -> None:
-        await self._client._connected()
-        with self._client._io.guard:
-            self._names[kind].update(dict.fromkeys(names))
-            self._missing |= {(kind, as_key(name)) for name in names}
-            self._client._core.on_end.add(self._end)
-            if self._link is None:
-                self._open()
-            elif self._link.state is State.UP:
-                self._send_names(_KINDS[kind], names)
-        until = monotonic() + self._client._timeout
-        while self._missing:
-            if not await self._sleep(until - monotonic()):
-                raise TimeoutError(f"no node confirmed the subscription within {self._client._timeout:g} s")
-
-    def _remove(self, kind: str, names: tuple[Any, ...]) -> None:
-        with self._client._io.guard:
-            for name in names or tuple(self._names[kind]):
-                self._names[kind].pop(name, None)
-            if self._link is not None and self._link.state is State.UP:
-                self._send_names(_KINDS[kind].replace("sub", "unsub"), names)
-
-    async def _sleep(self, seconds: float) -> bool:
-        """Wait until data arrives. Returns False after the timeout."""
-        io = self._client._io
-        with io.guard:
-            if self._messages and not self._missing:
-                return True
-            pool = io.core.pool(self._client._level)
-            call = self._sleeper = io.new_call(pool, COMMANDS["subscribe"], 0, b"", seconds)
-            io.core.at(call.deadline, lambda: None if call.is_over else call.done(False))
-        return bool(await io.reply(call))
-
-    def _end(self) -> None:
-        """End the subscription: the client was closed."""
-        self._is_closed = True
+            self._core.connections.drop(link)
         self._wake()
 
     def _wake(self) -> None:
-        sleeper, self._sleeper = self._sleeper, None
-        if sleeper is not None and not sleeper.is_over:
+        for sleeper in list(self._sleepers):
             sleeper.done(True)
 
     # Events of the connection
 
     def _open(self) -> None:
-        core = self._client._io.core
+        core = self._core
+        if self._is_closed or core.is_ended:
+            return
         pool = core.pool(self._client._level)
         sharded = next(iter(self._names["s"]), None)
         self._link = link = core.connections.reserve(pool, core.subscription_node(sharded))
@@ -180,9 +210,9 @@ class AsyncSubscription(Generic[S]):
     def _opened(self) -> None:
         for kind, names in self._names.items():
             if names:
-                self._send_names(_KINDS[kind], tuple(names))
+                self._send_names(_KINDS[kind], list(names))
 
-    def _send_names(self, word: str, names: tuple[Any, ...]) -> None:
+    def _send_names(self, word: str, names: list[bytes]) -> None:
         assert self._link is not None
         self._link.write_unanswered(packed((word, *names)))
 
@@ -190,13 +220,25 @@ class AsyncSubscription(Generic[S]):
         """Connect to another node after a pause."""
         self._link = None
         self._is_moved = True
-        self._missing = {(kind, as_key(name)) for kind, names in self._names.items() for name in names}
-        core = self._client._io.core
-        core.at(core.now + _PAUSE_S, lambda: None if self._is_closed or self._link else self._open())
+        self._missing = {(kind, name) for kind, names in self._names.items() for name in names}
+        self._core.at(self._core.now + _PAUSE_S, lambda: None if self._link else self._open())
+
+    def _refused(self, text: str) -> None:
+        """Look for another node, or give up the names that this one has not confirmed."""
+        assert self._link is not None
+        if text.partition(" ")[0] in TEMPORARY | {"MOVED"}:
+            self._core.discovery.soon(self._core.now)
+            self._core.connections.cut(self._link, text)
+            return
+        self._refusal = of_reply(text)
+        for kind, name in list(self._missing):
+            self._unsubscribe(kind, [name])
 
     def _pushed(self, push: Any) -> None:
-        kind = push[0].decode() if isinstance(push[0], bytes) else push[0]
-        if kind in _MESSAGES:
+        kind = "error" if isinstance(push, Exception) else as_key(push[0]).decode()
+        if kind == "error":
+            self._refused(str(push))
+        elif kind in _MESSAGES:
             pattern = push[1] if kind == "pmessage" else None
             self._messages.append(Message(kind, push[-2], push[-1], pattern))
         elif kind in _KINDS.values():

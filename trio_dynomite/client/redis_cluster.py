@@ -6,10 +6,9 @@ from binascii import crc_hqx
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-import hiredis
-
-from trio_dynomite.client.commands import Command
-from trio_dynomite.client.errors import ClientError, DataError
+from trio_dynomite.client.calls import first_error, unknown
+from trio_dynomite.client.commands import COMMANDS, Command
+from trio_dynomite.client.errors import ConnectionError, OutcomeUnknown
 from trio_dynomite.client.wire import as_key, packed
 
 _SHARDS = 1 << 14
@@ -36,9 +35,7 @@ def places(topology: Topology) -> Iterator[int]:
 
 def divided(topology: Topology, command: Command, words: Any) -> Parts:
     """Divide a command: MGET, MSET and DEL by slot, DBSIZE and others by primary."""
-    if command.spread == "scan":
-        raise DataError("SCAN cannot be in a pipeline on a Redis Cluster; call it separately")
-    if command.spread == "all":
+    if command.spread in ("all", "least"):
         return [(place, words) for place in places(topology)], _of_all(command)
     step = 2 if command.spread == "scatter" else 1
     slots: dict[int, list[int]] = {}
@@ -67,8 +64,10 @@ def _of_all(command: Command) -> Combine:
     """Add numbers, join lists, and return the last of other replies."""
 
     def together(replies: Replies) -> Any:
-        if command.name == "script|exists":
+        if command.name in ("script|exists", "waitaof"):
             return [min(one) for one in zip(*replies, strict=True)]
+        if command.name == "wait":
+            return min(replies)
         if all(isinstance(reply, int) for reply in replies):
             return sum(replies)
         if all(isinstance(reply, list) for reply in replies):
@@ -82,58 +81,51 @@ def _last(replies: Replies) -> Any:
     return replies[-1]
 
 
-def one_reply(combine: Combine, replies: Replies) -> Any:
-    """The reply to a divided command: the first error, or the combined replies."""
-    for reply in replies:
-        if isinstance(reply, hiredis.ReplyError | ClientError):
-            return reply
-    return combine(replies)
+def one_reply(command: Command, combine: Combine, replies: Replies) -> Any:
+    """The reply to a divided command: an error, or the combined replies."""
+    error = first_error(replies)
+    if error is None:
+        return combine(replies)
+    may_have_run = any(
+        isinstance(reply, OutcomeUnknown) or not isinstance(reply, Exception) for reply in replies
+    )
+    if may_have_run and not command.is_read and error.__class__ is ConnectionError:
+        return unknown(command, f"only a part of it failed ({error})")
+    return error
 
 
-def put_together(replies: Replies, divided: Mapping[int, tuple[int, Combine]], count: int) -> list[Any]:
-    """One reply for each of `count` commands. `divided` has the number of parts and the combination of those
-    that were divided."""
+def put_together(
+    replies: Replies, divided: Mapping[int, tuple[Command, int, Combine]], count: int
+) -> list[Any]:
+    """One reply for each of `count` commands. `divided` has those that were divided, each with the number of
+    its parts and their combination."""
     found, at = [], 0
     for index in range(count):
-        size, combine = divided.get(index, (1, _last))
-        found.append(one_reply(combine, replies[at : at + size]))
+        command, size, combine = divided.get(index, (None, 1, _last))
+        found.append(replies[at] if command is None else one_reply(command, combine, replies[at : at + size]))
         at += size
     return found
 
 
-async def in_parts(client: AsyncClient[Any], command: Command, words: Any) -> Any:
-    """Run a command on every node that it concerns."""
-    topology = client._io.core.topology
-    assert topology is not None
-    if command.spread == "scan":
-        return await scan(client, command, words)
-    parts, combine = divided(topology, command, words)
-    if len(parts) == 1:
-        return combine([await client._ask(command, parts[0][1], parts[0][0])])
-    replies = await client._send_together([(command, place, packed(part)) for place, part in parts])
-    reply = one_reply(combine, replies)
-    if isinstance(reply, ClientError):
-        raise reply
-    return reply
-
-
-async def scan(client: AsyncClient[Any], command: Command, words: Any) -> tuple[int, list[Any]]:
+async def scan(client: AsyncClient[Any], topology: Topology, words: Any, started: float) -> Any:
     """Scan one primary after the other, with a single cursor.
 
     The cursor contains the number of the primary, and a checksum of the node that returned it: a server's
     cursor is invalid on another server. After a failover, the keys of that primary are listed again."""
-    assert client._io.core.topology is not None
-    shards = list(places(client._io.core.topology))
+    shards = list(places(topology))
     rest, shard = divmod(int(words[1]), _SHARDS)
     cursor, source = divmod(rest, _SOURCES)
     while shard < len(shards):
         asked = (words[0], cursor, *words[2:])
-        (found, keys), node = await client._ask_with_node(command, asked, shards[shard])
-        answered_by = crc_hqx(str(node).encode(), 0)
+        exchange = await client._exchange(COMMANDS["scan"], shards[shard], [packed(asked)], started)
+        if (error := first_error(exchange.replies)) is not None:
+            return error
+        found, keys = exchange.replies[0]
+        answered_by = crc_hqx(str(exchange.link and exchange.link.node).encode(), 0)
         if cursor and source != answered_by:
             cursor = 0
         elif int(found):
-            return (int(found) * _SOURCES + answered_by) * _SHARDS + shard, keys
+            return [(int(found) * _SOURCES + answered_by) * _SHARDS + shard, keys]
         else:
-            return (shard + 1) % len(shards), keys
-    return 0, []
+            return [(shard + 1) % len(shards), keys]
+    return [0, []]

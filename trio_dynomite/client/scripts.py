@@ -2,34 +2,34 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Sequence
+from collections.abc import Sequence
 from hashlib import sha1
-from typing import Any, Protocol
+from typing import Any
 
 from trio_dynomite.client.errors import NoScriptError
-
-
-class Evaluator(Protocol):
-    """The commands of a client that run scripts."""
-
-    def eval(self, script: str, numkeys: int, /, *words: Any) -> Awaitable[Any]:
-        """Run a script by its source."""
-
-    def evalsha(self, sha: str, numkeys: int, /, *words: Any) -> Awaitable[Any]:
-        """Run a script by its hash."""
 
 
 class AsyncScript:
     """A script that is called with keys and arguments."""
 
-    def __init__(self, client: Evaluator, script: str) -> None:
+    def __init__(self, client: Any, script: str | bytes) -> None:
         self._client = client
         self.script = script
-        self.sha = sha1(script.encode(), usedforsecurity=False).hexdigest()
+        self.sha = sha1(client.get_encoder().encode(script), usedforsecurity=False).hexdigest()
 
-    async def __call__(self, keys: Sequence[Any] = (), args: Sequence[Any] = ()) -> Any:
-        """Run the script."""
-        try:
-            return await self._client.evalsha(self.sha, len(keys), *keys, *args)
-        except NoScriptError:
-            return await self._client.eval(self.script, len(keys), *keys, *args)
+    def words(self, keys: Sequence[Any] | None, args: Sequence[Any] | None) -> tuple[Any, ...]:
+        """The arguments of EVAL."""
+        return self.script, len(keys or ()), *(keys or ()), *(args or ())
+
+    async def __call__(
+        self, keys: Sequence[Any] | None = None, args: Sequence[Any] | None = None, client: Any = None
+    ) -> Any:
+        """Run the script, with another client or in a pipeline if one is given."""
+        runner, words = self._client if client is None else client, self.words(keys, args)
+        # A pipeline cannot repeat one command in its place, and a second cluster may lack the script.
+        if not hasattr(runner, "execute") and runner._extras.shadow is None:
+            try:
+                return await runner.evalsha(self.sha, *words[1:])
+            except NoScriptError:
+                pass
+        return await runner.eval(*words)

@@ -24,7 +24,7 @@ def quantile(buckets: Sequence[int], share: float) -> float:
 def statistics(core: Core) -> dict[str, Any]:
     """The current statistics."""
     commands = {
-        command.name.replace("|", " ").upper(): {
+        command.title: {
             "calls": sum(buckets),
             **{f"{name}_ms": quantile(buckets, share) for name, share in QUANTILES.items()},
         }
@@ -39,8 +39,7 @@ def statistics(core: Core) -> dict[str, Any]:
 
 
 def _node(core: Core, node: Any) -> dict[str, Any]:
-    links = [link for pool in list(core.pools.values()) for link in [*pool.links.values(), *pool.private]]
-    own = [link for link in links if link.node is node]
+    own = [link for link in core.connections.all() if link.node is node]
     return {
         "datacenter": node.location.datacenter,
         "rack": node.location.rack,

@@ -5,7 +5,9 @@ It runs the asynchronous client on `thread_io`, where each await blocks the thre
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import suppress
 from copy import copy
 from typing import Any, Generic, Literal, Self, overload
 
@@ -19,16 +21,17 @@ from trio_dynomite.client.pipeline import AsyncPipeline
 from trio_dynomite.client.pubsub import AsyncSubscription, Message
 from trio_dynomite.client.scripts import AsyncScript
 from trio_dynomite.client.shadow import Shadow
-from trio_dynomite.client.thread_io import ThreadIO, finish
+from trio_dynomite.client.thread_io import ThreadIO
 from trio_dynomite.client.topology import Address
+from trio_dynomite.client.wire import Encoder
 from trio_dynomite.model import Level
 
 
-def _iterate(iterator: Any) -> Iterator[Any]:
+def _iterate(io: ThreadIO, iterator: Any) -> Iterator[Any]:
     """The elements of an asynchronous iterator that needs no event loop."""
     while True:
         try:
-            yield finish(iterator.__anext__())
+            yield io.run(iterator.__anext__())
         except StopAsyncIteration:
             return
 
@@ -41,16 +44,32 @@ class Dynomite(SyncCommands[S]):
         self: Dynomite[str],
         host: str = ...,
         port: int = ...,
+        db: int = ...,
+        password: str | None = ...,
         *,
         decode_responses: Literal[True],
         **settings: Any,
     ) -> None: ...
 
     @overload
-    def __init__(self: Dynomite[bytes], host: str = ..., port: int = ..., **settings: Any) -> None: ...
+    def __init__(
+        self: Dynomite[bytes],
+        host: str = ...,
+        port: int = ...,
+        db: int = ...,
+        password: str | None = ...,
+        **settings: Any,
+    ) -> None: ...
 
-    def __init__(self, host: str = "localhost", port: int = 8102, **settings: Any) -> None:
-        self._set_up(make_options(host, port, settings))
+    def __init__(
+        self,
+        host: str = "localhost",
+        port: int = 8102,
+        db: int = 0,
+        password: str | None = None,
+        **settings: Any,
+    ) -> None:
+        self._set_up(make_options(host, port, {"db": db, "password": password, **settings}))
 
     def _set_up(self, options: Options) -> None:
         self._io = ThreadIO(options)
@@ -82,11 +101,11 @@ class Dynomite(SyncCommands[S]):
         return self._io.core
 
     def _run(self, command: Any, words: Any, key: Any, convert: Any) -> Any:
-        return finish(self._client._run(command, words, key, convert))
+        return self._io.run(self._client._run(command, words, key, convert))
 
     def __enter__(self) -> Self:
         try:
-            finish(self._client._connected())
+            self._io.run(self._client._connected())
         except BaseException:
             self.close()
             raise
@@ -123,76 +142,104 @@ class Dynomite(SyncCommands[S]):
         """Trace every command with OpenTelemetry."""
         self._client.trace(provider)
 
-    def execute_command(self, *words: Any) -> Any:
+    def get_encoder(self) -> Encoder:
+        """The conversion between values and bytes, as in redis-py."""
+        return self._client.get_encoder()
+
+    def __getitem__(self, name: Any) -> S:
+        if (value := self.get(name)) is None:
+            raise KeyError(name)
+        return value
+
+    def __setitem__(self, name: Any, value: Any) -> None:
+        self.set(name, value)
+
+    def __delitem__(self, name: Any) -> None:
+        self.delete(name)
+
+    def __contains__(self, name: Any) -> bool:
+        return bool(self.exists(name))
+
+    def execute_command(self, *words: Any, **options: Any) -> Any:
         """Send any command, and return the server's reply unchanged."""
-        return finish(self._client.execute_command(*words))
+        return self._io.run(self._client.execute_command(*words, **options))
 
-    def pipeline(self, transaction: bool = False) -> Pipeline[S]:
+    def pipeline(self, transaction: bool = False, shard_hint: Any = None) -> Pipeline[S]:
         """Collect commands, and send them together. With `transaction` they are executed atomically."""
-        return Pipeline(self._client.pipeline(transaction))
+        return Pipeline(self._io, self._client.pipeline(transaction))
 
-    def transaction(self, change: Callable[[Pipeline[S]], object], *watches: Any) -> list[Any]:
-        """Run `change`, which reads the watched keys and queues commands, until no watched key changes."""
+    def transaction(
+        self,
+        change: Callable[[Pipeline[S]], object],
+        *watches: Any,
+        value_from_callable: bool = False,
+        watch_delay: float | None = None,
+        shard_hint: Any = None,
+    ) -> Any:
+        """Run `change`, which reads the watched keys and queues commands, until no watched key changes.
+
+        Returns the replies, or with `value_from_callable` the result of `change`."""
         while True:
-            with self.pipeline(transaction=True) as queue:
+            with self.pipeline(transaction=True) as queue, suppress(WatchError):
                 if watches:
                     queue.watch(*watches)
-                change(queue)
-                try:
-                    return queue.execute()
-                except WatchError:
-                    continue
+                value, replies = change(queue), queue.execute()
+                return value if value_from_callable else replies
+            time.sleep(watch_delay or 0)
 
     def lock(
         self,
         name: str,
-        ttl: float = 10.0,
+        ttl: float | None = None,
         *,
         sleep: float = 0.1,
         wait: float | None = None,
-        renew: bool = True,
+        renew: bool | None = None,
+        **others: Any,
     ) -> Lock:
         """A lock for `with`, at DC_QUORUM unless this view has another quorum level."""
-        return Lock(self._client.lock(name, ttl, sleep=sleep, wait=wait, renew=renew))
+        if (kind := others.pop("lock_class", None)) is not None:
+            return kind(self.at(self._client._at_quorum()._level), name, sleep=sleep, **others)  # type: ignore[no-any-return]
+        return Lock(self._io, self._client.lock(name, ttl, sleep=sleep, wait=wait, renew=renew, **others))
 
     def pubsub(self) -> Subscription[S]:
         """A subscription without channels."""
-        return Subscription(self._client.pubsub())
+        return Subscription(self._io, self._client.pubsub())
 
     def subscribe(self, *channels: Any, patterns: tuple[Any, ...] = ()) -> Subscription[S]:
         """Subscribe to channels and patterns, for `with` and `for`."""
-        return Subscription(self._client.subscribe(*channels, patterns=patterns))
+        return Subscription(self._io, self._client.subscribe(*channels, patterns=patterns))
 
-    def register_script(self, script: str) -> Callable[..., Any]:
+    def register_script(self, script: str | bytes) -> Script:
         """A Lua script to be called with `keys` and `args`."""
-        registered = AsyncScript(self._client, script)
-
-        def call(keys: Sequence[Any] = (), args: Sequence[Any] = ()) -> Any:
-            return finish(registered(keys, args))
-
-        return call
+        return Script(self, script)
 
     def scan_iter(self, match: Any = None, count: int | None = None, _type: str | None = None) -> Iterator[S]:
         """All keys of the cluster. A key that exists throughout the scan appears at least once."""
-        return _iterate(self._client.scan_iter(match, count, _type))
+        return _iterate(self._io, self._client.scan_iter(match, count, _type))
 
-    def hscan_iter(self, name: Any, match: Any = None, count: int | None = None) -> Iterator[tuple[S, S]]:
-        """All fields of a hash with their values."""
-        return _iterate(self._client.hscan_iter(name, match, count))
+    def hscan_iter(
+        self, name: Any, match: Any = None, count: int | None = None, no_values: bool = False
+    ) -> Iterator[Any]:
+        """All fields of a hash, with their values unless `no_values` is true."""
+        return _iterate(self._io, self._client.hscan_iter(name, match, count, no_values))
 
     def sscan_iter(self, name: Any, match: Any = None, count: int | None = None) -> Iterator[S]:
         """All members of a set."""
-        return _iterate(self._client.sscan_iter(name, match, count))
+        return _iterate(self._io, self._client.sscan_iter(name, match, count))
 
-    def zscan_iter(self, name: Any, match: Any = None, count: int | None = None) -> Iterator[tuple[S, float]]:
+    def zscan_iter(
+        self, name: Any, match: Any = None, count: int | None = None, score_cast_func: Any = float
+    ) -> Iterator[tuple[S, float]]:
         """All members of a sorted set with their scores."""
-        return _iterate(self._client.zscan_iter(name, match, count))
+        return _iterate(self._io, self._client.zscan_iter(name, match, count, score_cast_func))
 
 
 class Pipeline(PipelineCommands[S]):
     """`pipeline.AsyncPipeline` for threads."""
 
-    def __init__(self, inner: AsyncPipeline[S]) -> None:
+    def __init__(self, io: ThreadIO, inner: AsyncPipeline[S]) -> None:
+        self._io = io
         self._inner: AsyncPipeline[S] = inner
 
     def __enter__(self) -> Self:
@@ -209,48 +256,80 @@ class Pipeline(PipelineCommands[S]):
 
     def _run(self, command: Any, words: Any, key: Any, convert: Any) -> Any:
         queued = self._inner._run(command, words, key, convert)
-        return self if queued is self._inner else finish(queued)
+        return self if queued is self._inner else self._io.run(queued)
 
     def execute_command(self, *words: Any) -> Any:
         """Queue any command."""
         queued = self._inner.execute_command(*words)
-        return self if queued is self._inner else finish(queued)
+        return self if queued is self._inner else self._io.run(queued)
 
     def execute(self, raise_on_error: bool = True) -> list[Any]:
         """Send the queued commands. Raises the first error, or returns errors among the replies."""
-        found: list[Any] = finish(self._inner.execute(raise_on_error))
+        found: list[Any] = self._io.run(self._inner.execute(raise_on_error))
         return found
 
     def watch(self, *names: Any) -> bool:
         """Execute the transaction only if these keys do not change. Until `multi`, commands run
         immediately."""
-        return bool(finish(self._inner.watch(*names)))
+        return bool(self._io.run(self._inner.watch(*names)))
+
+    @property
+    def watching(self) -> bool:
+        """Whether keys are watched."""
+        return self._inner.watching
 
     def multi(self) -> None:
         """Queue the commands that follow."""
         self._inner.multi()
 
+    def discard(self) -> None:
+        """Let `execute` send nothing, and raise ExecAbortError."""
+        self._inner.discard()
+
     def unwatch(self) -> bool:
         """Stop watching, and drop the queued commands."""
-        return bool(finish(self._inner.unwatch()))
+        return bool(self._io.run(self._inner.unwatch()))
 
     def reset(self) -> None:
         """Drop the queued commands, and stop watching."""
-        finish(self._inner.reset())
+        self._io.run(self._inner.reset())
+
+    def close(self) -> None:
+        """As `reset`."""
+        self.reset()
+
+
+class Script:
+    """`scripts.AsyncScript` for threads."""
+
+    def __init__(self, client: Dynomite[Any], script: str | bytes) -> None:
+        self._client = client
+        self._inner = AsyncScript(client._client, script)
+        self.script, self.sha = script, self._inner.sha
+
+    def __call__(
+        self, keys: Sequence[Any] | None = None, args: Sequence[Any] | None = None, client: Any = None
+    ) -> Any:
+        """Run the script, with another client or in a pipeline if one is given."""
+        if isinstance(client, Pipeline):
+            return client.eval(*self._inner.words(keys, args))
+        runner = self._client if client is None else client
+        return runner._io.run(self._inner(keys, args, runner._client))
 
 
 class Lock:
     """`locks.AsyncLock` for threads."""
 
-    def __init__(self, inner: AsyncLock) -> None:
+    def __init__(self, io: ThreadIO, inner: AsyncLock) -> None:
+        self._io = io
         self._inner = inner
 
     def __enter__(self) -> Self:
-        finish(self._inner.__aenter__())
+        self._io.run(self._inner.__aenter__())
         return self
 
     def __exit__(self, error: type[BaseException] | None, *_: object) -> None:
-        finish(self._inner.__aexit__(error))
+        self._io.run(self._inner.__aexit__(error))
 
     @property
     def token(self) -> int:
@@ -262,59 +341,78 @@ class Lock:
         """Whether the lock is certainly held, by this machine's clock."""
         return self._inner.is_held
 
-    def acquire(self, blocking: bool = True, wait: float | None = None) -> bool:
+    def acquire(
+        self, blocking: bool = True, wait: float | None = None, *, blocking_timeout: float | None = None
+    ) -> bool:
         """Acquire the lock, and wait for it if necessary. Returns whether that succeeded."""
-        return bool(finish(self._inner.acquire(blocking, wait)))
+        return bool(self._io.run(self._inner.acquire(blocking, wait, blocking_timeout=blocking_timeout)))
 
     def release(self) -> None:
         """Release the lock. Raises LockLost when it was not held any more."""
-        finish(self._inner.release())
+        self._io.run(self._inner.release())
 
-    def extend(self, ttl: float) -> None:
+    def extend(self, ttl: float, replace_ttl: bool | None = None) -> bool:
         """Let the lock expire in `ttl` seconds. Raises LockLost when it is not held any more."""
-        finish(self._inner.extend(ttl))
+        return bool(self._io.run(self._inner.extend(ttl, replace_ttl)))
+
+    def reacquire(self) -> bool:
+        """Give the lock its whole time to live again. Raises LockLost when it is not held any more."""
+        return bool(self._io.run(self._inner.reacquire()))
+
+    def locked(self) -> bool:
+        """Whether any client holds the lock."""
+        return bool(self._io.run(self._inner.locked()))
+
+    def owned(self) -> bool:
+        """Whether the servers have this object as the holder."""
+        return bool(self._io.run(self._inner.owned()))
 
 
 class Subscription(Generic[S]):
     """`pubsub.AsyncSubscription` for threads."""
 
-    def __init__(self, inner: AsyncSubscription[S]) -> None:
+    def __init__(self, io: ThreadIO, inner: AsyncSubscription[S]) -> None:
+        self._io = io
         self._inner: AsyncSubscription[S] = inner
 
     def __enter__(self) -> Self:
-        finish(self._inner.__aenter__())
+        self._io.run(self._inner.__aenter__())
         return self
 
     def __exit__(self, *_: object) -> None:
         self.close()
 
     def __iter__(self) -> Iterator[Message[S]]:
-        return _iterate(self._inner)
+        return _iterate(self._io, self._inner)
 
     def subscribe(self, *channels: Any) -> None:
         """Subscribe to these channels, too. Returns when the node has confirmed them."""
-        finish(self._inner.subscribe(*channels))
+        self._io.run(self._inner.subscribe(*channels))
 
     def psubscribe(self, *patterns: Any) -> None:
         """Subscribe to all channels that match these patterns."""
-        finish(self._inner.psubscribe(*patterns))
+        self._io.run(self._inner.psubscribe(*patterns))
 
     def ssubscribe(self, *channels: Any) -> None:
         """Subscribe to sharded channels, which must all be in one slot."""
-        finish(self._inner.ssubscribe(*channels))
+        self._io.run(self._inner.ssubscribe(*channels))
 
     def unsubscribe(self, *channels: Any) -> None:
         """Unsubscribe from these channels, or from all if none are given."""
-        finish(self._inner.unsubscribe(*channels))
+        self._io.run(self._inner.unsubscribe(*channels))
 
     def punsubscribe(self, *patterns: Any) -> None:
         """Unsubscribe from these patterns, or from all."""
-        finish(self._inner.punsubscribe(*patterns))
+        self._io.run(self._inner.punsubscribe(*patterns))
+
+    def sunsubscribe(self, *channels: Any) -> None:
+        """Unsubscribe from these sharded channels, or from all."""
+        self._io.run(self._inner.sunsubscribe(*channels))
 
     def next_message(self, timeout: float | None = None) -> Message[S] | None:
         """The next message. None if `timeout` seconds pass, or after the subscription was closed."""
-        return finish(self._inner.next_message(timeout))  # type: ignore[no-any-return]
+        return self._io.run(self._inner.next_message(timeout))  # type: ignore[no-any-return]
 
     def close(self) -> None:
         """Close the subscription."""
-        finish(self._inner.aclose())
+        self._io.run(self._inner.aclose())

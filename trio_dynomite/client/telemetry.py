@@ -5,33 +5,51 @@ Both need packages: `pip install "trio-dynomite[telemetry]"`.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any
 
-from trio_dynomite.client.commands import Command
+from trio_dynomite.client.errors import ResponseError
 from trio_dynomite.client.statistics import EVENTS
+from trio_dynomite.client.topology import Address
 
 
 class Tracer:
-    """Creates a span for each command, with OpenTelemetry's names for databases."""
+    """Creates a span for each command and pipeline, with OpenTelemetry's names for databases."""
 
-    def __init__(self, provider: Any = None) -> None:
+    def __init__(self, database: int, provider: Any = None) -> None:
         from opentelemetry import trace
 
+        self._database = database
         self._tracer = trace.get_tracer("trio_dynomite.client", tracer_provider=provider)
         self._kind = trace.SpanKind.CLIENT
+        self._failed = trace.StatusCode.ERROR
 
     @contextmanager
-    def span(self, client: Any, command: Command, key: Any) -> Iterator[None]:
-        """A span around one command. An exception marks it as failed."""
-        name = command.name.replace("|", " ").upper()
+    def span(
+        self, name: str, nodes: Sequence[Address], size: int = 1
+    ) -> Iterator[Callable[[Exception], None]]:
+        """A span around `size` commands. An exception or the yielded function marks it as failed."""
         facts: dict[str, str | int] = {"db.system.name": "redis", "db.operation.name": name}
-        nodes = () if key is None else client.where(key)
+        facts["db.namespace"] = str(self._database)
+        if size > 1:
+            facts["db.operation.batch.size"] = size
         if nodes:
             facts["server.address"], facts["server.port"] = nodes[0]
-        with self._tracer.start_as_current_span(name, kind=self._kind, attributes=facts):
-            yield
+        with self._tracer.start_as_current_span(name, kind=self._kind, attributes=facts) as span:
+
+            def failed(error: Exception) -> None:
+                code = str(error).partition(" ")[0] if isinstance(error, ResponseError) else ""
+                span.set_attribute("error.type", code or type(error).__name__)
+                if code:
+                    span.set_attribute("db.response.status_code", code)
+                span.set_status(self._failed, str(error))
+
+            try:
+                yield failed
+            except Exception as error:
+                failed(error)
+                raise
 
 
 class Metrics:

@@ -1,8 +1,11 @@
 """The driver for threads: sockets, timers and calls.
 
 All threads share the connections. A thread that needs a reply reads for all callers until its own has
-arrived, unless another thread reads already. One background thread watches the time, and reads from
-connections that no caller reads.
+arrived, unless another thread reads already. One background thread watches the time, reads from connections
+that no caller reads, and writes what a socket did not accept immediately.
+
+An exception from a signal handler can interrupt a caller anywhere. `Core.change` deals with that inside the
+guard. Outside it, a thread only reads or writes a socket, and `run` cleans up after it.
 """
 
 from __future__ import annotations
@@ -10,28 +13,30 @@ from __future__ import annotations
 import os
 import select
 import socket
+import ssl
 import struct
 import threading
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Iterable
+from threading import get_ident
 from time import monotonic, sleep
-from typing import Any
-from weakref import WeakSet
+from typing import Any, Self
 
 from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
-from trio_dynomite.client.core import Core, T
+from trio_dynomite.client.core import T
+from trio_dynomite.client.driver import IO
+from trio_dynomite.client.errors import ClientError
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
-from trio_dynomite.client.transport import WAIT, Transport, connect, reason
+from trio_dynomite.client.transport import BUFFER, WAIT, Transport, connect, failure, reason
 
 _LOOK_S = 0.02
 """Interval at which a reading thread checks its call, since the reply may arrive on another connection."""
-_STUCK_S = 5
-"""Seconds after which a connection to a server that accepts no bytes is closed."""
-_BUFFER = 1 << 16
-
-_clients: WeakSet[ThreadIO] = WeakSet()
+_NAP_S = 0.2
+"""The same for a sleeping thread, since the thread that should wake it may have been interrupted."""
+_READER, _WRITER = "reader", "writer"
 
 
 class Waiting(Call):
@@ -49,53 +54,113 @@ class Waiting(Call):
         if not self.is_over:
             self.reply = reply
             self.is_over = True
-            self.wake()
+            if self.wakeup is not None:
+                self.nudge()
 
     def fail(self, error: Exception) -> None:
         """Wake the caller with an error."""
         if not self.is_over:
             self.error = error
             self.is_over = True
-            self.wake()
+            self.nudge()
 
-    def wake(self) -> None:
-        """Wake the caller: its reply is there, or it should read for the others."""
+    def nudge(self) -> None:
+        """Wake the caller: its reply is there, or it should read."""
         wakeup, self.wakeup = self.wakeup, None
         if wakeup is not None:
             wakeup.release()
 
 
 class ThreadTransport(Transport):
-    """A socket, with locks for the thread that reads and the one that writes."""
+    """A blocking socket, which one thread at a time reads and one writes."""
 
-    __slots__ = ("reading", "writing")
+    __slots__ = ("roles", "sizes", "sleepers")
 
-    reading: threading.Lock
-    writing: threading.Lock
+    def __init__(self, link: Link, sock: socket.socket) -> None:
+        super().__init__(link, sock, bytearray(BUFFER))
+        self.roles: dict[str, int] = {}
+        """The threads that read and write."""
+        self.sizes: list[int] = []
+        """The size of the bytes in the buffer, until the link has them."""
+        self.sleepers: deque[Waiting] = deque()
+        """Callers that would read if no other did."""
+        self._prepare()
+
+    def _prepare(self) -> None:
+        self.sock.settimeout(None)
+        self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, int(_LOOK_S * 1e6)))
+        self.flags = socket.MSG_DONTWAIT
+
+    def claim(self, role: str) -> bool:
+        """Give this thread a role. Returns False if it is taken."""
+        me = get_ident()
+        return role not in self.roles and self.roles.setdefault(role, me) == me
+
+    def receive(self) -> None:
+        """Fill the buffer with what arrives within `_LOOK_S`. Raises OSError."""
+        # No signal handler runs between the system call and `extend`, so no bytes are lost.
+        self.sizes.extend(map(self.sock.recv_into, (self.buffer,)))
 
 
-class ThreadIO:
-    """Implements `core.Driver` for threads."""
+class TlsTransport(ThreadTransport):
+    """A socket with TLS. OpenSSL allows one thread at a time, so threads wait outside of it."""
+
+    __slots__ = ("_busy",)
+
+    def _prepare(self) -> None:
+        self.sock.setblocking(False)
+        self._busy = threading.Lock()
+
+    def receive(self) -> None:
+        """Fill the buffer with what arrives within `_LOOK_S`. Raises OSError."""
+        poll = select.poll()
+        poll.register(self.fd, select.POLLIN)
+        poll.poll(_LOOK_S * 1000)
+        with self._busy:
+            super().receive()
+
+    def write(self, data: bytes | memoryview) -> str | None:
+        """As for any socket."""
+        with self._busy:
+            return super().write(data)
+
+
+Taken = list[tuple[ThreadTransport, bytes]]
+
+
+class ThreadIO(IO):
+    """The driver for threads."""
 
     def __init__(self, options: Options) -> None:
-        self.options = options
-        self._reset()
-        _clients.add(self)
-
-    def forked(self) -> None:
-        """Start again with an empty core after a fork: connections and threads belong to the parent."""
-        for pool in self.core.pools.values():
-            for link in [*pool.links.values(), *pool.private]:
-                if link.transport is not None:
-                    link.transport.sock.close()
+        super().__init__(options)
+        self._depths: dict[int, int] = {}
+        """How many calls of `run` each thread is in."""
+        self._spares: dict[int, Self] = {}
+        """The drivers for calls within calls, by depth."""
         self._reset()
 
     def _reset(self) -> None:
         self.guard = threading.RLock()
-        self.core = Core(self.options, self)
         self._dirty: list[Link] = []
+        self._open: set[ThreadTransport] = set()
+        """The sockets that are not closed. Their last user closes them, or it could use a reused number."""
         self._background: threading.Thread | None = None
-        self._is_ending = False
+        self._wakeup_fd: int | None = None
+
+    def forked(self) -> None:
+        """Start again: connections and threads belong to the parent."""
+        core, wakeup_fd = self.core, self._wakeup_fd
+        for transport in self._open:
+            transport.sock.close()
+        self._reset()
+        super().forked()
+        if wakeup_fd is not None:
+            os.close(wakeup_fd)
+        for other in self._depths.keys() - {get_ident()}:
+            del self._depths[other]
+        for link in core.connections.all():
+            link.unsent = 0  # the parent will send them
+        core.connections.end()
 
     # Called by the core
 
@@ -105,14 +170,19 @@ class ThreadIO:
 
     def close(self, link: Link) -> None:
         """Close a connection's socket."""
-        transport, link.transport = link.transport, None
+        transport = link.transport
         if transport is not None:
             try:
-                transport.sock.shutdown(socket.SHUT_RDWR)  # wakes the reading thread
-            except OSError:
-                pass
-            if transport.reading.acquire(False):
-                transport.sock.close()
+                socket.socket.shutdown(transport.sock, socket.SHUT_RDWR)  # wakes the reading thread
+            except OSError as error:
+                failure(error)
+            link.transport = None
+            self._close_unused(transport)
+
+    def _close_unused(self, transport: ThreadTransport) -> None:
+        if not transport.roles and transport.link.transport is not transport:
+            transport.sock.close()
+            self._open.discard(transport)
 
     def flush_soon(self, link: Link) -> None:
         """Write once the guard is released."""
@@ -123,223 +193,266 @@ class ThreadIO:
     def wake(self) -> None:
         """Bring the next tick forward."""
         if self.core.maintenance.is_asleep:
+            self._alert()
             self.core.maintenance.is_asleep = False
-            os.eventfd_write(self._wakeup_fd, 1)
+
+    def _alert(self) -> None:
+        """Let the background thread look at all connections now."""
+        with self.guard:
+            if self._wakeup_fd is not None:
+                os.eventfd_write(self._wakeup_fd, 1)
 
     def in_thread(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         """Run `work` in a thread of its own."""
-        threading.Thread(target=self._work, args=(work, then), name="dynomite-work", daemon=True).start()
-
-    def _work(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
-        core, found = self.core, work()
-        with self.guard:
-            if self.core is core and not self._is_ending:
-                then(found)
-        self._flush_all()
+        threading.Thread(target=lambda: self.change(then, work()), name="dynomite-work", daemon=True).start()
 
     # Called by the client
 
-    def begin(self) -> None:
-        """Start the background thread, unless it is running."""
+    def run(self, coroutine: Any) -> Any:
+        """As `finish`, for a coroutine of this client, which signal handlers may interrupt."""
+        me, depths = get_ident(), self._depths
+        depth = depths.get(me, 0)
+        try:
+            depths[me] = depth + 1
+            coroutine.send(None)
+        except StopIteration as end:
+            return end.value
+        except ClientError:
+            raise
+        except BaseException:
+            self._spares.get(depth + 1, self)._clean_up()
+            raise
+        finally:
+            if depth:
+                depths[me] = depth
+            else:
+                del depths[me]
+        raise RuntimeError("this coroutine needs an event loop")
+
+    def _clean_up(self) -> None:
+        """Give up the roles of this thread, which was interrupted."""
+        me = get_ident()
+        for transport in self.change(self._open.copy):
+            is_reader, is_writer = transport.roles.get(_READER) == me, transport.roles.get(_WRITER) == me
+            if is_writer or (is_reader and isinstance(transport, TlsTransport)):  # bytes may be lost
+                self.change(self._ended, transport, "a call was interrupted", monotonic())
+            if is_reader:
+                self.change(self._pass_on, transport)
+                self._leave(transport, _READER)
+            if is_writer:
+                self._leave(transport, _WRITER)
+            self._close_unused(transport)
+
+    def begin(self) -> Self:
+        """Start the background thread, unless it is running.
+
+        A signal handler that has interrupted a call gets another driver: it cannot wait for that call."""
+        depth = self._depths.get(get_ident(), 0)
+        if depth > 1:
+            if depth not in self._spares:
+                self._spares.setdefault(depth, type(self)(self.core.options))
+            return self._spares[depth].begin()
         if self._background is None:
-            with self.guard:
-                if self._background is None:
-                    self._is_ending = False
-                    self._wakeup_fd = os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
-                    self._background = threading.Thread(target=self._run, name="dynomite", daemon=True)
-                    self._background.start()
+            self._start()
+        return self
 
-    def submit(self, call: Any) -> None:
-        """Send a command, together with the output that is already queued."""
+    def _start(self) -> None:
         with self.guard:
-            self.core.submit(call)
-            taken = self._take()
-        self._write(taken)
+            if self._background is None:
+                thread = threading.Thread(target=self._run, name="dynomite", daemon=True)
+                thread.start()
+                self._background = thread
 
-    def new_call(self, pool: Pool, command: Command, place: int, request: bytes, timeout: float) -> Waiting:
+    def change(self, act: Callable[..., T], *arguments: Any) -> T:
+        """Change the core, and then write the requests that are queued."""
+        with self.guard:
+            result = self.core.change(act, *arguments)
+            if not self._dirty:
+                return result
+            taken = self.core.change(self._take)
+        while taken:
+            self._write(taken)
+            if not self._dirty:
+                break
+            with self.guard:
+                taken = self.core.change(self._take)
+        return result
+
+    def new_call(
+        self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
+    ) -> Waiting:
         """A call for the running thread."""
-        now = monotonic()
-        call = Waiting(pool, command, place, request, now, now + timeout)
-        call.wakeup = call.error = None
+        call = Waiting.__new__(Waiting)
+        call.wakeup = call.error = None  # first: another thread can end the call as soon as the core knows it
+        Call.__init__(call, pool, command, place, request, started, deadline)
         return call
 
-    async def reply(self, call: Waiting) -> Any:
+    async def reply(self, call: Waiting, parts: Iterable[Call] = ()) -> Any:
         """Wait for the reply. This blocks the thread."""
-        self._flush_all()
         while not call.is_over:
-            transport = None if call.link is None else call.link.transport
-            if transport is not None and transport.reading.acquire(False):
-                try:
-                    self._read_for_all(call, transport)
-                finally:
-                    self._stop_reading(transport)
+            sent = next((part for part in list(parts) if not part.is_over), call) if parts else call
+            link = sent.link
+            transport = None if link is None else link.transport
+            if transport is not None and transport.claim(_READER):
+                while not sent.is_over and not call.is_over and sent.link is link and self._read(transport):
+                    pass
+                self._leave(transport, _READER)
             else:
-                self._sleep(call, transport)
+                self._sleep(call, sent, transport)
         if call.error is not None:
             raise call.error
         return call.reply
 
-    def _sleep(self, call: Waiting, transport: ThreadTransport | None) -> None:
-        """Wait until the reply has arrived, or until no thread reads from the connection."""
+    def _sleep(self, call: Waiting, sent: Call, transport: ThreadTransport | None) -> None:
+        """Wait until `sent` is over, or until no thread reads from its connection."""
         with self.guard:
-            if call.is_over or (transport is not None and not transport.reading.locked()):
+            if call.is_over or sent.is_over or transport is not (sent.link and sent.link.transport):
                 return
+            self._start()  # the client may have been closed, or the process forked, since the call began
             wakeup = call.wakeup = threading.Lock()
             wakeup.acquire()
-        wakeup.acquire()
+            if transport is not None:
+                transport.sleepers.append(call)
+                if _READER not in transport.roles:
+                    return
+        wakeup.acquire(timeout=_NAP_S)
+        call.wakeup = None
 
     async def sleep(self, seconds: float) -> None:
         """Wait for some seconds."""
         sleep(seconds)  # noqa: ASYNC251 - blocking is intended here
 
     def end(self) -> None:
-        """Close every connection, and end the background thread."""
+        """Close every connection, and end the background thread. A later call starts with an empty core."""
+        while self._spares:
+            self._spares.popitem()[1].end()
         with self.guard:
-            self._is_ending = True
-            self.core.connections.end()
             background, self._background = self._background, None
-        if background is not None:
-            os.eventfd_write(self._wakeup_fd, 1)
+            self._alert()
+            self.core.change(self.core.connections.end)
+            self._renew()
+        # A signal handler may have interrupted a call that holds the guard.
+        if background is not None and get_ident() not in self._depths:
             background.join()
-            os.close(self._wakeup_fd)
-        # A client that is used again starts with an empty core.
-        self.core = Core(self.options, self)
 
     # Sockets
 
     def _connect(self, link: Link) -> None:
         try:
-            sock = connect(link, self.options)
+            sock = connect(link, link.pool.core.options)
+            transport = (TlsTransport if isinstance(sock, ssl.SSLSocket) else ThreadTransport)(link, sock)
         except OSError as error:
-            with self.guard:
-                self.core.lost(link, reason(error), monotonic())
-            self._flush_all()
+            self.change(self._not_connected, link, reason(error), monotonic())
             return
-        sock.settimeout(None)
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("ll", 0, int(_LOOK_S * 1e6)))
-        sock.setsockopt(socket.SOL_SOCKET, socket.SO_SNDTIMEO, struct.pack("ll", _STUCK_S, 0))
-        transport = ThreadTransport(link, sock, bytearray(_BUFFER))
-        transport.reading, transport.writing = threading.Lock(), threading.Lock()
-        with self.guard:
-            link.transport = transport
-            self.core.opened(link, monotonic())
-        self._flush_all()
-        if transport.reading.acquire(False):
-            try:
-                while link.transport is transport and link.state is State.OPENING:
-                    self._read(transport)
-            finally:
-                self._stop_reading(transport)
+        transport.claim(_READER)
+        self._open.add(transport)
+        self.change(self._connected, transport, monotonic())
+        while link.state is State.OPENING and self._read(transport):
+            pass
+        self._leave(transport, _READER)
+        self._alert()
 
-    def _read_for_all(self, call: Waiting, transport: ThreadTransport) -> None:
-        """Read, for all callers, until the reply to `call` has arrived."""
-        while not call.is_over and call.link is transport.link and transport.link.transport is transport:
-            self._read(transport)
-
-    def _read(self, transport: ThreadTransport) -> None:
-        """Read what arrives within `_LOOK_S`."""
-        link = transport.link
+    def _read(self, transport: ThreadTransport) -> bool:
+        """Read what arrives within `_LOOK_S`. Returns whether the connection is still open."""
+        if transport.link.transport is not transport:
+            return False
         try:
-            size = transport.sock.recv_into(transport.buffer)
-            with self.guard:
-                if link.transport is transport:
-                    if not size:
-                        raise ConnectionResetError("the server closed the connection")
-                    link.received(transport.buffer, size, monotonic())
+            transport.receive()
         except WAIT:
-            return
-        except Exception as error:
-            self._ended(transport, error)
-        if self._dirty:
-            self._flush_all()
+            return True
+        except OSError as error:
+            self.change(self._ended, transport, failure(error), monotonic())
+            return False
+        self.change(self._pass_on, transport)
+        return True
 
-    def _stop_reading(self, transport: ThreadTransport) -> None:
-        """Stop reading, and wake another waiting caller to continue."""
-        transport.reading.release()
+    def _pass_on(self, transport: ThreadTransport) -> None:
+        if transport.sizes and transport.link.transport is transport:
+            now = monotonic()
+            if (why := transport.pass_on(transport.sizes.pop(), now)) is not None:
+                self._ended(transport, why, now)
+
+    def _leave(self, transport: ThreadTransport, role: str) -> None:
+        """Give up a role, and find another thread for what remains to be done."""
+        del transport.roles[role]
         link = transport.link
         if link.transport is not transport:
-            transport.sock.close()
-            return
-        if link.waiting:
+            self._close_unused(transport)
+        elif role is _WRITER:
+            if transport.rest:
+                self._alert()
+            elif link.out:
+                self._dirty.append(link)
+        elif transport.sleepers:
             with self.guard:
-                for call in link.waiting:
-                    if isinstance(call, Waiting) and call.wakeup is not None:
-                        call.wake()
+                while transport.sleepers:
+                    call = transport.sleepers.popleft()
+                    if call.wakeup is not None and not call.is_over:
+                        call.nudge()
                         return
 
-    def _ended(self, transport: ThreadTransport, error: Exception) -> None:
-        with self.guard:
-            if transport.link.transport is transport:
-                self.close(transport.link)
-                self.core.lost(transport.link, reason(error), monotonic())
-        self._flush_all()
-
-    def _flush_all(self) -> None:
-        """Write all queued output, including output that other threads add meanwhile."""
-        while self._dirty:
-            with self.guard:
-                taken = self._take()
-            self._write(taken)
-
-    def _take(self) -> list[tuple[ThreadTransport, bytes]]:
+    def _take(self) -> Taken:
         """Take the queued output of connections on which no other thread writes. That thread writes the
         rest."""
-        dirty, self._dirty = self._dirty, []
-        return [
-            (link.transport, link.take())
-            for link in dirty
-            if link.out and link.transport is not None and link.transport.writing.acquire(False)
-        ]
+        taken: Taken = []
+        dirty = self._dirty
+        while dirty:
+            link = dirty.pop()
+            transport = link.transport
+            if transport is not None and (link.out or transport.rest) and transport.claim(_WRITER):
+                taken.append((transport, b"" if transport.rest else link.take()))
+        return taken
 
-    def _write(self, taken: list[tuple[ThreadTransport, bytes]]) -> None:
+    def _write(self, taken: Taken) -> None:
         for transport, data in taken:
-            try:
-                if not transport.write(data):
-                    raise TimeoutError("the server takes no more bytes")
-            except OSError as error:
-                self._ended(transport, error)
-            finally:
-                transport.writing.release()
-            if transport.link.out:
-                self._dirty.append(transport.link)
+            if (why := transport.write(data)) is not None:
+                self.change(self._write_failed, transport, why, monotonic())
+            self._leave(transport, _WRITER)
 
     # Background thread
 
     def _run(self) -> None:
-        wakeup = self._wakeup_fd
-        while not self._is_ending:
+        me, wakeup = threading.current_thread(), os.eventfd(0, os.EFD_NONBLOCK | os.EFD_CLOEXEC)
+        try:
+            while (found := self.change(self._tick, me, wakeup)) is not None:
+                self._watch(*found, wakeup)
+        finally:
             with self.guard:
-                wait_s = self.core.tick(monotonic())
-                transports = [
-                    link.transport
-                    for pool in self.core.pools.values()
-                    for link in [*pool.links.values(), *pool.private]
-                    if link.transport is not None and not link.transport.reading.locked()
-                ]
-            self._flush_all()
-            self._watch(transports, wakeup, wait_s)
+                if self._wakeup_fd == wakeup:
+                    self._wakeup_fd = None
+                if self._background is me:
+                    self._background = None
+                os.close(wakeup)
 
-    def _watch(self, transports: list[ThreadTransport], wakeup: int, wait_s: float) -> None:
-        """Read from connections that no caller reads, until the next tick."""
+    def _tick(self, me: threading.Thread, wakeup: int) -> tuple[list[ThreadTransport], float] | None:
+        """Do the periodic work. Returns the connections and how long to watch them, or None to end."""
+        if self._background is not me:
+            return None
+        self._wakeup_fd = wakeup
+        wait_s, transports = self.core.tick(monotonic()), list(self._open)
+        self._dirty += [transport.link for transport in transports if transport.link.out]
+        return transports, wait_s
+
+    def _watch(self, transports: list[ThreadTransport], wait_s: float, wakeup: int) -> None:
+        """Read from connections that no caller reads, and write what is left, until the next tick."""
         poll = select.poll()
         poll.register(wakeup, select.POLLIN)
-        known = {}
-        for transport in transports:
-            if transport.sock.fileno() >= 0:
-                known[transport.sock.fileno()] = transport
-                poll.register(transport.sock.fileno(), select.POLLIN)
+        known = {transport.fd: transport for transport in transports if transport.link.transport is transport}
+        for fd, transport in known.items():
+            poll.register(fd, select.POLLIN | (select.POLLOUT if transport.rest else 0))
         until = monotonic() + wait_s
         while (left := until - monotonic()) > 0:
-            for fd, _ in poll.poll(left * 1000):
+            for fd, events in poll.poll(left * 1000):
                 if fd == wakeup:
                     os.eventfd_read(wakeup)
                     return
                 transport = known[fd]
-                if transport.link.transport is transport and transport.reading.acquire(False):
-                    try:
-                        self._read(transport)
-                    finally:
-                        self._stop_reading(transport)
+                if events & select.POLLOUT:
+                    self.change(self._dirty.append, transport.link)
+                    until = 0
+                elif transport.link.transport is transport and transport.claim(_READER):
+                    self._read(transport)
+                    self._leave(transport, _READER)
                 else:
                     poll.unregister(fd)
 
@@ -351,11 +464,3 @@ def finish(coroutine: Any) -> Any:
     except StopIteration as end:
         return end.value
     raise RuntimeError("this coroutine needs an event loop")
-
-
-def _forked() -> None:
-    for io in list(_clients):
-        io.forked()
-
-
-os.register_at_fork(after_in_child=_forked)

@@ -54,6 +54,11 @@ class Topology:
     def _nodes(self) -> tuple[Address, ...]:
         return tuple(dict.fromkeys(node for _, nodes in self.ranges for node in nodes))
 
+    @property
+    def redirects(self) -> bool:
+        """Whether the servers answer commands on other servers' keys with MOVED."""
+        return self.place_of is redis_slot and not self.forwards
+
     def nodes_of(self, key: bytes) -> tuple[Address, ...]:
         """The nodes that have a key, the primary first."""
         place = self.place_of(key)

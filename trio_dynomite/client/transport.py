@@ -12,14 +12,14 @@ from trio_dynomite.client.errors import ConnectionError
 from trio_dynomite.client.link import Link
 from trio_dynomite.client.options import Options
 
-_BUFFER = 1 << 16
-WAIT = (BlockingIOError, InterruptedError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
+BUFFER = 1 << 16
+WAIT = (BlockingIOError, ssl.SSLWantReadError, ssl.SSLWantWriteError)
 
 
 class Transport:
     """A connected socket, with the bytes that it has not accepted yet."""
 
-    __slots__ = ("buffer", "fd", "link", "rest", "sock", "waits")
+    __slots__ = ("buffer", "fd", "flags", "is_untouched", "link", "rest", "sock", "waits")
 
     def __init__(self, link: Link, sock: socket.socket, buffer: bytearray) -> None:
         if sock.family != socket.AF_UNIX:
@@ -29,45 +29,61 @@ class Transport:
         self.sock = sock
         self.fd = sock.fileno()
         self.buffer = buffer
-        self.rest = b""
+        self.flags = 0
+        self.rest: bytes | memoryview = b""
+        self.is_untouched = False
+        """No byte of the last write has left."""
         self.waits = False
         """Whether the driver waits until the socket is writable."""
 
-    def read(self, now: float) -> None:
-        """Pass received bytes to the link. Raises OSError or ConnectionError when the connection has
-        ended."""
-        while True:
+    def read(self, now: float) -> str | None:
+        """Pass received bytes to the link. Returns why the connection has ended, if it has."""
+        while self.link.transport is self:
             try:
                 size = self.sock.recv_into(self.buffer)
             except WAIT:
-                return
-            if not size:
-                raise ConnectionError("the server closed the connection")
-            self.link.received(self.buffer, size, now)
+                break
+            except OSError as error:
+                return failure(error)
             # TLS may have buffered more data, which polling the socket does not show.
-            if not isinstance(self.sock, ssl.SSLSocket):
-                return
+            why: str | None = self.pass_on(size, now)
+            if why is not None or not isinstance(self.sock, ssl.SSLSocket):
+                return why
+        return None
 
-    def write(self, data: bytes) -> bool:
-        """Send bytes. Returns False when the socket did not accept all of them yet. Raises OSError."""
-        is_untouched = not self.rest
-        data = self.rest + data
+    def pass_on(self, size: int, now: float) -> str | None:
+        """Give the link the bytes in the buffer. Returns why the connection has ended, if it has."""
+        if not size:
+            return "the server closed the connection"
+        try:
+            self.link.received(self.buffer, size, now)
+        except ConnectionError as error:
+            return str(error)
+        return None
+
+    def write(self, data: bytes | memoryview) -> str | None:
+        """Send bytes, or without any the `rest`, and keep there what the socket does not accept. Returns why
+        the connection has ended, if it has."""
+        self.is_untouched = not self.rest
+        data = data or self.rest
         while data:
             try:
-                sent = self.sock.send(data)
+                sent = self.sock.send(data, self.flags)
             except WAIT:
                 break
-            except OSError:
-                if is_untouched:
-                    self.link.unsend()
-                raise
-            is_untouched = False
-            if sent == len(data):
-                data = b""
-                break
-            data = data[sent:]
+            except OSError as error:
+                return failure(error)
+            self.is_untouched = False
+            data = b"" if sent == len(data) else memoryview(data)[sent:]
         self.rest = data
-        return not data
+        return None
+
+
+def failure(error: OSError) -> str:
+    """Why a connection ended. Raises the error again if it is not the socket's, but a signal handler's."""
+    if error.errno is None:
+        raise error
+    return reason(error)
 
 
 @cache
@@ -84,15 +100,24 @@ def tls_context(ca: str, cert: str, key: str, *, verify: bool) -> ssl.SSLContext
 def connect(link: Link, options: Options) -> socket.socket:
     """Connect, including the TLS handshake. This blocks, so call it in a thread. Raises OSError."""
     host, port = link.node.address
+    if options.credential_provider is not None:
+        try:
+            *username, password = options.credential_provider.get_credentials()
+        except Exception as error:
+            raise OSError(f"the credential provider failed: {error!r}") from error
+        link.login = "".join(username), password
     if not port:
-        sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        sock.settimeout(options.connect_timeout)
-        sock.connect(host)
-        return sock
+        with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as sock:
+            sock.settimeout(options.connect_timeout)
+            sock.connect(host)
+            return sock.dup()
     sock = socket.create_connection((host, port), options.connect_timeout)
     if options.tls:
-        context = tls_context(options.tls_ca, options.tls_cert, options.tls_key, verify=options.tls_verify)
-        return context.wrap_socket(sock, server_hostname=host)
+        with sock:  # wrapping detaches it
+            context = tls_context(
+                options.tls_ca, options.tls_cert, options.tls_key, verify=options.tls_verify
+            )
+            return context.wrap_socket(sock, server_hostname=host)
     return sock
 
 
@@ -127,6 +152,6 @@ def reason(error: Exception) -> str:
     """Why a connection ended, in a few words."""
     if isinstance(error, socket.gaierror):
         return f"unknown host name: {error.strerror}"
-    if isinstance(error, OSError) and error.errno is not None:
+    if isinstance(error, OSError) and error.errno is not None and not isinstance(error, ssl.SSLError):
         return os.strerror(error.errno).lower()
     return str(error) or type(error).__name__

@@ -7,10 +7,9 @@ one caller, that caller reads itself, and no other task wakes up.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from contextlib import nullcontext
+from collections.abc import Awaitable, Callable, Iterable
 from time import monotonic
-from typing import Any
+from typing import Any, Self
 
 import trio
 from trio.lowlevel import (
@@ -26,12 +25,13 @@ from trio.lowlevel import (
 
 from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
-from trio_dynomite.client.core import Core, T
+from trio_dynomite.client.core import T
+from trio_dynomite.client.driver import IO
 from trio_dynomite.client.link import Link
 from trio_dynomite.client.maintenance import TICK_S
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
-from trio_dynomite.client.transport import Opening, Transport, reason
+from trio_dynomite.client.transport import BUFFER, Opening, Transport, reason
 
 
 class Waiting(Call):
@@ -49,16 +49,16 @@ class Waiting(Call):
     def done(self, reply: Any) -> None:
         """Wake the caller."""
         if not self.is_over:
-            self.is_over = True
             self.reply = reply
             self._wake()
+            self.is_over = True  # last: if this is interrupted, the deadline must still wake the caller
 
     def fail(self, error: Exception) -> None:
         """Wake the caller with an error."""
         if not self.is_over:
-            self.is_over = True
             self.error = error
             self._wake()
+            self.is_over = True
 
     def _wake(self) -> None:
         task = self.task
@@ -111,18 +111,21 @@ class _Done:
 _DONE: Any = _Done()
 
 
-class TrioIO:
-    """Implements `core.Driver` in a nursery."""
+class TrioIO(IO):
+    """The driver for a nursery."""
 
     def __init__(self, options: Options) -> None:
-        self.core = Core(options, self)
-        self.submit = self.core.submit
-        self.guard = nullcontext()
+        super().__init__(options)
         self._nursery: trio.Nursery | None = None
         self._dirty: list[Link] = []
-        self._buffer = bytearray(1 << 16)
+        self._buffer = bytearray(BUFFER)
         self._flusher: Task | None = None
         self._ticker: trio.CancelScope | None = None
+
+    def forked(self) -> None:
+        """Refuse calls until the next `async with`: the tasks belong to the parent."""
+        super().forked()
+        self._nursery = self._flusher = self._ticker = None
 
     # Called by the core
 
@@ -132,11 +135,12 @@ class TrioIO:
 
     def close(self, link: Link) -> None:
         """Close a connection's socket."""
-        transport, link.transport = link.transport, None
+        transport = link.transport
         if transport is not None:
             notify_closing(transport.fd)
-            transport.sock.close()
             transport.scope.cancel()
+            link.transport = None
+            transport.sock.close()
 
     def flush_soon(self, link: Link) -> None:
         """Write at the end of the turn, or immediately if no other caller is active."""
@@ -161,33 +165,41 @@ class TrioIO:
         self._running().start_soon(self._work, work, then)
 
     async def _work(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
-        then(await trio.to_thread.run_sync(work, abandon_on_cancel=True))
+        self.change(then, await trio.to_thread.run_sync(work, abandon_on_cancel=True))
 
     # Called by the client
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Run all tasks of a client until it is cancelled."""
+        if self.core.is_ended:
+            self._renew()
+        core = self.core
         try:
             async with trio.open_nursery() as self._nursery:
                 self._nursery.start_soon(self._flush_all)
                 self._nursery.start_soon(self._tick)
                 task_status.started()
         finally:
-            self.core.connections.end()
+            core.is_ended = True  # so that no connection is replaced
+            core.change(core.connections.end)
             self._nursery = None
 
-    def begin(self) -> None:
+    def begin(self) -> Self:
         """Raise RuntimeError outside `async with`, where there is no nursery for the connections."""
-        self._running()
+        if self._nursery is None:
+            self._running()
+        return self
 
-    def new_call(self, pool: Pool, command: Command, place: int, request: bytes, timeout: float) -> Waiting:
+    def new_call(
+        self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
+    ) -> Waiting:
         """A call for the running task."""
-        now = monotonic()
-        call = Waiting(pool, command, place, request, now, now + timeout)
+        call = Waiting.__new__(Waiting)
         call.task = call.reading = call.error = None
+        Call.__init__(call, pool, command, place, request, started, deadline)
         return call
 
-    def reply(self, call: Waiting) -> Awaitable[Any]:
+    def reply(self, call: Waiting, parts: Iterable[Call] = ()) -> Awaitable[Any]:
         """Wait for the reply."""
         link = call.link
         if link is not None and len(link.waiting) == 1 and not call.is_over:
@@ -220,22 +232,21 @@ class TrioIO:
             opening.give_up()
             raise
         except OSError as error:
-            self.core.lost(link, reason(error), monotonic())
+            self.change(self._not_connected, link, reason(error), monotonic())
             return
         sock.setblocking(False)
         transport = TrioTransport(link, sock, self._buffer)
         transport.has_reader = transport.is_reading = transport.is_watching = False
         transport.reader = None
         transport.scope = trio.CancelScope()
-        link.transport = transport
-        self.core.opened(link, monotonic())
+        self.change(self._connected, transport, monotonic())
         with transport.scope:
             while link.transport is transport:
                 if transport.has_reader or not (link.waiting or transport.is_watching or self._listens(link)):
                     await self._rest(transport)
                 elif await self._is_readable(transport):
                     transport.is_watching = False
-                    self._read(transport)
+                    self.core.change(self._read, transport)
 
     def _listens(self, link: Link) -> bool:
         """Whether the server may push data without a request."""
@@ -261,9 +272,9 @@ class TrioIO:
     def _read(self, transport: TrioTransport) -> None:
         transport.is_reading = True
         try:
-            transport.read(monotonic())
-        except Exception as error:
-            self._ended(transport.link, error)
+            now = monotonic()
+            if (why := transport.read(now)) is not None:
+                self._ended(transport, why, now)
         finally:
             transport.is_reading = False
 
@@ -274,10 +285,7 @@ class TrioIO:
         try:
             while not call.is_over and transport.link.transport is transport:
                 if await self._is_readable(transport):
-                    self._read(transport)
-        except trio.Cancelled:
-            call.is_over = True
-            raise
+                    self.core.change(self._read, transport)
         finally:
             call.reading = None
             transport.has_reader = False
@@ -289,10 +297,6 @@ class TrioIO:
         reader, transport.reader = transport.reader, None
         if reader is not None:
             reschedule(reader, _DONE)
-
-    def _ended(self, link: Link, error: Exception) -> None:
-        self.close(link)
-        self.core.lost(link, reason(error), monotonic())
 
     async def _flush_all(self) -> None:
         def abort(_: Any) -> Abort:
@@ -306,19 +310,18 @@ class TrioIO:
             dirty, self._dirty = self._dirty, []
             for link in dirty:
                 if link.out:
-                    self._flush(link)
+                    self.core.change(self._flush, link)
 
     def _flush(self, link: Link) -> None:
         transport: TrioTransport | None = link.transport
         if transport is None or transport.waits:
             return
-        try:
-            if not transport.write(link.take()):
-                transport.waits = True
-                self._running().start_soon(self._write_rest, transport)
-        except OSError as error:
-            self._ended(link, error)
+        if (why := transport.write(b"" if transport.rest else link.take())) is not None:
+            self._write_failed(transport, why, monotonic())
             return
+        if transport.rest or link.out:
+            transport.waits = True
+            self._running().start_soon(self._write_rest, transport)
         first = link.waiting[0] if len(link.waiting) == 1 else None
         will_read = first.__class__ is Waiting and first.task is None and first.reading is None
         if not transport.has_reader and not will_read:
@@ -327,24 +330,25 @@ class TrioIO:
     async def _write_rest(self, transport: TrioTransport) -> None:
         """Continue writing when the socket accepts more."""
         try:
-            await wait_writable(transport.fd)
+            if transport.link.transport is transport:
+                await wait_writable(transport.fd)
         except trio.ClosedResourceError:
-            return
-        transport.waits = False
-        self._flush(transport.link)
+            pass  # it was closed, or only its reader was woken
+        if transport.link.transport is transport:
+            transport.waits = False
+            self.change(self._flush, transport.link)
 
     async def _tick(self) -> None:
         while True:
             with trio.CancelScope() as self._ticker:
-                self._ticker.deadline = trio.current_time() + self.core.tick(monotonic())
+                self._ticker.deadline = trio.current_time() + self.change(self.core.tick, monotonic())
                 self._watch()
                 await trio.sleep_forever()
 
     def _watch(self) -> None:
-        """Let the tasks of idle connections wait for data, to detect the end of the connection."""
-        for pool in self.core.pools.values():
-            for link in [*pool.links.values(), *pool.private]:
-                transport: TrioTransport | None = link.transport
-                if transport is not None and not link.waiting and not transport.has_reader:
-                    transport.is_watching = True
-                    self._wake_reader(transport)
+        """Let the tasks of connections without a reader wait for data, to detect their end."""
+        for link in self.core.connections.all():
+            transport: TrioTransport | None = link.transport
+            if transport is not None and not transport.has_reader:
+                transport.is_watching = True
+                self._wake_reader(transport)

@@ -50,6 +50,7 @@ cdef class Bundle:
     cdef readonly object route
     cdef readonly int need
     cdef int read_level, write_level, resp  # those of its clients
+    cdef readonly double until_ms  # the same, if another node executes the requests
     cdef readonly PackedList requests
     cdef list clients
     cdef Buffer portions
@@ -66,6 +67,7 @@ cdef class Client:
     cdef int fd  # of its socket in the loop; -1 if there is none
     cdef public bint is_free  # Python has no requests and no unsent output of it, so the loop may use its socket
     cdef public int resp, read_level, write_level
+    cdef public double until_ms  # its writes must start before this time (`Turn.steady_ms`)
     cdef public bytes prefix  # of the names in its database; None for database 0
     cdef public Rights rights  # None if its user may do everything
     cdef Buffer out

@@ -12,6 +12,7 @@ class Route:
     def sent(self) -> None: ...
 
 class Bundle:
+    until_ms: float
     route: routes.Route
     need: int
     terms: tuple[int, int, int]
@@ -31,6 +32,7 @@ class Client:
     is_declined: bool
     is_held: bool
     is_closed: bool
+    until_ms: float
     resp: int
     read_level: int
     write_level: int

@@ -8,6 +8,7 @@ at the end of the turn (`coordinator/forwarding/bundles.py`).
 
 cimport cython
 from cpython.object cimport PyObject
+from libc.math cimport INFINITY
 from libc.stdint cimport uint8_t
 from libc.string cimport memcmp
 
@@ -94,6 +95,7 @@ cdef class Bundle:
         """`client` is the first one. The others have the same levels and protocol."""
         self.core, self.route, self.need, self.clients, self.requests = core, route, need, [], PackedList()
         self.read_level, self.write_level, self.resp = client.read_level, client.write_level, client.resp
+        self.until_ms = client.until_ms
 
     def __dealloc__(self) -> None:
         release(&self.portions)
@@ -106,6 +108,7 @@ cdef class Bundle:
             and self.read_level == client.read_level
             and self.write_level == client.write_level
             and self.resp == client.resp
+            and (need != AWAY or self.until_ms == client.until_ms)
         )
 
     cdef int add(self, Client client, int part) except -1:
@@ -189,6 +192,7 @@ cdef class Client:
     def __init__(self, session, list resumed not None) -> None:
         """`resumed` is the core's list of clients with which Python has to go on."""
         self.session, self.resumed, self.fd, self.last = session, resumed, -1, -1
+        self.until_ms = INFINITY
 
     def __dealloc__(self) -> None:
         release(&self.out)

@@ -30,6 +30,7 @@ cdef class Core:
     cdef bint has_effects  # whether the sender has learned of new writes since `enter`
     cdef Buffer names  # the names of the running request's keys, if its client is in a numbered database
     cdef int64_t turn_ms, turn_ns  # the wall clock and the monotonic one when Python's turn began
+    cdef double steady_ms  # the clock of deadlines at that time
     cdef int64_t offset_ms, lead_ms  # from the wall clock to the keyspace's time, and on to that of timestamps
     cdef int64_t now_ns
     cdef uint64_t least_clock  # that a new timestamp has at this time

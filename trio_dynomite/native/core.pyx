@@ -62,7 +62,7 @@ cdef class Core:
         cdef Stamp last = stamp_from_int(clock.last)
         keyspace.clock, keyspace.node = last.clock, last.node
         keyspace.now_ms, self.lead_ms, self.least_clock = clock.now_ms, clock.lead_ms, 0
-        self.turn_ms = self.turn.now_ms
+        self.turn_ms, self.steady_ms = self.turn.now_ms, self.turn.steady_ms
         self.now_ns = self.turn_ns = <int64_t>(<double>self.turn.mono_s * 1e9)
         self.offset_ms = keyspace.now_ms - self.turn_ms
         keyspace.string_max = host.string_max
@@ -185,6 +185,8 @@ cdef class Core:
         cdef Route route
         if not self._is_within_limits(request):
             return 0
+        if command.writes and self.steady_ms + (self.now_ns - self.turn_ns) * 1e-6 >= client.until_ms:
+            return 0  # Python refuses it
         if client.rights is not None and not client.rights.allow(
             <int>(command - commands), request, _last_key(command, request), _step(command)
         ):

@@ -24,6 +24,14 @@ _SUBSCRIBING = frozenset(
 ALWAYS_HEARD = _SUBSCRIBING
 """Their replies are messages, which CLIENT REPLY does not turn off."""
 _WHILE_SUBSCRIBED = _SUBSCRIBING | {"ping", "quit", "reset"}
+LATE = "LATE the deadline of this connection has passed; nothing was written"
+
+
+def writes(session: Session, row: Row) -> bool:
+    """Whether a command writes. EXEC does if a queued command does."""
+    if row.name == "exec":
+        return session.transaction is not None and session.transaction.writes
+    return row.write
 
 
 def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int) -> bytes | None:

@@ -107,7 +107,7 @@ class NativeServer:
 
     def _describe(self, session: Session, client: Client) -> None:
         client.read_level, client.write_level = session.read_level, session.write_level
-        client.resp = session.resp
+        client.resp, client.until_ms = session.resp, session.lanes.until_ms
         client.prefix = prefix_of(session.database) if session.database else None
         client.rights = None if session.user.is_all else self._rights_of(session.user, session.database)
 

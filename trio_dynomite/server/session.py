@@ -168,6 +168,11 @@ class Session(Paced):
             or self.reader.is_within
         )
 
+    @property
+    def _is_late(self) -> bool:
+        """Whether the deadline that the client has set for its writes has passed."""
+        return self.lanes.until_ms <= self.server.engine.turn.steady_ms
+
     def _run_all(self, commands: list[list[bytes]], size: int) -> None:
         self.last_active_s = self.server.engine.turn.mono_s
         self.commands += len(commands)
@@ -187,7 +192,7 @@ class Session(Paced):
         server, queue, row_of = self.server, self._queue, QUICK.get
         engine, tallies = server.engine, server.statistics.tallies
         locate, submit_to = engine.table.locate, engine.submit_to
-        is_special, first_renamed = self.modes or server.modes, self._first_renamed
+        is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
         counts: dict[str, int] = {}
         last: Row | None = None
         since = size_out = number = 0
@@ -219,7 +224,7 @@ class Session(Paced):
                     self._put_off(commands[number:], waits_for)
                     break
                 reply = self.run(args)
-                is_special, first_renamed = self.modes or server.modes, self._first_renamed
+                is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
             if reply is None:
                 if self._stall is not None or len(queue) > QUEUE_MAX or engine.load.is_high:
                     self._put_off(commands[number + 1 :])
@@ -288,6 +293,8 @@ class Session(Paced):
             row = lookup(args)
         except CommandError as error:
             return self._unless_muted(guards.refuse_malformed(self, args, str(error)))
+        if (row.write or row.name == "exec") and self._is_late and guards.writes(self, row):
+            return self._unless_muted(guards.refuse(self, row, guards.LATE))
         if not modes:
             reply = self.execute(row, args)
             # It may have been CLIENT REPLY.

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from random import Random
 from typing import Any
 
@@ -10,7 +11,7 @@ import hiredis
 import pytest
 from attrs import evolve
 
-from trio_dynomite.client.calls import Call
+from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Part, Way
 from trio_dynomite.client.commands import lookup
 from trio_dynomite.client.core import Core
 from trio_dynomite.client.errors import ClientError, OutcomeUnknown, of_reply
@@ -227,3 +228,35 @@ def test_a_topology_that_is_a_lie_costs_a_hop_and_nothing_else() -> None:
     client = Virtual(cluster, topology=evolve(honest, ranges=turned))
     calls = [client.ask("SET", f"k{number}", number, level="DC_QUORUM") for number in range(50)]
     assert client.until_over(*calls) == [b"OK"] * 50
+
+
+def test_refused_command_of_a_pipeline_does_not_overtake_a_later_one() -> None:
+    client = Virtual(SimulatedCluster(ADDRESSES))
+    pool, now = client.core.pool(""), client.timeline.now_s
+    final = Asked(pool, WHOLE, 0, b"", now, now + 3)
+    words = [("SET", "a", 1), ("SET", "b", 1), ("SET", "a", 2)]
+    batch = Batch(final, [(lookup(one), ord(one[1]), packed(one)) for one in words])
+    part = Part(batch, range(3))
+    part.link = link = next(iter(pool.links.values()))
+    for _ in range(2):
+        part.refused(link, hiredis.ReplyError("LOADING not yet"))
+    part.done(b"OK")
+    ((first, second, third),) = client.until_over(final)
+    assert (str(first), second, third) == ("LOADING not yet", b"OK", b"OK")
+
+
+def test_command_that_blocks_forever_ends_when_its_node_hangs() -> None:
+    cluster = SimulatedCluster(ADDRESSES)
+    client = Virtual(cluster)
+    (key,), now = keys_of(client, "node2", 1), client.timeline.now_s
+    assert client.core.topology is not None
+    words, place, outcomes = ("BLPOP", key, 0), client.core.topology.place_of(key.encode()), list[Any]()
+    request = lookup(words), place, [packed(words)]
+    client.core.submit(
+        Exchange(client.core.pool(""), *request, (now, now + 1), outcomes.append, Way.ALONE, inf)
+    )
+    cluster.run_for(3)
+    assert not outcomes
+    cluster.pause("node2")
+    cluster.run_for(13)
+    assert [type(outcome) for outcome in outcomes] == [OutcomeUnknown]

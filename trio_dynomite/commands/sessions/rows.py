@@ -109,6 +109,7 @@ SESSION_ROWS = (
     _row("lolwut", -1, "readonly fast", "read fast"),
     _row("role", 1, "noscript loading stale fast", "admin fast dangerous"),
     _row("dyno_config:conn_consistency", 2, "noscript loading stale fast", "fast connection"),
+    _row("dyno_config:conn_deadline", -1, "noscript loading stale fast no_auth", "fast connection"),
 )
 
 TRANSACTION_ROWS = (

@@ -66,7 +66,7 @@ class Sent:
             return
         replied = partial(self.core.answer, self.bundle)
         group = Group(groups, route, peer, replied, self._failed, requests.size, len(requests))
-        self.deadline_s = groups.send_many(group, _terms(self.bundle), requests)
+        self.deadline_s = groups.send_many(group, _terms(self.bundle), requests, self.bundle.until_ms)
 
     def _failed(self, failure: Failure) -> None:
         for client, part, requests in self.bundle.each():

@@ -246,6 +246,7 @@ class Forwarder:
     ) -> Forward:
         waiter = caller.block() if blocks else caller.wait(None if row.write else route)
         request = Forward.of(caller, row, args, waiter, route=route, forwarder=self)
+        request.deadline_s = self.deadlines.within(request.until_ms, self.turn, request.deadline_s)
         request.begin(self.load, self.deadlines, self.turn.mono_s)
         if caller.lanes is not None:
             lanes = Lanes() if caller.lanes is NO_LANES else caller.lanes

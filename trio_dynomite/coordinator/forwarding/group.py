@@ -138,13 +138,17 @@ class GroupSender:
         else:
             peer.link.ask(Command(*terms, args), group.answered, until_s if writes else 0.0)
 
-    def send_many(self, group: Group, terms: Terms, requests: Any, place: LanePlace = NO_LANE) -> float:
-        """Send requests that may write, and return their deadline. The peer must take groups."""
+    def send_many(
+        self, group: Group, terms: Terms, requests: Any, until_ms: float, place: LanePlace = NO_LANE
+    ) -> float:
+        """Send requests that may write, and return their deadline. The peer must take groups.
+
+        `until_ms` is the deadline that their client has set."""
         link = group.peer.link
         assert link is not None
         self.load.begin(group.size, group.count)
         self.counters.forwarded += len(requests)
-        until_s = self.deadlines.watch(group, self.turn.mono_s)
+        until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))
         link.serve(terms, requests, place, group.answered, until_s, writes=True)
         return until_s
 

@@ -14,6 +14,9 @@ from typing import Protocol
 
 from attrs import define, field
 
+from trio_dynomite.turn import Turn
+
+_AT_ONCE_S = 1e-9
 _MEMORY_S = 5.0
 _PAUSE_S = 1.0
 """One pause counts as this much at most, since it may not happen again."""
@@ -85,6 +88,12 @@ class Deadlines:
         own_s = deadline_s - self.lateness.total_s
         self._usual.append((max(own_s, self._usual[-1][0]) if self._usual else own_s, operation))
         return deadline_s
+
+    def within(self, until_ms: float, turn: Turn, deadline_s: float = 0.0) -> float:
+        """The argument for `watch` if a client's own deadline must hold, too."""
+        left_s = (until_ms - turn.steady_ms) / 1000
+        is_earlier = turn.mono_s + left_s < deadline_s if deadline_s else left_s < self.patience_s
+        return max(turn.mono_s + left_s, _AT_ONCE_S) if is_earlier else deadline_s
 
     def tick(self, now_s: float) -> None:
         """End the operations whose deadline has passed."""

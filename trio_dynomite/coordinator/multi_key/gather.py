@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import OWNED, PROBE, RECORDS, unpack
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
@@ -142,6 +143,8 @@ class Gather(Request):
         if self.failure is not None:
             return self.failure
         router = self.router
+        if self.until_ms <= router.turn.steady_ms:
+            return nothing_done("the other keys came after the deadline of this connection")
         with Guests(router.keyspace, self.guests):
             if self.route is None:
                 return router.executor.execute(self.row, self.args, self.resp)

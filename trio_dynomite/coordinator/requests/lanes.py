@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import deque
+from math import inf
 from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
@@ -145,7 +146,7 @@ class Lane:
 class Lanes(dict["Route", Lane]):
     """All lanes of one client. It has none until a request must go to another node."""
 
-    __slots__ = ("count", "former", "is_remote", "is_watching")
+    __slots__ = ("count", "former", "is_remote", "is_watching", "until_ms")
 
     def __init__(self, *, is_remote: bool = False) -> None:
         self.is_remote = is_remote
@@ -156,6 +157,8 @@ class Lanes(dict["Route", Lane]):
         """Lanes of a former ring, whose requests go first."""
         self.is_watching = False
         """Whether it watches keys (WATCH): its reads must be as current as their versions."""
+        self.until_ms = inf
+        """Its next writes must start before this time (`Turn.steady_ms`)."""
 
     def of(self, route: Route) -> Lane:
         """Return the lane of `route`."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self
 
 from attrs import define, field, frozen
@@ -81,6 +82,8 @@ class Request:
     route: Route | None = None
     deadline_s: float = 0.0
     """Monotonic time; 0: not set yet."""
+    until_ms: float = field(default=inf, kw_only=True)
+    """The deadline that its client has set for writes, as in `Lanes`."""
     order: int = 0
     """Its place in the order of its client's requests; 0: it has not waited."""
     size: int = 0
@@ -99,7 +102,9 @@ class Request:
         """Make the request of `caller`, with its levels and protocol."""
         deadline_s = caller.deadline_s if isinstance(caller, Request) else 0.0
         terms = (caller.read_level, caller.write_level, caller.resp, caller.lanes)
-        return cls(row, args, *terms, waiter, deadline_s=deadline_s, **more)
+        source = caller if isinstance(caller, Request) else caller.lanes
+        until_ms = source.until_ms if source is not None and row.write else inf
+        return cls(row, args, *terms, waiter, deadline_s=deadline_s, until_ms=until_ms, **more)
 
     # Beginning and end
 

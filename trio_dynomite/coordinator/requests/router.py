@@ -15,6 +15,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Level
     from trio_dynomite.storage.keyspace import StoreKeyspace
+    from trio_dynomite.turn import Turn
 
 
 class Router(Protocol):
@@ -23,6 +24,7 @@ class Router(Protocol):
     table: RouteTable
     keyspace: StoreKeyspace
     executor: Executor
+    turn: Turn
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""

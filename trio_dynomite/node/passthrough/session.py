@@ -210,6 +210,8 @@ class PassthroughSession(Session):
         server, engine = self.server, self.server.engine
         if self.modes or server.modes or self.lanes.are_busy or self.pending_reads or self.read_level:
             return False
+        if self._is_late:
+            return False
         return engine.load.in_flight < engine.load.in_flight_max and not engine.load.is_high
 
     def _count_ours(self, commands: list[list[bytes]], replicated: list[Replicated]) -> int:

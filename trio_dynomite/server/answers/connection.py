@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
+from math import inf
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.refusals import quoted, wrong_arity
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import OK, PONG, bulk, bulk_array
+from trio_dynomite.protocol.replies import OK, PONG, bulk, bulk_array, integer
 from trio_dynomite.server.answers.answer import Answer, ok
 from trio_dynomite.server.modes import QUIET, SUBSCRIBED
 from trio_dynomite.server.transaction import discard
@@ -54,6 +55,7 @@ def reset(session: Session, args: list[bytes]) -> bytes:
     session.select(0)
     session.enter(session.server.users.newcomer())
     session.levels_chosen = False
+    session.lanes.until_ms = inf
     session.read_level, session.write_level = session.server.read_level, session.server.write_level
     return b"+RESET\r\n"
 
@@ -82,6 +84,18 @@ def consistency(session: Session, args: list[bytes]) -> bytes:
     return OK
 
 
+def deadline(session: Session, args: list[bytes]) -> bytes:
+    """DYNO_CONFIG:CONN_DEADLINE [unix-time-milliseconds]: no later write of this connection starts after that
+    time; 0 removes the limit. Returns the time of this node."""
+    if len(args) > 2:
+        raise CommandError(wrong_arity("dyno_config:conn_deadline"))
+    if len(args) == 2:
+        if not args[1].isdigit() or len(args[1]) > 18:
+            raise CommandError("ERR the deadline must be a Unix time in milliseconds, or 0")
+        session.lanes.until_ms = int(args[1]) or inf
+    return integer(int(session.server.engine.turn.steady_ms))
+
+
 ANSWERS: Mapping[str, Answer] = {
     "ping": ping,
     "echo": echo,
@@ -89,6 +103,7 @@ ANSWERS: Mapping[str, Answer] = {
     "reset": reset,
     "select": select,
     "dyno_config:conn_consistency": consistency,
+    "dyno_config:conn_deadline": deadline,
     # Any node serves any key, so there is nothing to switch.
     "readonly": ok,
     "readwrite": ok,

@@ -1,0 +1,192 @@
+"""No refusal is ignored, no state outlives its connection, and features hold on every path."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+import redis
+
+from tests.unit.client.conftest import Clock
+from tests.unit.client.drivers import every_driver, run
+from trio_dynomite.client import errors
+from trio_dynomite.client.extras import MARK
+from trio_dynomite.client.sync import Dynomite
+from trio_dynomite.client.testing import FakeCluster
+
+TEXT = "café " * 100
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[FakeCluster]:
+    with FakeCluster() as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def db(cluster: FakeCluster) -> Iterator[Any]:
+    with Dynomite.from_url(cluster.url, level="DC_QUORUM", timeout=60) as db:
+        db.flushall()
+        yield db
+
+
+@pytest.fixture
+def limited(db: Any) -> dict[str, Any]:
+    """The login of a user who may neither change a connection nor use channels."""
+    rights = ["+@read", "+@write", "+@scripting", "+@pubsub", "+exec", "+info", "+cluster|slots"]
+    db.acl_setuser("app", enabled=True, passwords="+pw", keys="*", commands=rights, reset=True)
+    return {"username": "app", "password": "pw", "timeout": 60}
+
+
+def test_refused_level_tracking_or_channel_is_an_error(cluster: FakeCluster, limited: Any) -> None:
+    with Dynomite.from_url(cluster.url, **limited) as db:
+        assert db.set("k", "v")
+        for call in (lambda: db.at("DC_QUORUM").set("k", "w"), db.lock("job").acquire):
+            with pytest.raises(errors.NoPermissionError, match="refuses the level DC_QUORUM"):
+                call()
+        with pytest.raises(errors.NoPermissionError), db.subscribe("news"):
+            pass
+        with pytest.raises(errors.OutcomeUnknown, match="have run one by one"):
+            db.pipeline(transaction=True).set("k", "x").execute()
+    with pytest.raises(errors.NoPermissionError, match="cache"):
+        Dynomite.from_url(cluster.url, cache=10, **limited).__enter__()
+
+
+@pytest.mark.parametrize("error", ["TRYAGAIN x", "NOREPLICAS x", "MOVED 1 127.0.0.1:1", "NOSCRIPT x"])
+def test_script_runs_once_whatever_it_returns(db: Any, error: str) -> None:
+    source = "redis.call('INCR', KEYS[1]) return redis.error_reply(ARGV[1])"
+    db.script_load(source)
+    script = db.register_script(source)
+    for call in (lambda: script(["n"], [error]), script(["n"], [error], db.pipeline()).execute):
+        with pytest.raises(errors.ResponseError, match=error):
+            call()
+    assert db.get("n") == b"2"
+
+
+@every_driver
+def test_watch_ends_with_its_connection_and_its_pipeline(cluster: FakeCluster, db: Any, driver: str) -> None:
+    async def program(client: Any) -> None:
+        async with client.pipeline() as queue:
+            await queue.watch("{w}a")
+        await client.incr("{w}a")
+        while not any(client._core.pools[""].idle.values()):
+            await client._io.sleep(0.01)
+        assert await client.transaction(lambda queue: 5, "{w}b", value_from_callable=True) == 5
+        async with client.pipeline() as queue:
+            await queue.watch("{w}b")
+            queue.multi()
+            assert await queue.set("{w}b", 1).execute() == [True]
+            await queue.watch("{w}b")
+            client._io.change(client._core.connections.cut, queue._link, "it broke")
+            with pytest.raises(errors.WatchError):
+                await queue.get("{w}b")
+            queue.multi()
+            with pytest.raises(errors.WatchError):
+                await queue.set("{w}b", 2).execute()
+        assert await client.at("DC_QUORUM").get("{w}b") == b"1"
+
+    run(driver, cluster.url, program, timeout=60)
+
+
+def test_pipeline_keeps_its_order_across_nodes(db: Any) -> None:
+    keys = [f"k{number}" for number in range(10)]
+    queue = db.pipeline().mset(dict.fromkeys(keys, "v"))
+    for key in keys:
+        queue.get(key)
+    queue.rpush("list", "job").blpop("list", 60).wait(2, 60_000).flushall().get("k9")
+    assert queue.execute() == [True, *[b"v"] * 10, 1, (b"list", b"job"), 2, True, None]
+
+
+def test_compression_and_encoding_hold_on_every_path(cluster: FakeCluster, db: Any) -> None:
+    settings = {"compress": 100, "encoding": "latin-1", "decode_responses": True, "level": "DC_QUORUM"}
+
+    def append(queue: Any) -> None:
+        old = queue.get("é")
+        queue.multi()
+        queue.set("é", old + "!").get("é")
+
+    with Dynomite.from_url(cluster.url, **settings) as client:
+        client.set("é", TEXT)
+        assert client.transaction(append, "é") == [True, TEXT + "!"]
+        assert client.set("é", TEXT, ifeq=TEXT + "!")
+        assert client.pipeline().hsetex("h", "f", TEXT, ex=100).hscan("h").execute() == [1, (0, {"f": TEXT})]
+        assert client.set("mark", MARK + b"x")
+        assert client.get("mark") == MARK.decode() + "x"
+        assert client.execute_command("GET", "mark", NEVER_DECODE=[]) == MARK + b"x"
+        assert client.dump("é") == db.dump(b"\xe9")
+    assert db.strlen(b"\xe9") < 100
+    assert db.hstrlen("h", "f") < 100
+
+
+def test_cache_forgets_own_writes_and_shares_no_objects(cluster: FakeCluster, db: Any) -> None:
+    with Dynomite.from_url(cluster.url, cache=100, level="DC_QUORUM") as client:
+        assert client.ping()
+        for number in range(3):
+            client.pipeline(transaction=True).mset({"{c}a": number, "{c}b": number}).execute()
+            assert [client.get("{c}b"), client.get("{c}b")] == [b"%d" % number] * 2
+        assert client.exists("x", "y") == 0
+        db.set("y", 1)
+        assert client.exists("x", "y") == 1
+        db.rpush("list", 1, 2)
+        client.lrange("list", 0, -1).pop()
+        assert client.lrange("list", 0, -1) == [b"1", b"2"]
+
+
+def test_second_cluster_and_spans_get_transactions(db: Any) -> None:
+    from opentelemetry.sdk.trace import TracerProvider
+    from opentelemetry.sdk.trace.export import SimpleSpanProcessor
+    from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
+
+    spans, provider = InMemorySpanExporter(), TracerProvider()
+    provider.add_span_processor(SimpleSpanProcessor(spans))
+    view = db.at(timeout=50)
+    with FakeCluster(1) as second, Dynomite.from_url(second.url, timeout=60) as other:
+        db.trace(provider)
+        shadow = db.write_also_to(other)
+        view.pipeline(transaction=True).set("{s}a", 1).rpush("{s}l", 1, 2).execute()
+        view.pipeline().lpush("{s}a", 1).execute(raise_on_error=False)
+        view.blpop("{s}l", 60)
+        assert (other.get("{s}a"), other.lrange("{s}l", 0, -1)) == (b"1", [b"2"])
+        assert (shadow.written, shadow.failed) == (3, 0)
+    found = [(span.name, span.attributes.get("error.type")) for span in spans.get_finished_spans()]
+    assert found == [("MULTI", None), ("PIPELINE", "WRONGTYPE"), ("BLPOP", None)]
+
+
+def test_lock_lasts_as_long_as_it_says_after_a_lost_reply(
+    cluster: FakeCluster, db: Any, clock: Clock
+) -> None:
+    for name in cluster.addresses:
+        cluster.lose_answers(name, "EVAL")
+    lock = db.lock("job", ttl=100, sleep=0.3, renew=False)
+    assert lock.acquire()
+    for name in cluster.addresses:
+        cluster.lose_answers(name, count=0)
+    left_s = db.pttl("job") / 1000
+    assert lock._inner._until_s - clock() < left_s + 0.25
+    assert lock.token == 1
+
+
+def test_large_values_pass_full_sockets(db: Any) -> None:
+    value = bytes(range(256)) * 30_000
+    assert db.pipeline().set("large", value).strlen("large").execute() == [True, len(value)]
+
+
+def test_compat_honours_or_refuses_arguments(cluster: FakeCluster, db: Any, limited: Any) -> None:
+    compat = pytest.importorskip("trio_dynomite.client.compat", exc_type=ImportError)
+    host, port = cluster.addresses["node1"]
+    login = redis.UsernamePasswordCredentialProvider("app", "pw")
+    with pytest.raises(redis.exceptions.NoPermissionError, match="app"):
+        compat.Redis(host, port, credential_provider=login).config_get()
+    with compat.Redis.from_url(f"redis://{host}:{port}/3", db=0) as client:
+        assert client.execute_command("DYNO_CONFIG:CONN_CONSISTENCY", "DC_QUORUM")
+        assert client.set("k", 3)
+        assert client.select(4)
+        assert client.get("k") is None
+        assert client.select(3)
+        assert client.get("k") == b"3"
+    assert db.get("k") is None
+    with pytest.raises(TypeError):
+        compat.Redis(host, port, colour="red")
+    with pytest.raises(redis.DataError):
+        compat.Redis(host, port, ssl=True, ssl_ciphers="all")
