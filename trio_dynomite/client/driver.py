@@ -23,7 +23,7 @@ class IO(Driver):
     """Gives a core its sockets and its time, and lets callers wait."""
 
     def __init__(self, options: Options) -> None:
-        self.core = Core(options, self)
+        self._use(options)
         self.guard: AbstractContextManager[Any] = nullcontext()
         """Held during each change of the core."""
         _all.add(self)
@@ -62,7 +62,12 @@ class IO(Driver):
 
     def _renew(self) -> None:
         """Start again with an empty core."""
-        self.core = Core(self.core.options, self)
+        self._use(self.core.options)
+
+    def _use(self, options: Options) -> None:
+        self.core = Core(options, self)
+        if type(self).change is IO.change:  # every command would pay for the call in between
+            self.change = self.core.change  # type: ignore[method-assign]
 
     def _connected(self, transport: Transport, now: float) -> None:
         """Give a link its socket, unless it was closed or has got another one meanwhile."""

@@ -270,13 +270,15 @@ class ThreadIO(IO):
             if not self._dirty:
                 return result
             taken = self.core.change(self._take)
-        while taken:
-            self._write(taken)
+        while True:
+            for transport, data in taken:
+                if (why := transport.write(data)) is not None:
+                    self.change(self._write_failed, transport, why, monotonic())
+                self._leave(transport, _WRITER)
             if not self._dirty:
-                break
+                return result
             with self.guard:
                 taken = self.core.change(self._take)
-        return result
 
     def new_call(
         self, pool: Pool, command: Command, place: int, request: bytes, started: float, deadline: float
@@ -402,12 +404,6 @@ class ThreadIO(IO):
             if transport is not None and (link.out or transport.rest) and transport.claim(_WRITER):
                 taken.append((transport, b"" if transport.rest else link.take()))
         return taken
-
-    def _write(self, taken: Taken) -> None:
-        for transport, data in taken:
-            if (why := transport.write(data)) is not None:
-                self.change(self._write_failed, transport, why, monotonic())
-            self._leave(transport, _WRITER)
 
     # Background thread
 
