@@ -4,7 +4,7 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Packed
 from trio_dynomite.native.effects cimport Effects
-from trio_dynomite.native.records cimport Date, Entry, Stamp, Sum, Table
+from trio_dynomite.native.records cimport Date, Entry, Stamp, Table
 
 cdef enum:  # the classes of key-space events that concern the core's commands
     GENERIC = 1
@@ -38,7 +38,6 @@ cdef class Keyspace:
     cdef int event(self, int event_class, str name, const uint8_t* key, size_t size) except -1
     cdef uint64_t _stamp(self, const uint8_t* key, size_t size) except 0
     cdef uint64_t chain(self, uint64_t digest, int slot, const uint8_t* key, size_t size) except? 0
-    cdef void _add(self, int slot, const uint8_t* key, size_t size, Sum change) noexcept
     cdef int put(
         self, int slot, const uint8_t* key, size_t size,
         const uint8_t* value, size_t value_size, int64_t expires_ms

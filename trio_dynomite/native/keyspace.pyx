@@ -25,7 +25,7 @@ from trio_dynomite.native.effects cimport Effects, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
 from trio_dynomite.native.records cimport (
     HAS_VALUE, IS_COUNTED, IS_DATED, IS_OBJECT, Count, Date, Entry, Stamp, Sum, Table,
-    count_of, date_of, digest_of, minus, mixed, plus, read_sum, set_count, set_date, stamp_as_int,
+    count_of, date_of, digest_of, minus, mixed, plus, prefetch, read_sum, set_count, set_date, stamp_as_int,
     stamp_from_int, sum_of, sum_of_stamp, times, value_of, weight_of_origin,
 )
 
@@ -79,12 +79,13 @@ cdef int total_of(Entry* entry, int64_t* total) noexcept nogil:
     return not add_overflows(total[0], count.total, total)
 
 
-cdef inline int _digest(Table table, Entry* entry, Sum* total) except -1:
-    """Compute the sum of any record."""
-    if entry.form & IS_OBJECT:
-        return read_sum(digest_of_record(table.record(entry)), total)
-    total[0] = digest_of(entry)
-    return 0
+cdef int _digest_of_object(Table table, Entry* entry, Sum* total) except -1:
+    return read_sum(digest_of_record(table.record(entry)), total)
+
+
+cdef inline void _add(Table table, int slot, const uint8_t* key, size_t size, Sum change) noexcept:
+    """Update the sum of a slot after that of a key's record has changed."""
+    table.sums[slot] = plus(table.sums[slot], times(change, weight_of(key, size)))
 
 
 cdef bint _has_value(Table table, Entry* entry) except -1:
@@ -161,10 +162,12 @@ cdef class Keyspace:
         The sum of an unknown key is the timestamp max(floor, cutoff) of the slot."""
         cdef Entry* entry = self.table.find(slot, key, size)
         cdef Sum total
-        if entry != NULL:
-            _digest(self.table, entry, &total)
-        else:
+        if entry == NULL:
             total = sum_of_stamp(self.table.absent_at[slot].clock, self.table.absent_at[slot].node)
+        elif entry.form & IS_OBJECT:
+            _digest_of_object(self.table, entry, &total)
+        else:
+            total = digest_of(entry)
         return mixed(plus(total, sum_of(digest)))
 
     def digest_of(self, slots: list[int], keys: list[bytes]) -> int:
@@ -176,10 +179,6 @@ cdef class Keyspace:
             key = keys[at]
             digest = self.chain(digest, slots[at], <const uint8_t*>key, len(key))
         return digest
-
-    cdef void _add(self, int slot, const uint8_t* key, size_t size, Sum change) noexcept:
-        """Update the sum of a slot after that of a key's record has changed."""
-        self.table.sums[slot] = plus(self.table.sums[slot], times(change, weight_of(key, size)))
 
     cdef int put(
         self, int slot, const uint8_t* key, size_t size,
@@ -202,12 +201,18 @@ cdef class Keyspace:
     ) except -1:
         """Write a new record. Its timestamp must be newer than that of the old one."""
         cdef Table table = self.table
+        prefetch(&table.sums[slot].low)
+        prefetch(&table.sums[slot].high)
         cdef Entry* entry = table.find(slot, key, size)
-        cdef Sum before = sum_of(0)
+        cdef Sum before = sum_of(0), of_object  # apart, so that `before` can stay in registers
         cdef bint was_dead = False
         cdef uint8_t form = (HAS_VALUE if value != NULL else 0) | (IS_DATED if expires_ms else 0)
         if entry != NULL:
-            _digest(table, entry, &before)
+            if entry.form & IS_OBJECT:
+                _digest_of_object(table, entry, &of_object)
+                before = of_object
+            else:
+                before = digest_of(entry)
             was_dead = not _has_value(table, entry)
             if entry.form & (IS_DATED | IS_OBJECT):
                 table.date(slot, entry, -1)
@@ -218,7 +223,7 @@ cdef class Keyspace:
         if value != NULL:
             memcpy(value_of(entry), value, value_size)
         table.dead[slot] += (value == NULL) - was_dead
-        self._add(slot, key, size, minus(digest_of(entry), before))
+        _add(self.table, slot, key, size, minus(digest_of(entry), before))
         if expires_ms:
             table.date(slot, entry, 1)
             self.calendar.plan(key[:size], expires_ms)
@@ -241,7 +246,7 @@ cdef class Keyspace:
         if date.expires_ms:
             set_date(entry, Date(self.clock, self.node, date.expires_ms))
         memcpy(value_of(entry), <const uint8_t*>value, len(value))
-        self._add(slot, key, size, minus(digest_of(entry), before))
+        _add(self.table, slot, key, size, minus(digest_of(entry), before))
         if self.effects is not None:
             self.effects.head(PATCH, slot, key, size, self.clock)
             content = &self.effects.buffer
@@ -296,7 +301,7 @@ cdef class Keyspace:
             entry.clock, entry.node = stamp.clock, stamp.node
         set_count(entry, count)
         table.dead[slot] -= was_dead
-        self._add(slot, key, size, plus(change, sum_of(self._weight(self.origin))))
+        _add(self.table, slot, key, size, plus(change, sum_of(self._weight(self.origin))))
         self._stamp(key, size)
         if self.effects is not None:
             self.effects.head(COUNT, slot, key, size, self.clock)
@@ -344,7 +349,7 @@ cdef class Keyspace:
         self.table.date(slot, entry, -1)
         entry = self._dated(slot, key, size, entry, date)
         self.table.date(slot, entry, 1)
-        self._add(slot, key, size, minus(digest_of(entry), before))
+        _add(self.table, slot, key, size, minus(digest_of(entry), before))
         if date.expires_ms:
             self.calendar.plan(key[:size], date.expires_ms)
         return 0
@@ -484,7 +489,7 @@ cdef class Keyspace:
             entry.clock, entry.node = stamp.clock, stamp.node
         set_count(entry, count)
         table.dead[slot] -= was_dead
-        self._add(slot, key, size, plus(change, times(sum_of(count.sequence - steps), self._weight(origin))))
+        _add(self.table, slot, key, size, plus(change, times(sum_of(count.sequence - steps), self._weight(origin))))
         return 1
 
 

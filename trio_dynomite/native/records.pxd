@@ -58,6 +58,7 @@ cdef extern from *:
     Sum minus "sum_minus"(Sum a, Sum b) noexcept nogil
     Sum times "sum_times"(Sum a, uint64_t factor) noexcept nogil
     Sum sum_of(uint64_t number) noexcept nogil
+    void prefetch "__builtin_prefetch"(const void* address) noexcept nogil
     Sum sum_of_stamp(uint64_t clock, uint32_t node) noexcept nogil
 
 cdef enum:
@@ -113,9 +114,23 @@ cdef Date date_of(Entry* entry) noexcept nogil
 cdef void set_date(Entry* entry, Date date) noexcept nogil
 cdef Count count_of(Entry* entry) noexcept nogil
 cdef void set_count(Entry* entry, Count count) noexcept nogil
-cdef Sum digest_of(Entry* entry) noexcept
 cdef uint64_t mixed(Sum total) noexcept
 cdef int read_sum(object number, Sum* total) except -1
 cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept
 cdef object stamp_as_int(uint64_t clock, uint32_t node)
 cdef Stamp stamp_from_int(object stamp)
+
+
+# Inline, because a sum that is passed through memory stalls the processor until earlier stores are done.
+cdef inline Sum digest_of(Entry* entry) noexcept:
+    """Return the sum of a record that is not stored as a tuple, as in data/record.py."""
+    cdef Sum total = sum_of_stamp(entry.clock, entry.node)
+    cdef Date date
+    cdef Count count
+    if entry.form & IS_DATED:
+        date = date_of(entry)
+        total = plus(total, times(sum_of_stamp(date.clock, date.node), 0xC2B2AE3D27D4EB4FULL))
+    if entry.form & IS_COUNTED:
+        count = count_of(entry)
+        total = plus(total, times(sum_of(count.sequence), weight_of_origin(count.clock, count.node)))
+    return total

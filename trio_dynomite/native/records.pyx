@@ -35,7 +35,6 @@ cdef enum:
     DELETED = 1
     LEAST_SIZE = 4
 
-cdef uint64_t _EXPIRY_WEIGHT = 0xC2B2AE3D27D4EB4F  # as in data/record.py
 cdef object _MASK = (1 << 64) - 1
 cdef object _SUM_MASK = (1 << 192) - 1
 cdef object _to_bytes = int.to_bytes, _from_bytes = int.from_bytes
@@ -102,20 +101,6 @@ cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept:
     for at in range(4):
         packed[8 + at] = <uint8_t>(node >> (24 - 8 * at))
     return weight_of(packed, 12) | 1
-
-
-cdef Sum digest_of(Entry* entry) noexcept:
-    """Return the sum of a record that is not stored as a tuple, as in data/record.py."""
-    cdef Sum total = sum_of_stamp(entry.clock, entry.node)
-    cdef Date date
-    cdef Count count
-    if entry.form & IS_DATED:
-        date = date_of(entry)
-        total = plus(total, times(sum_of_stamp(date.clock, date.node), _EXPIRY_WEIGHT))
-    if entry.form & IS_COUNTED:
-        count = count_of(entry)
-        total = plus(total, times(sum_of(count.sequence), weight_of_origin(count.clock, count.node)))
-    return total
 
 
 cdef uint64_t mixed(Sum total) noexcept:
