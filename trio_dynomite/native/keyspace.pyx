@@ -19,7 +19,7 @@ from trio_dynomite.data.record import digest as digest_of_record
 
 from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
-    read_signed, read_unsigned, skip, write_number,
+    read_signed, read_unsigned, skip,
 )
 from trio_dynomite.native.effects cimport Effects, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
@@ -258,14 +258,13 @@ cdef class Keyspace:
         return 0
 
     cdef int count(self, int slot, const uint8_t* key, size_t size, int64_t delta, int64_t* result) except -1:
-        """Add to the integer at a key. Return 0 if it is no integer, would overflow, or other nodes have
-        counted it, too."""
+        """Add to the integer at a key. Return 0 if it is no integer, has expired, would overflow, or other
+        nodes have counted it, too."""
         cdef Table table = self.table
         cdef Entry* entry = table.find(slot, key, size)
         cdef Stamp stamp = table.absent_at[slot]
         cdef Count count = Count(self.origin.clock, self.origin.node, 0, 0), known
         cdef Sum change = sum_of(0)
-        cdef uint8_t[20] digits
         cdef bint was_dead = False
         cdef Date date = Date(0, 0, 0)
         cdef Buffer* content
@@ -275,8 +274,7 @@ cdef class Keyspace:
                 return 0
             date = date_of(entry)
             if entry.form & HAS_VALUE and 0 < date.expires_ms <= self.now_ms:
-                self.put(slot, key, size, digits, write_number(digits, delta), 0)
-                return 1
+                return 0
             if not entry.form & HAS_VALUE:
                 if entry.form:
                     return 0

@@ -170,12 +170,20 @@ class StoreKeyspace(Reads):
         if not record[EXPIRES] and type(record[COUNTS]) is not int:
             return record  # an int: it was stripped, and a flush has taken its expiry time since
         if record[EXPIRES] <= self.clock.now_ms or is_stripped(record):
-            record = tombstone(newest(record) + 1)
-            self.store.set(slot, key, record)
-            self.add_effect(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
+            record = self.reset(slot, key, record)
         elif record[VALUE] is None:
             self._move_expiry(key, 0)
             record = self.store.get(slot, key)
+        return record
+
+    def reset(self, slot: int, key: bytes, record: Record) -> Record:
+        """Replace a record that has expired, or has no elements, by a tombstone, and return that.
+
+        Its timestamp follows from the record. So datacenters that do this concurrently count on the same
+        base, and their counts add up."""
+        record = tombstone(newest(record) + 1)
+        self.store.set(slot, key, record)
+        self.add_effect(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
         return record
 
     def _live(self, key: bytes) -> Record | None:
@@ -311,14 +319,8 @@ class StoreKeyspace(Reads):
         slot = self.store.slot_of(key)
         record = self.store.get(slot, key)
         if not is_live(record, self.clock.now_ms):
-            if record[EXPIRES]:
-                # It expired, and a count under its old stamp would expire with it.
-                self.put(key, b"%d" % delta)
-                return delta
-            if record[COUNTS] is not None and type(record[COUNTS]) is not tuple:
-                # It was of another type, which must not get it.
-                self.put(key, b"%d" % delta)
-                return delta
+            if record[EXPIRES] or (record[COUNTS] is not None and type(record[COUNTS]) is not tuple):
+                record = self.reset(slot, key, record)  # else the count would expire, or have another type
         elif type(record[VALUE]) is str:
             raise CommandError(WRONG_TYPE)
         elif record[VALUE] is not None and not is_counted(record[COUNTS]):

@@ -16,8 +16,9 @@ from trio_dynomite.commands.keyspace import Pair, Scored
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
 from trio_dynomite.data import elements
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, score_of
+from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
-from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record, text
+from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record, is_stripped, newest, text, tombstone
 from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.errors import CommandError
 
@@ -95,17 +96,29 @@ class CellsView:
         self._write(TALLY, [self.kind, element, base, pack(ks.origin), sequence, running])
         return True
 
-    def _cell(self, element: bytes) -> Record | None:
-        """What to count on: the live cell, or the one that an absent element would have; None: begin anew."""
-        record = self._ks.opened(self._slot, self._key)
+    def _cell(self, element: bytes) -> Record:
+        """Return the cell to count on: the live one, or a tombstone."""
+        ks, slot, key = self._ks, self._slot, self._key
+        record = ks.opened(slot, key)
         body = record[COUNTS]
         if isinstance(body, Cells) and body.kind == self.kind:
             cell = body.cells.get(element)
             if cell is not None:
-                return cell if cell[VALUE] is not None or not cell[EXPIRES] else None
-        elif record[VALUE] is not None or body is not None:
-            return None
-        return (max(record[STAMP], self._ks.store.cutoffs[self._slot]), None, 0, 0, None)
+                return self._reset_field(record, element, cell) if is_stripped(cell) else cell
+        elif body is not None:
+            record = ks.reset(slot, key, record)  # what is left of another type
+        return tombstone(max(record[STAMP], ks.store.cutoffs[slot]))
+
+    def _reset_field(self, record: Record, field: bytes, cell: Record) -> Record:
+        """Replace an expired field by a tombstone, as `StoreKeyspace.reset` does with a key."""
+        ks, slot, key, body = self._ks, self._slot, self._key, record[COUNTS]
+        if ks.replaced is not None:
+            ks.replaced[key].before_cells(body, (field,))
+        before, cell = ks.store.digest_here(slot, key), tombstone(newest(cell) + 1)
+        body.put(field, cell)
+        ks.store.set(slot, key, record, before)
+        ks.add_effect(*record_effect(slot, key, record, (field,)))
+        return cell
 
 
 class HashView(CellsView):
@@ -168,8 +181,7 @@ class HashView(CellsView):
             raise CommandError("ERR hash value is not an integer")
         if not INT64_MIN <= number + delta <= INT64_MAX:
             raise CommandError(OVERFLOW)
-        cell = self._cell(field)
-        if cell is None or not self._tally(field, delta, cell):
+        if not self._tally(field, delta, self._cell(field)):
             self.put([(field, b"%d" % (number + delta))], None)
         return number + delta
 
@@ -253,7 +265,7 @@ class SortedSetView(CellsView):
             raise CommandError("ERR resulting score is not a number (NaN)")
         if all(isfinite(x) and x == int(x) and abs(x) < _EXACT for x in (old, delta, new)):
             cell = self._cell(member)
-            if cell is not None and (cell[VALUE] or 0.0) == int(cell[VALUE] or 0.0):
+            if (cell[VALUE] or 0.0) == int(cell[VALUE] or 0.0):
                 self._tally(member, int(delta), cell)
                 return new
         self.put([(member, new)])
