@@ -341,11 +341,14 @@ def test_an_engine_keeps_whose_data_it_has_also_after_a_flush(name: str) -> None
             store.keep_identity(told)
             store.keep_members(b"members " + told)
             store.keep_libraries(b"libraries " + told)
+            store.unsettled = told.upper
+            store.keep_unsettled()
             engine.settle(store)
         store.flush(0, 16383, 5 << 32)
         engine.settle(store)
         store = engine.restart(store, is_crash=True)
         assert (store.identity, store.libraries) == (b"of a node", b"libraries of a node")
         assert store.members == (b"members of a node" if store.capabilities.can_list else b"")
+        assert store.unsettled() == (b"OF A NODE" if store.capabilities.can_list else b"")
     finally:
         engine.end()

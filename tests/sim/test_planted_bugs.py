@@ -18,6 +18,7 @@ from trio_dynomite.coordinator.blocking.blocking import Blocked
 from trio_dynomite.coordinator.replication.comparison import Comparison
 from trio_dynomite.coordinator.replication.quorum import VerifiedWrite
 from trio_dynomite.coordinator.replication.sending import Sender
+from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.data import effect, elements, record
 from trio_dynomite.data.cells import Cells
@@ -80,6 +81,7 @@ def lead_without_agreement(patch: pytest.MonkeyPatch) -> None:
 
     patch.setattr(Route, "check_ready", check_ready)
     patch.setattr(Sender, "_token_for", lambda self, route, peer: 0)
+    patch.setattr(Unsettled, "takes", lambda self, route, batch, spread: False)
 
 
 def deliver_no_hints(patch: pytest.MonkeyPatch) -> None:
@@ -183,7 +185,7 @@ def collect_without_the_replicas(patch: pytest.MonkeyPatch) -> None:
         (keep_the_older_side, "storm", 1),
         (lead_without_agreement, "storm", 12),
         (deliver_no_hints, "storm", 0),
-        (remove_without_a_tombstone, "storm", 0),
+        (remove_without_a_tombstone, "storm", 6),
         (tally_on_any_base, "parted", 210),
         (patch_any_parent, "parted", 0),
         (forget_an_elements_digest, "storm", 0),

@@ -20,5 +20,5 @@ def test_a_named_test_exists(path: str, name: str) -> None:
 
 def test_every_anomaly_has_a_row_with_tests() -> None:
     rows = {found[1]: line for line in TEXT.splitlines() if (found := re.match(r"\| (A\d+) \|", line))}
-    assert list(rows) == [f"A{number}" for number in range(1, 23)]
+    assert list(rows) == [f"A{number}" for number in range(1, 24)]
     assert [name for name, line in rows.items() if not NAMED.search(line)] == ["A16"]

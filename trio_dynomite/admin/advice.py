@@ -50,6 +50,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason}",
             "Start or reconnect the other nodes. If one is lost, take it out of the cluster.",
         ),
+        "writes_in_doubt": Advice(
+            CRITICAL,
+            "{name} has writes of unknown outcome, and requests wait for it",
+            "{reason}",
+            "Start or reconnect these replicas. If one is lost, take it out of the cluster.",
+        ),
         "members_unknown": Advice(
             WARNING,
             "{name} has not found its cluster",

@@ -8,7 +8,8 @@ compares digests first.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
@@ -16,7 +17,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done
-from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common
+from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.commands.row import Row, Spread
@@ -36,15 +37,18 @@ from trio_dynomite.coordinator.limits.full_disk import FullDisk
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.replication.comparison import Comparing
+from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
+from trio_dynomite.coordinator.replication.terms import Terms
+from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
-from trio_dynomite.data.effect import last_clock
+from trio_dynomite.data.effect import last_clock, newest_clock
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
@@ -54,13 +58,14 @@ from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.own_state import OwnState
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.data.effect import Flat
-    from trio_dynomite.protocol.messages import GroupEntry, RunEntry
+    from trio_dynomite.protocol.messages import Gap, GroupEntry, RunEntry, Slots
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -89,6 +94,9 @@ class Engine:
     replica: Replica = field(init=False)
     broadcasts: Broadcasts = field(init=False)
     log: Callable[..., None] = field(init=False)
+    terms: Terms = field(init=False)
+    doubts: Doubts = field(init=False)
+    unsettled: Unsettled = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
     forwarder: Forwarder = field(init=False)
@@ -119,7 +127,10 @@ class Engine:
         self.keyspace, self.store = roster.keyspace, roster.store
         self.replica, self.broadcasts = roster.replica, roster.broadcasts
         self.counters = self.load.counters
-        self.sender = Sender(self.node, self.turn, self.table, self.deadlines)
+        self.terms = Terms(roster)
+        self.doubts = Doubts(roster, self.table, self.terms)
+        self.unsettled = Unsettled(roster, self.table, self.doubts)
+        self.sender = Sender(self.node, self.turn, self.table, self.deadlines, self.unsettled)
         self.executor = Executor(self.keyspace, self.sender.mark_dirty, self.counters, self.log)
         groups = GroupSender(self.turn, self.load, self.deadlines, self.read_your_writes, self.counters)
         self.blocking = Blocking(self, self.store, self.turn, self.broadcasts, self.parking, groups)
@@ -131,8 +142,11 @@ class Engine:
             self, groups, self.parking, *waiting, self.node.rack, self.written_keys.read_elsewhere
         )
         self.serving = Serving(self, self.turn, self.counters, self.node.name)
-        self.quorums = Quorums(Comparing(self.replica, *waiting), self.executor, self.forwarder)
+        self.quorums = Quorums(
+            Comparing(self.replica, *waiting, self.unsettled), self.executor, self.forwarder
+        )
         self.common = Common(self.broadcasts, self.keyspace.clock)
+        self.common.topics[b"terms"] = Topic(self.terms.written, self.terms.merge)
         self.eviction = Eviction(self.keyspace, self.turn, self.table, self.executor, self.broadcasts)
         self.repair = AntiEntropy(roster)
         self.disk = FullDisk(roster, self.sender, self.eviction)
@@ -164,6 +178,7 @@ class Engine:
         """End the turn: write to storage and send what was collected."""
         if self.store.written is not None:
             self.written_keys.end_turn()
+        self.unsettled.end_turn()
         self.store.commit()
         self.sender.end_turn()
         self.roster.flush()
@@ -178,6 +193,7 @@ class Engine:
         self.roster.tick()
         # After the roster's tick, so that the former primary hears of it before the sync for a takeover.
         self.roster.set_handicap(self.disk.handicap)
+        self.unsettled.tick()
         self.repair.tick()
         self.parking.retry()
         self.read_your_writes.expire(self.turn.mono_s)
@@ -202,6 +218,7 @@ class Engine:
             or self.parking.is_used
             or self.read_your_writes.is_awaited
             or self.disk.is_troubled
+            or self.doubts.is_busy
             or self.eviction.is_due
             or self.repair.is_under_way
             or self.load.in_flight
@@ -242,7 +259,10 @@ class Engine:
                 if need < 0:
                     return self._write_rarely(route, row, args, caller, need)
                 batch = route.batch
+                first = need and len(batch.effects)
                 reply = self.executor.execute(row, args, caller.resp, route, batch)
+                if need:
+                    self.unsettled.guard(batch, first)
                 if self.store.written:
                     self.written_keys.notice()
                 if need == 0 or not reply:
@@ -302,6 +322,7 @@ class Engine:
 
     def set_state(self, state: NodeState) -> None:
         """Change this node's state, and notify the peers first."""
+        self.unsettled.open()
         if state is not self.own.state:
             self.own.state, self.own.state_ms = state, self.turn.now_ms
             self.log("node.state", state=state.name)
@@ -362,6 +383,7 @@ class Engine:
             self.own.primaries = []
             self.roster.ring_changed()
         self.routes_changed()
+        self.doubts.ring_changed()
 
     def adopt(self, nodes: list[Node]) -> None:
         """Use these nodes as the members of the cluster; this node is one of them.
@@ -418,6 +440,8 @@ class Engine:
         for entry in asked:
             answer = Answer(acceptor, entry.number)
             match read_call(entry):
+                case NodeCall() as call if call.reads_records:
+                    self._hear_settled(answer, call)
                 case NodeCall() as call:
                     self._hear(answer, call)
                 case Survey() as survey:
@@ -440,6 +464,13 @@ class Engine:
         is_now = False
         call.made(before)
 
+    def _hear_settled(self, call: Answer, message: NodeCall) -> None:
+        """Like `_hear`, for a call that writes nothing, and whose answer has records."""
+        assert call.acceptor.peer is not None
+        self.broadcasts.hear(
+            call.acceptor, message, partial(self.unsettled.hold_answer, call.acceptor.peer, call.done)
+        )
+
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve groups of requests that a peer forwards for its clients."""
         self.look_at_clock()
@@ -459,6 +490,7 @@ class Engine:
     def peer_back(self, peer: Peer) -> None:
         """A link has opened: exchange what all nodes share, and call who was passed over."""
         self.common.peer_opened(peer)
+        self.turn.soon(self.unsettled.tick)
         self.routes_changed()
         self.blocking.peer_back(peer)
 
@@ -492,3 +524,23 @@ class Engine:
             # Effects of the primary itself, in their original order.
             number = self.table.of_effects(effects).number
             self.read_your_writes.note((origin, number), last_clock(effects))
+
+    def accepted(self, peer: Peer, token: int, effects: Flat) -> None:
+        """A guarded frame of this primary is merged."""
+        self.terms.accepted(self.table.of_effects(effects), peer, token, newest_clock(effects))
+
+    def dropped(self, peer: Peer, effects: Flat) -> None:
+        """A peer has rejected a guarded frame, and has not merged it."""
+        self.unsettled.dropped(peer, effects)
+
+    def fill_gaps(self, link: Link, gap: Gap) -> None:
+        """Send a peer the records that it asks for."""
+        self.unsettled.fill_gaps(link, gap)
+
+    def hold_keys(self, keys: Sequence[bytes], send: Callable[[], None], again: Callable[[], None]) -> None:
+        """Call `send` when the records just read of these keys may leave, or `again` to read them anew."""
+        self.unsettled.hold_keys(keys, send, again)
+
+    def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
+        """Like `hold_keys`, for a page of a sync. It may remove records."""
+        self.unsettled.hold_page(peer, page, send, again)

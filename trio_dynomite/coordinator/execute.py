@@ -61,6 +61,8 @@ class Executor:
                 keyspace.effects = None
         elif batch is not None:
             self.collect(route, batch)
+            if not row.has_one_key:
+                batch.is_joint = True
         try:
             if keyspace.wants_events and row.write and not row.is_module:
                 for key in row.own_keys(args):

@@ -30,7 +30,7 @@ replica lacks of it (`peers/deltas.py`). What cannot be merged exactly, because 
 is gone, is a gap as well.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any, TypeAlias
 
 from trio_dynomite.data import elements
@@ -81,6 +81,12 @@ def first_of(effects: Flat) -> Flat:
     return effects if type(effects) is list else effects.first_effect()  # type: ignore[attr-defined]
 
 
+def selected(effects: Flat, is_wanted: Callable[[Flat], bool]) -> Flat:
+    """Return the effects that are wanted."""
+    each = (effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS))
+    return [value for one in each if is_wanted(one) for value in one]
+
+
 def cut(effects: Flat, size: int) -> None:
     """Keep only the first values."""
     if type(effects) is list:
@@ -116,6 +122,22 @@ def apply(
     if kind == WHOLE:
         return _changed(record, with_body(stamp, unpack_body(payload), expires_ms))
     raise ProtocolError(f"effect of unknown kind {kind}; is the peer newer?")
+
+
+def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: int) -> int | None:
+    """Whether `apply` may find a gap: None if not, else the timestamp that the effect builds on, or 0."""
+    if kind == PATCH:
+        parent = unpack(payload[0])
+        return (
+            parent if record[STAMP] < stamp and (record[STAMP] != parent or record[VALUE] is None) else None
+        )
+    if kind == COUNT and record[STAMP] < (base := unpack(payload[0])):
+        return base
+    if kind not in (EXPIRE, COUNT, *elements.ACTS) or stamp < record[STAMP]:
+        return None
+    if is_stripped(record) or type(record[COUNTS]) is int:
+        return 0
+    return elements.missing_base(record, kind, stamp, payload, cutoff) if kind in elements.ACTS else None
 
 
 def _changed(record: Record, other: Record) -> Record:

@@ -57,6 +57,19 @@ def apply(
     return refresh_value(record)
 
 
+def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: int) -> int | None:
+    """As `effect.missing_base`."""
+    if record[VALUE] is None and 0 < record[EXPIRES] <= milliseconds(stamp):
+        return 0
+    body = record[COUNTS] if type(record[COUNTS]) is Cells else Cells(payload[0])
+    if kind == DATES:
+        return 0 if any(_is_gap(body, field, stamp) for field in payload[1:]) else None
+    if kind != TALLY:
+        return None
+    cell, base = body.cells.get(payload[1]) or tombstone(max(record[STAMP], cutoff)), unpack(payload[2])
+    return base if cell[STAMP] < base or (cell[STAMP] == base and is_stripped(cell)) else None
+
+
 def elements_of(kind: int, payload: Any) -> list[bytes]:
     """Return the elements that an effect changes."""
     if kind == TALLY:
@@ -155,4 +168,15 @@ def counted(body: Cells, old: Record, origin: int, sequence: int, total: int) ->
     return (old[STAMP], zero if old[VALUE] is None else old[VALUE], old[EXPIRY], old[EXPIRES], counts)
 
 
-__all__ = ["ACTS", "CELLS", "DATES", "GONE", "TALLY", "apply", "counted", "elements_of", "grow"]
+__all__ = [
+    "ACTS",
+    "CELLS",
+    "DATES",
+    "GONE",
+    "TALLY",
+    "apply",
+    "counted",
+    "elements_of",
+    "grow",
+    "missing_base",
+]

@@ -39,8 +39,24 @@ cdef class Route:
 
     def sent(self) -> None:
         """Take note that the batch was sent, so that the next write goes into a new one."""
-        self.effects, self.is_dirty = None, False
+        self.effects, self.guarded, self.is_dirty = None, None, False
         self.bundles.clear()
+
+    cdef Py_ssize_t batch_size(self) except -1:
+        """Return the number of values in the batch's effects."""
+        return len(self.owner.batch.effects) if self.effects is None else self.effects.count
+
+    cdef int guard(self, Py_ssize_t first) except -1:
+        """As `Batch.guard`."""
+        if self.effects.count == first:
+            return 0
+        if self.guarded is None:
+            self.guarded = self.owner.batch.guarded
+        if self.guarded and <Py_ssize_t>self.guarded[-1] == first:
+            self.guarded[-1] = self.effects.count
+        else:
+            self.guarded += (first, self.effects.count)
+        return 0
 
 
 @cython.final

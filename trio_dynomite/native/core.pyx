@@ -323,6 +323,7 @@ cdef class Core:
         If another node executes a request, it also gets all later ones on the same route, so that they stay
         in order."""
         cdef int part
+        cdef Py_ssize_t first
         cdef Division division = client.division
         cdef PackedList values
         cdef Entry* entry
@@ -351,11 +352,13 @@ cdef class Core:
         if need < 0:
             _pack_request(self._bundle(route, need, client, part).requests, request)
             return 1
+        first = route.batch_size() if need else 0
         if not self._run_on(route, command, slot, request, &client.out, client.resp):
             return 0
         if need and not (route.effects is not None and route.effects.count):
             return 0  # nothing has changed here, so Python must find out whether other replicas agree
         if need:
+            route.guard(first)
             self._bundle(route, need, client, part)
         else:
             add(&division.order, &part, 1)

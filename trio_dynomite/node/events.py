@@ -23,6 +23,7 @@ WARNINGS = {
     "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
     "data.missing": "start the nodes with this data, or start this node with --set storage.accept_loss=true",
     "quorum.refused": "start the other nodes; if they are lost, see docs/runbooks.md",
+    "doubt.waiting": "start or reconnect these replicas; if they are lost, see docs/runbooks.md",
     "data.given_up": "remove storage.accept_loss before the next start",
     "members.file_failed": _CHECK_DISK,
     "digest.drifted": "check this machine's memory, and report this line",

@@ -136,6 +136,8 @@ class NodeCall(Call):
     name: ClassVar[bytes]
     has_rest: ClassVar[bool] = False
     """The last field is a list, whose items follow the other fields."""
+    reads_records: ClassVar[bool] = False
+    """The answer has records, so it waits until their writes are settled."""
 
     def entry(self, number: int) -> RunEntry:
         """Pack the call."""
@@ -400,6 +402,7 @@ class CompareKeys(Compare):
     """Anti-entropy sends the digests of the keys in some slots."""
 
     name, has_rest, answer_form = b"keys", True, list[SlotDifference]
+    reads_records = True
     slots: list[SlotKeys]
 
 
@@ -415,6 +418,40 @@ class RaiseCutoff(NodeCall):
     name = b"cutoff"
     cutoff: bytes
     slots: list[int]
+
+
+# Doubts (`coordinator/replication/doubts.py`).
+# These calls need `Ability.GUARDS`. A node that cannot tell yet answers None.
+
+
+class Verdict(Fields):
+    """Answers `AskVerdict`."""
+
+    is_overruled: bool
+    """Another primary has written since."""
+    has_copied: bool
+    """The node has copied that primary's records, so it has every write that was settled before."""
+    has_data: bool
+    """The node has lost nothing that it has acknowledged."""
+
+
+class AskVerdict(NodeCall):
+    """Asks whether the doubtful writes on the route of `key` can be kept. The clocks are those of `Doubt`."""
+
+    name, answer_form = b"verdict", Verdict
+    key: bytes
+    since: int
+    until: int
+
+
+class KeepWrites(NodeCall):
+    """Offers the records of doubtful writes, all of one route. The answer is True if they were merged."""
+
+    name = b"keep"
+    since: int
+    settled: int
+    """The clock of the caller's last write there that a majority has."""
+    effects: list[Any]
 
 
 def _subclasses(base: Any) -> list[Any]:

@@ -34,6 +34,11 @@ MISTAKES = (
 )
 """The exceptions that a malformed frame of a peer, or a malformed reply of a storage server, can raise.
 They end the connection and have no other effect."""
+NOT_AGREED = 0xFFFF_FFFF
+"""A token that matches no view: the peer merges the effects, and its acknowledgement does not count."""
+GUARDED, JOINT = 1 << 31, 1 << 30
+"""Flags in any other token. A guarded frame that is rejected is not merged. A joint one is guarded, and has
+a command on several keys."""
 _HEAD = 4
 _TOKEN = 4
 
@@ -57,6 +62,7 @@ class Ability(enum.IntFlag):
     DIGESTS = 1024  # mixed digests (`data/digests.py`)
     SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
     DELTAS = 4096  # offers and deltas of large records, and syncs of single keys
+    GUARDS = 8192  # guarded frames, and the calls that end a doubt
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)
@@ -108,7 +114,8 @@ def effects_head(kind: int, token: int, size: int) -> bytes:
 
     The token is the number of the receiver's view of the primaries, as the receiver sent it at the last sync.
     It is 0 for effects that need no primary. A receiver whose view has another primary since then still
-    merges the effects. Its ACK rejects the frame, so that it does not count towards a consistency level."""
+    merges the effects, unless they are guarded. Its ACK rejects the frame, so that it does not count towards
+    a consistency level."""
     return b"%b%c%b" % ((size + 1 + _TOKEN).to_bytes(_HEAD, "big"), kind, token.to_bytes(_TOKEN, "big"))
 
 

@@ -230,7 +230,7 @@ class Ack(Message):
     frames: int
     """The number of frames merged since the connection began."""
     rejected: list[int]
-    """Frames that were merged, but do not count towards a consistency level."""
+    """Frames that do not count towards a consistency level. They were merged, unless they are guarded."""
 
 
 class Lack(Fields):

@@ -234,7 +234,7 @@ def native_server(server: Server) -> NativeServer | None:
         return None
     from trio_dynomite.native.core import Core  # compiled, or not
 
-    store.strings.count_as(engine.keyspace.origin)
+    store.count_as(engine.keyspace.origin)
     core = Core(store.strings, engine.keyspace, engine.turn, engine.sender, server.limits)
     native = NativeServer(core, server)
     engine.serving.run_group = native.run_group

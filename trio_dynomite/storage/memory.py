@@ -82,6 +82,10 @@ class NativeStore(MemoryStore):
         """Whether a numbered database was ever used."""
         return self._table.is_numbered
 
+    def count_as(self, origin: int) -> None:
+        """As in `Store`."""
+        self.strings.count_as(origin)
+
     def marked(self, slot: int) -> list[bytes]:
         """Return the names in a slot that may contain a database."""
         return self._table.marked(slot)

@@ -3,7 +3,7 @@
 A snapshot is a mark and frames behind it. A frame is a length (4 bytes), a checksum (CRC-32 of its body, 4
 bytes) and a body of MessagePack:
 
-    the first      {format, node, time_ms, partitioner, identity, members, libraries, is_last, …}
+    the first      {format, node, time_ms, partitioner, identity, members, libraries, unsettled, is_last, …}
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
     the last       {records}
 
@@ -13,6 +13,7 @@ are never higher than its records are new: what was forgotten since under a high
 """
 
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from struct import Struct
 from types import MappingProxyType
 from typing import Any
@@ -105,6 +106,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
             store.is_restored, store.may_lack_writes = True, not facts.get("is_last", True)
             store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
             store.libraries = facts.get("libraries", b"")
+            store.unsettled = partial(bytes, facts.get("unsettled", b""))
             return facts
         count += _merge(store, *body)
     raise SnapshotError("its end is missing")

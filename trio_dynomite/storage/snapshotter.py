@@ -74,6 +74,7 @@ class Snapshotter(Saver):
             "identity": self.store.identity,
             "members": self.store.members,
             "libraries": self.store.libraries,
+            "unsettled": self.store.unsettled(),
             "is_last": self._is_last,
         }
         file = WholeFile(self.folder / SNAPSHOT)

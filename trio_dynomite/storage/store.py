@@ -110,6 +110,8 @@ class Store(Listing):
     """Called with new members, by a store that does not write them at the end of the turn."""
     libraries: bytes = b""
     """The libraries of functions (`server/lua.py`)."""
+    unsettled: Callable[[], bytes] = bytes
+    """Returns the keys of unsettled writes (`replication/unsettled.py`): at first those that were stored."""
     other_data: str = ""
     """Describes data that another engine has left in the node's directory."""
     was_flushed: bool = False
@@ -154,6 +156,12 @@ class Store(Listing):
     def keep_libraries(self, libraries: bytes) -> None:
         """Store the libraries of functions."""
         self.libraries = libraries
+
+    def keep_unsettled(self) -> None:
+        """Store what `unsettled` returns with the records of this turn, if this engine writes."""
+
+    def count_as(self, origin: int) -> None:
+        """Tell the native core, if there is one, the origin of this node's counts."""
 
     def recover(self, now_s: float) -> None:
         """Check whether storage accepts writes again. Called a few times a second."""

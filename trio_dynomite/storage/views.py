@@ -18,7 +18,17 @@ from trio_dynomite.data import elements
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, score_of
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
-from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record, is_stripped, newest, text, tombstone
+from trio_dynomite.data.record import (
+    COUNTS,
+    EXPIRES,
+    STAMP,
+    VALUE,
+    Record,
+    is_stripped,
+    newest,
+    text,
+    tombstone,
+)
 from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.errors import CommandError
 

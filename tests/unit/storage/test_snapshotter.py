@@ -53,9 +53,10 @@ def again(folder: Path) -> tuple[Store, list[str]]:
 async def test_what_was_saved_is_found_again(tmp_path: Path) -> None:
     made, notes = snapshotter(tmp_path / "new")
     made.store.keep_libraries(b"functions")
+    made.store.unsettled = lambda: b"keys"
     await made.take()
     store, events = again(tmp_path / "new")
-    assert store.libraries == b"functions"
+    assert (store.libraries, store.unsettled()) == (b"functions", b"keys")
     assert known(store) == known(made.store)
     assert (made.saves, made.failure, made.is_running, events) == (1, None, False, ["snapshot.restored"])
     assert [event for event, _ in notes] == ["snapshot.made"]

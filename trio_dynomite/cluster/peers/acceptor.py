@@ -10,14 +10,24 @@ from attrs import define, field
 from msgspec.structs import asdict
 
 from trio_dynomite.cluster.peers.deltas import deltas_for
-from trio_dynomite.cluster.peers.frame_queue import FrameQueue, frame_queue_of
+from trio_dynomite.cluster.peers.frame_queue import FrameQueue, frame_queue_of, keys_of
 from trio_dynomite.cluster.peers.gaps import Gaps
+from trio_dynomite.cluster.peers.joint_frames import JointFrames
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.sync_pages import SyncPage
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
-from trio_dynomite.protocol.frames import FRAME_MAX, HELLO_MAX, MISTAKES, FrameReader, Kind
+from trio_dynomite.protocol.frames import (
+    FRAME_MAX,
+    GUARDED,
+    HELLO_MAX,
+    JOINT,
+    MISTAKES,
+    NOT_AGREED,
+    FrameReader,
+    Kind,
+)
 from trio_dynomite.protocol.messages import (
     Ack,
     AnswerEntry,
@@ -97,6 +107,7 @@ class Acceptor:
     """Number of received EFFECTS and RELAY frames."""
     _acked: int = 0
     _gaps: Gaps = field(init=False)
+    _joint: JointFrames = field(init=False)
     _rejected: list[int] = field(factory=list)
     """Frames to reject in the next acknowledgement: their sender is not primary in this node's view."""
     refused: dict[int, int] = field(factory=dict)
@@ -111,7 +122,7 @@ class Acceptor:
     """Bytes of both, plus the output that was unsent when the last requests arrived."""
 
     def __attrs_post_init__(self) -> None:
-        self._gaps = Gaps(self.roster.keyspace)
+        self._gaps, self._joint = Gaps(self.roster.keyspace), JointFrames(self.roster.store)
         self._line = frame_queue_of(self.roster.store, self.pipe, self._handle_late)
         self._reader = FrameReader(HELLO_MAX, self.roster.store.read_effects, entries_reader())
 
@@ -167,8 +178,20 @@ class Acceptor:
         self.pipe.write(Digests([digest_of(keys, is_mixed=is_mixed) for keys in asked.keys]).encoded())
 
     def _on_fetch(self, fetch: Fetch) -> None:
-        effects = self.roster.replica.records_of(fetch.keys)
-        self.pipe.write(Records(fetch.number, effects, deltas_for(self.roster.store, fetch.lacks)).encoded())
+        roster = self.roster
+        deltas = deltas_for(roster.store, fetch.lacks)
+        answer = Records(fetch.number, roster.replica.records_of(fetch.keys), deltas)
+        roster.coordinator.hold_keys(
+            keys_of(fetch), partial(self._write, answer), partial(self._again, fetch)
+        )
+
+    def _write(self, message: Records | Slots) -> None:
+        if not self.is_closed:
+            self.pipe.write(message.encoded())
+
+    def _again(self, message: Fields) -> None:
+        """Process a frame once more, later than it has come."""
+        (self._handle_late if self._line is None else self._line.take)(message)
 
     def _on_goodbye(self, goodbye: Goodbye) -> None:
         self.pipe.close(f"{self.name} said: {goodbye.reason}")
@@ -185,26 +208,71 @@ class Acceptor:
         if asked.slots and not page.compared:  # other slots differ by now
             self._on_sync(asked)
         else:
-            if self.peer is not None and self.peer.unknown_until:
+            assert self.peer is not None
+            if self.peer.unknown_until:
                 page.unknown_until = pack(self.peer.unknown_until)
-            self.pipe.write(page.encoded())
-            if self.peer is not None:
-                self.peer.synced_view = self.roster.own.view_number
+            self.peer.synced_view = self.roster.own.view_number
+            self.roster.coordinator.hold_page(
+                self.peer, page, partial(self._write, page), partial(self._again, asked)
+            )
 
     def _on_effects(self, sent: Effects) -> None:
+        is_joint = GUARDED | JOINT <= sent.token < NOT_AGREED
+        if not is_joint and not self._joint.held:
+            self._merge(sent)
+            return
+        assert self.peer is not None
+        if gaps := self._joint.add_effects(sent, is_joint=is_joint):
+            self._ask(self._gaps.found(gaps, self._frames + 1, has_deltas=self.peer.takes_deltas))
+        self._merge_held()
+
+    def _on_deltas(self, sent: Deltas) -> None:
+        if not self._joint.held:
+            self._fill(sent)
+            return
+        if wholes := self._joint.add_deltas(sent):
+            self._ask(Gap(wholes))
+        self._merge_held()
+
+    def _merge_held(self) -> None:
+        for sent in self._joint.take():
+            if self.is_closed:
+                return
+            if isinstance(sent, Effects):
+                self._merge(sent)
+            else:
+                self._fill(sent)
+
+    def _merge(self, sent: Effects) -> None:
+        assert self.peer is not None
         self._frames += 1
         roster, origin, effects, token = self.roster, sent.origin, sent.effects, sent.token
+        is_guarded = GUARDED <= token < NOT_AGREED
+        if is_guarded:
+            token &= JOINT - 1
         if token and token != roster.own.view_number and not roster.coordinator.counts(token, effects):
             self._rejected.append(self._frames)
+            if is_guarded:
+                self._drop()
+                return
         gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.merged(origin, effects, token, relay=sent.relay)
+        if is_guarded:
+            roster.coordinator.accepted(self.peer, token, effects)
         self._gaps.merged(effects)
         if gaps:
-            assert self.peer is not None
             self._ask(self._gaps.found(gaps, self._frames, has_deltas=self.peer.takes_deltas))
         self.roster.unflushed_acceptors.append(self)
 
-    def _on_deltas(self, sent: Deltas) -> None:
+    def _drop(self) -> None:
+        """Do not merge a guarded frame, nor any record that fills a gap and has a part of its writes."""
+        if self._gaps.are_open:
+            self.pipe.close("a former primary's records were expected")
+        else:
+            self._acknowledge()  # before the next question
+            self.roster.unflushed_acceptors.append(self)
+
+    def _fill(self, sent: Deltas) -> None:
         assert self.peer is not None
         self._ask(self._gaps.fill(sent.deltas, partial(self.roster.delivery.pass_on, self.peer)))
         self.roster.unflushed_acceptors.append(self)
@@ -317,15 +385,18 @@ class Acceptor:
             self.pipe.write(Answers(self._answers).encoded())
             self._answers = []
             self._result_bytes = 0
+        self._acknowledge()
+        if self._results:
+            self.pipe.write(Results(self._results).encoded())
+            self._results = []
+            self._result_bytes = 0
+
+    def _acknowledge(self) -> None:
         complete = self._gaps.complete_frames(self._frames)
         if self._acked < complete and not self.roster.store.is_behind:
             self._acked = complete
             self.pipe.write(Ack(complete, self._rejected).encoded())
             self._rejected = [frame for frame in self._rejected if frame > complete]
-        if self._results:
-            self.pipe.write(Results(self._results).encoded())
-            self._results = []
-            self._result_bytes = 0
 
     def _end(self, last: Refuse | Goodbye) -> None:
         self.pipe.write(last.encoded())
@@ -337,6 +408,7 @@ class Acceptor:
     def closed(self, reason: str) -> None:
         """Forget the connection."""
         self.is_closed = True
+        self._joint.clear()
         self.roster.acceptor_closed(self)
         self.roster.coordinator.caller_gone(self)
 

@@ -27,6 +27,10 @@ class Batch:
     effects: Flat = field(factory=list)
     waiting: list[tuple[int, Waiter, bytes]] = field(factory=list)
     """(acknowledgements needed from other replicas, waiter, reply)."""
+    guarded: list[int] = field(factory=list)
+    """The start and end of each stretch of `effects` that quorum writes have made."""
+    is_joint: bool = False
+    """Whether it has a command on several keys."""
     is_urgent: bool = False
     """Must be sent at the end of this turn: a later request depends on its arrival."""
     held_since_s: float | None = None
@@ -39,6 +43,14 @@ class Batch:
     losses: int = 0
     is_hinted: bool = False
     """Its effects are in the hints already, so a loss adds none."""
+
+    def guard(self, first: int) -> None:
+        """Note that the effects from `first` on belong to a quorum write."""
+        guarded, end = self.guarded, len(self.effects)
+        if guarded and guarded[-1] == first:
+            guarded[-1] = end
+        elif first < end:
+            guarded += (first, end)
 
     def acked(self) -> None:
         """Count an acknowledgement."""

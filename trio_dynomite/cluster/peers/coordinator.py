@@ -5,13 +5,14 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Iterable
+    from collections.abc import Callable, Iterable, Sequence
 
     from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.model import NodeState
-    from trio_dynomite.protocol.messages import GroupEntry, RunEntry
+    from trio_dynomite.protocol.messages import Gap, GroupEntry, RunEntry, Slots
 
 
 class Coordinator(Protocol):
@@ -59,6 +60,21 @@ class Coordinator(Protocol):
 
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
+
+    def accepted(self, peer: Peer, token: int, effects: Flat) -> None:
+        """A guarded frame of this primary is merged."""
+
+    def dropped(self, peer: Peer, effects: Flat) -> None:
+        """A peer has rejected a guarded frame, and has not merged it."""
+
+    def fill_gaps(self, link: Link, gap: Gap) -> None:
+        """Send a peer the records that it asks for."""
+
+    def hold_keys(self, keys: Sequence[bytes], send: Callable[[], None], again: Callable[[], None]) -> None:
+        """Call `send` when the records just read of these keys may leave, or `again` to read them anew."""
+
+    def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
+        """Like `hold_keys`, for a page of a sync. It may remove records."""
 
     def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
         """Serve the requests of a peer."""

@@ -76,8 +76,20 @@ class Delivery:
             self._send(link, origin, effects, Batch(is_hinted=True))
         keys = hints.take(HINTS_A_FRAME, PAGE_BYTES, replica.weight_of)
         effects = replica.records_of(keys, hints.part_of, may_offer=peer.takes_deltas)
-        batch = Batch(is_hinted=True, on_done=lambda _: self._done(peer, link))
-        self._send(link, self.roster.node.id, effects, batch)
+
+        def send() -> None:
+            if link.is_closed:
+                again()
+            else:
+                batch = Batch(is_hinted=True, on_done=lambda _: self._done(peer, link))
+                self._send(link, self.roster.node.id, effects, batch)
+
+        def again() -> None:
+            peer.is_delivering = False
+            hints.give_back()
+            self.deliver(peer)
+
+        self.roster.coordinator.hold_keys(keys, send, again)
 
     def pass_on(self, sender: Peer, key: bytes) -> None:
         """Offer a record to this datacenter's other replicas, if its delta came from another datacenter.

@@ -35,6 +35,11 @@ class Gaps:
     """Keys whose whole records were requested, and the first frame that needs each."""
     _fillings: dict[bytes, Filling] = field(factory=dict)
 
+    @property
+    def are_open(self) -> bool:
+        """Whether records or deltas are expected."""
+        return bool(self._wholes or self._fillings)
+
     def complete_frames(self, frames: int) -> int:
         """Return how many of the received frames come before the first open gap."""
         if not self._wholes and not self._fillings:

@@ -24,7 +24,9 @@ from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Call
 from trio_dynomite.protocol.frames import (
+    GUARDED,
     MISTAKES,
+    NOT_AGREED,
     PROTOCOL,
     FrameReader,
     Kind,
@@ -138,8 +140,8 @@ class Link:
     _asked_s: deque[float] = field(factory=deque)
     """When the unanswered HELLO and pings were sent."""
     _reader: FrameReader = field(factory=lambda: FrameReader(read_entries=entries_reader()))
-    _unacked: deque[tuple[Batch, Flat, int, int, float]] = field(factory=deque)
-    """(batch, effects, origin, bytes, monotonic time) of unacknowledged frames."""
+    _unacked: deque[tuple[Batch, Flat, int, int, float, int]] = field(factory=deque)
+    """(batch, effects, origin, bytes, monotonic time, token) of unacknowledged frames."""
     _acked: int = 0
     _asked: dict[int, Asked] = field(factory=dict)
     _next_id: int = 1
@@ -184,7 +186,7 @@ class Link:
             self.pipe.write(body)
         else:
             self.pipe.write(head + body)
-        self._unacked.append((batch, effects, origin, len(body), self.roster.turn.mono_s))
+        self._unacked.append((batch, effects, origin, len(body), self.roster.turn.mono_s, token))
         self.unacked_bytes += len(body)
         batch.outstanding += 1
 
@@ -348,9 +350,11 @@ class Link:
         self._asked.pop(answered.number, _NOBODY).answer(answered)
 
     def _on_gap(self, gap: Gap) -> None:
-        size = self.roster.replica.fill_gaps(self, gap)
-        if self.peer.is_delivering:  # hints of large records are offers, so this is their real size
-            self.roster.delivery.count(self.peer, size)
+        self.roster.coordinator.fill_gaps(self, gap)
+
+    def again(self, message: Fields) -> None:
+        """Process a frame once more, later than it has come."""
+        (self._handle_late if self._line is None else self._line.take)(message)
 
     def _on_pong(self, pong: Pong) -> None:
         self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()
@@ -384,10 +388,12 @@ class Link:
     def _on_ack(self, ack: Ack) -> None:
         while self._acked < ack.frames:
             self._acked += 1
-            batch, _, _, size, _ = self._unacked.popleft()
+            batch, effects, _, size, _, token = self._unacked.popleft()
             self.unacked_bytes -= size
             if self._acked in ack.rejected:
-                # It merged them, but may have followed another primary that did not have them.
+                # It may have followed another primary that did not have them.
+                if GUARDED <= token < NOT_AGREED:
+                    self.roster.coordinator.dropped(self.peer, effects)
                 self.roster.disagree(self.peer)
                 batch.lost()
             else:

@@ -13,6 +13,7 @@ from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import HANDICAPS, Ability
 
 _DIGESTS = int(Ability.DIGESTS)  # an operation on a flag takes a microsecond
+_GUARDS = int(Ability.GUARDS)
 NOT_YET = "not connected yet"
 """The reason for a missing link right after the start."""
 
@@ -138,6 +139,11 @@ class Peer:
     def takes_deltas(self) -> bool:
         """Whether it exchanges parts of large records (`deltas.py`) and of slots (`sync_pages.py`)."""
         return bool(self.abilities & Ability.DELTAS)
+
+    @property
+    def may_guard(self) -> bool:
+        """Whether it knows guarded frames, or has not reported yet."""
+        return self.ring == 0 or bool(self.abilities & _GUARDS)
 
     @property
     def counts_for_quorums(self) -> bool:

@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from trio_dynomite.model import Node
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
+    from trio_dynomite.topology.view import Placement
 
 _NO_CUTOFFS: Mapping[int, int] = MappingProxyType({})
 _LARGE = 1000
@@ -128,20 +129,25 @@ class Replica:
         body = store.get(store.slot_of(key), key)[COUNTS]
         return isinstance(body, Cells) and body.live > _LARGE
 
-    def fill_gaps(self, link: Link, gap: Gap) -> int:
-        """Send a replica the records, or the parts of them, that it lacks. Return the bytes."""
-        size = 0
-        if gap.keys:
-            effects, origin = self.records_of(gap.keys), self.node.id
-            body, relay = encode_effects(origin, effects), link.peer.node.datacenter != self.node.datacenter
-            link.send_effects(body, Batch(effects), origin, effects, relay=relay)
-            size += len(body)
-        if gap.lacks:
-            frame = Deltas(list(deltas_for(self.store, gap.lacks))).encoded()
-            link.pipe.write(frame)
-            size += len(frame)
-        self.gaps_filled += len(gap.keys) + len(gap.lacks)
-        return size
+    def filling(self, link: Link, gap: Gap) -> Callable[[], None]:
+        """Read the records, or the parts of them, that a replica lacks. Return what sends them."""
+        effects, origin, peer = self.records_of(gap.keys), self.node.id, link.peer
+        body = encode_effects(origin, effects) if gap.keys else b""
+        deltas = Deltas(list(deltas_for(self.store, gap.lacks))).encoded() if gap.lacks else b""
+
+        def send() -> None:
+            if link.is_closed:
+                return
+            if body:
+                relay = peer.node.datacenter != self.node.datacenter
+                link.send_effects(body, Batch(effects), origin, effects, relay=relay)
+            if deltas:
+                link.pipe.write(deltas)
+            self.gaps_filled += len(gap.keys) + len(gap.lacks)
+            if peer.is_delivering:  # hints of large records are offers, so this is their real size
+                link.roster.delivery.count(peer, len(body) + len(deltas))
+
+        return send
 
     def mixes_slots_with(self, peer: Peer) -> bool:
         """Whether both this node and `peer` have mixed digests of their slots."""
@@ -151,23 +157,29 @@ class Replica:
         """Return the slots of which both this node and `peer` have copies."""
         shared = self._shared.get(peer.name)
         if shared is None:
-            shared = self._shared[peer.name] = self._slots(lambda names: {self.node.name, peer.name} <= names)
+            shared = self._shared[peer.name] = self._slots(
+                lambda place: {self.node.name, peer.name} <= set(place.all)
+            )
         return shared
 
     def own_slots(self) -> set[int]:
         """Return the slots of which this node has a copy, or a part of one."""
-        return set(self._slots(lambda names: self.node.name in names))
+        return set(self._slots(lambda place: self.node.name in place.all))
+
+    def slots_of(self, placement: Placement) -> list[int]:
+        """Return the slots that have these replicas, also in part."""
+        return self._slots(placement.__eq__)
 
     def forget_shared(self) -> None:
         """Clear what depends on the ring."""
         self._shared.clear()
 
-    def _slots(self, is_wanted: Callable[[set[str]], bool]) -> list[int]:
+    def _slots(self, is_wanted: Callable[[Placement], bool]) -> list[int]:
         """Return the slots of the ranges whose replicas are wanted."""
         slot_of = self.own.view.partitioner.slot_of_position
         found: set[int] = set()
         for range_ in self.own.view.ranges:
-            if is_wanted(set(range_.placement.all)):
+            if is_wanted(range_.placement):
                 found.update(range(slot_of(range_.first), slot_of(range_.last) + 1))
         return sorted(found)
 

@@ -159,8 +159,11 @@ class Serving:
             return True
         here = Here(answer, 0, *terms)
         if self.run_group is not None and type(requests) is not list:
-            replies = type(requests)()
-            if self.run_group(route.native, requests, replies, resp) == len(requests):
+            replies, first = type(requests)(), len(route.batch.effects)
+            count = self.run_group(route.native, requests, replies, resp)
+            if need:
+                route.batch.guard(first)
+            if count == len(requests):
                 has_written = len(route.batch.effects) > 0
                 if not need or has_written or not any([row_of(args).write for args in requests]):
                     answer.made(before)

@@ -149,7 +149,10 @@ class ModuleWrite(Request):
         need = route.acks[self.write_level]
         if need == VERIFIED and self._can_verify():
             return engine.quorums.write(route, row, self.args, self)
+        first = len(route.batch.effects)
         reply = engine.executor.execute(row, self.args, self.resp, route, route.batch)
+        if need:
+            engine.unsettled.guard(route.batch, first)
         if engine.store.written:
             engine.written_keys.notice()
         if need < 0:

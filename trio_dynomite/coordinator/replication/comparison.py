@@ -30,7 +30,9 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.limits.load import Load
+    from trio_dynomite.coordinator.replication.unsettled import Unsettled
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.data.effect import Flat
     from trio_dynomite.turn import Turn
 
 
@@ -43,6 +45,7 @@ class Comparing:
     deadlines: Deadlines
     turn: Turn
     counters: Counters
+    unsettled: Unsettled
 
 
 @define(eq=False)
@@ -76,7 +79,12 @@ class Comparison:
         self.comparing.load.begin(self.size)
         self.deadline_s = self.comparing.deadlines.watch(self, self.comparing.turn.mono_s)
         self.comparing.replica.store.pin(self.keys)
-        self._ask_all(compared)
+        if self.level is Level.DC_EACH_SAFE_QUORUM and self.route.remote:
+            # Other datacenters get a write only when it is settled here.
+            self.compared = compared
+            self.comparing.unsettled.hold_keys(self.keys, self._go_on, self._go_on)
+        else:
+            self._ask_all(compared)
 
     def _ask_all(self, compared: list[Peer]) -> None:
         self.compared = compared
@@ -200,6 +208,16 @@ class Comparison:
         may_offer = all([peer.takes_deltas for peer in self.compared])
         effects = self.comparing.replica.records_of(self.keys, may_offer=may_offer)
         self.reply = self.answer()
+        self.comparing.unsettled.hold_keys(self.keys, partial(self._send_settled, effects), self._go_on)
+
+    def _go_on(self) -> None:
+        """Compare again, after a wait for unsettled writes."""
+        if not self.is_over:
+            self._compare_again()
+
+    def _send_settled(self, effects: Flat) -> None:
+        if self.is_over:
+            return
         links = [peer.link for peer in self.compared if peer.link is not None and peer.is_open]
         batch = Batch(effects, on_done=self._sent_back)
         if len(links) < len(self.compared):

@@ -181,7 +181,9 @@ class Quorums:
             return nothing_done(nobody_to_compare_with(caller.write_level))
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
         batch = route.direct if everywhere else route.batch
+        first = len(batch.effects)
         reply = self.executor.execute(row, args, caller.resp, route, batch)
+        self.comparing.unsettled.guard(batch, first)
         if not reply:
             return reply
         if not batch.effects:

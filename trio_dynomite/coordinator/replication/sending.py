@@ -2,12 +2,12 @@
 
 The replicas in this datacenter get a batch directly. Every other datacenter gets it through one gateway,
 which relays it. Replicas that are down get hints. A frame to a replica in this datacenter has the token that
-makes the replica count it.
+makes the replica count it. A batch with quorum writes goes to a majority first (`unsettled.py`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -15,17 +15,16 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.data.effect import Flat
+from trio_dynomite.protocol.frames import NOT_AGREED
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.replication.unsettled import Pending, Unsettled
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.model import Node
     from trio_dynomite.turn import Turn
-
-NOT_AGREED = 0xFFFF_FFFF
-"""A token that matches no view: the peer merges the effects, and its acknowledgement does not count."""
 
 
 @define(eq=False)
@@ -36,6 +35,7 @@ class Sender:
     turn: Turn
     table: RouteTable
     deadlines: Deadlines
+    unsettled: Unsettled
     dirty: list[Route] = field(factory=list)
     """Routes with effects to send at the end of the turn."""
 
@@ -78,13 +78,33 @@ class Sender:
             self._replicate(route, batch)
         if direct.effects:
             route.direct = Batch()
-            self._send(direct, route, list(route.everywhere()), [])
+            if not self.unsettled.takes(route, direct, self._spread_directly):
+                self._send(direct, route, direct.effects, list(route.everywhere()), [])
         for sent in (batch, direct):
             if sent.waiting:
                 self.deadlines.watch(sent, self.turn.mono_s)
 
     def _replicate(self, route: Route, batch: Batch) -> None:
         """Send a batch to the replicas in this datacenter, and to one gateway in each other one."""
+        if not self.unsettled.takes(route, batch, self._spread):
+            self._send(batch, route, batch.effects, route.copies, self._gateways(route, batch.effects))
+
+    def _spread(self, settled: Pending) -> None:
+        """Send a settled batch to the replicas that have not got it."""
+        route = settled.route
+        self._send_rest(settled, route.copies, self._gateways(route, settled.effects))
+
+    def _spread_directly(self, settled: Pending) -> None:
+        self._send_rest(settled, settled.route.everywhere(), [])
+
+    def _send_rest(self, settled: Pending, peers: Iterable[Peer], gateways: list[Peer]) -> None:
+        if settled.route.is_retired:
+            self.unsettled.hint(settled.effects)
+        elif (rest := [peer for peer in peers if peer not in settled.sent]) or gateways:
+            self._send(settled.batch, settled.route, settled.effects, rest, gateways, settled.body)
+
+    def _gateways(self, route: Route, effects: Flat) -> list[Peer]:
+        """Choose a gateway in each other datacenter. One without any gets hints."""
         gateways: list[Peer] = []
         for peers in route.remote.values():
             gateway = next((peer for peer in peers if peer.is_open), None)
@@ -92,14 +112,22 @@ class Sender:
                 gateways.append(gateway)
             else:
                 for peer in peers:
-                    peer.hints.append(self.node.id, batch.effects)
-        self._send(batch, route, route.copies, gateways)
+                    peer.hints.append(self.node.id, effects)
+        return gateways
 
-    def _send(self, batch: Batch, route: Route, peers: list[Peer], gateways: list[Peer]) -> None:
+    def _send(
+        self,
+        batch: Batch,
+        route: Route,
+        effects: Flat,
+        peers: list[Peer],
+        gateways: list[Peer],
+        body: bytes = b"",
+    ) -> None:
         if not peers and not gateways:
             return
-        effects, origin = batch.effects, self.node.id
-        body = encode_effects(origin, effects)
+        origin = self.node.id
+        body = body or encode_effects(origin, effects)
         for peer in peers:
             if peer.is_open:
                 assert peer.link is not None

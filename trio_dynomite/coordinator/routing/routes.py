@@ -18,7 +18,9 @@ from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.coordinator.routing.levels import needed, quorum, shortfall
 from trio_dynomite.coordinator.routing.transition import Former
 from trio_dynomite.data.effect import FIELDS, Flat
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
@@ -33,6 +35,8 @@ HELD_FOR_ANY_S = 0.25
 """How long it waits if all are slow. The deadline of its requests begins only when it is sent."""
 HELD_MAX = 500 * FIELDS
 """A batch with more values than this is sent immediately."""
+_GUARDED_FROM = 3
+"""With fewer racks, there is no majority without the primary."""
 
 
 @define(eq=False)
@@ -87,6 +91,17 @@ class Route:
     """Like `primary_since`, for the primary before."""
     has_acted: bool = False
     """Whether this node has been ready since then."""
+    clock: HybridClock = field(factory=lambda: HybridClock(0))
+    ready_clock: int = 0
+    """The node's clock when it last became ready."""
+    local_names: tuple[str, ...] = ()
+    """The names of the replicas in `order`."""
+    is_guarded: bool = False
+    """Whether quorum writes are guarded (`replication/unsettled.py`). All replicas must support that."""
+    others_needed: int = 0
+    """How many replicas beside a primary are a majority."""
+    is_in_doubt: bool = False
+    """Whether this node has writes that it may have to withdraw."""
     primary: Peer | None = None
     """The primary, if it is another node; else None."""
     acks: list[int] = field(factory=lambda: [UNREACHABLE] * len(Level))
@@ -141,6 +156,8 @@ class Route:
         self.write_shortfall = [self._shortfall(level, writable, own) for level in Level]
         self.read_shortfall = [self._shortfall(level, readable, own) for level in Level]
         self.acks = [self._acks(level) for level in Level]
+        may_guard = bool(own.abilities & Ability.GUARDS) and all([peer.may_guard for peer in self.copies])
+        self.is_guarded = may_guard and len(self.order) >= _GUARDED_FROM
         self.check_ready()
 
     def note_primary(self, name: str, view_number: int) -> None:
@@ -177,8 +194,10 @@ class Route:
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
         if self.formers and self.is_ready:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
+        if self.is_in_doubt and len(reachable) >= self.others_needed:
+            self.is_ready = False  # with fewer, it can only write at DC_ONE
         if self.is_ready and not before:
-            self.term, self.has_acted = self.term + 1, True
+            self.term, self.has_acted, self.ready_clock = self.term + 1, True, self.clock.last >> NODE_BITS
             self.sent = Batch()  # this node may have writes that no other replica has
         elif not self.is_ready:
             self.batch.is_urgent = True  # under the agreement that it was made under

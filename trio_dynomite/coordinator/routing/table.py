@@ -142,6 +142,7 @@ def make_routes(
         route = past.same(placement) if past is not None else None
         if route is None:
             route = _make_route(placement, node, peers)
+            route.clock = keyspace.clock
             route.formers = past.of(placement) if past is not None else ()
             route.unsynced = unsynced(placement, route.formers)
         route.number = len(made)
@@ -192,6 +193,8 @@ def _make_route(placement: Placement, node: Node, peers: Mapping[str, Peer]) -> 
     replicas = dict(placement.replicas)
     route = Route(0, placement, {dc: len(names) for dc, names in replicas.items()}, node.datacenter)
     route.order = [None if name == node.name else peers[name] for name in replicas.get(node.datacenter, ())]
+    route.local_names = placement.in_datacenter(node.datacenter)
+    route.others_needed = len(route.order) // 2
     route.copies = [peer for peer in route.order if peer is not None]
     route.remote = {
         dc: [peers[name] for name in names] for dc, names in replicas.items() if dc != node.datacenter

@@ -26,6 +26,7 @@ from trio_dynomite.storage.servers.pipe import LOST
 from trio_dynomite.storage.store import Store
 
 _FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
+_UNSETTLED = b"U"
 _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
 
@@ -64,6 +65,7 @@ class ListedStore(RemoteStore):
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")
         self.libraries = notes.get(_LIBRARIES, b"")
+        self.unsettled = partial(bytes, notes.get(_UNSETTLED, b""))
         for name, value in notes.items():
             if name[:1] == _CUTOFF:
                 Store.set_cutoff(self, int.from_bytes(name[1:]), unpack(value))
@@ -314,6 +316,10 @@ class ListedStore(RemoteStore):
     def keep_libraries(self, libraries: bytes) -> None:
         """As in `Store`; the server keeps them, too."""
         self.libraries = self._notes[_LIBRARIES] = libraries
+
+    def keep_unsettled(self) -> None:
+        """As in `Store`. The server gets them before the records."""
+        self._notes[_UNSETTLED] = self.unsettled()
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """As in `Store`; the server keeps it, too."""

@@ -9,12 +9,14 @@ Besides the records, the bodies, the journal and the calendar, the database has 
     "L" → the libraries of functions
     "M" → the data format and the partitioner
     "P" → the members of its cluster
+    "U" → the keys of its unsettled writes
 
 A start reads the journal, the floors and the cutoffs, whatever the number of records. The data survives the
 end of the process in every case. `syncing.py` describes which writes survive a loss of power.
 """
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from typing import ClassVar
 
 from attrs import define, field
@@ -36,7 +38,7 @@ from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
 
 _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, _ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
-_LIBRARIES = b"L"
+_LIBRARIES, _UNSETTLED = b"L", b"U"
 _FORMAT = 3
 _LOOK_EVERY_S = 0.5
 _REOPENING_TAKES = 80 << 20
@@ -88,6 +90,7 @@ class RocksStore(Store):
         self.identity = self.disk.area(_IDENTITY).get(_IDENTITY) or b""
         self.members = self.disk.area(_MEMBERS).get(_MEMBERS) or b""
         self.libraries = self.disk.area(_LIBRARIES).get(_LIBRARIES) or b""
+        self.unsettled = partial(bytes, self.disk.area(_UNSETTLED).get(_UNSETTLED) or b"")
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
@@ -142,6 +145,10 @@ class RocksStore(Store):
         """As in `Store`. The turn's commit writes them."""
         self.libraries = libraries
         self.disk.area(_LIBRARIES).put(_LIBRARIES, libraries)
+
+    def keep_unsettled(self) -> None:
+        """As in `Store`. The turn's commit writes them."""
+        self.disk.area(_UNSETTLED).put(_UNSETTLED, self.unsettled())
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""

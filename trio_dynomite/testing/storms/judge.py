@@ -106,7 +106,7 @@ def _lost_or_resurrected(simulation: Simulation, workload: Workload) -> Iterator
 
 def _shared_wrong(simulation: Simulation, workload: Workload) -> Iterator[str]:
     for shared in workload.shared:
-        wrong = shared.verdict(_held(simulation, shared.key))
+        wrong = shared.verdict(shared.held(lambda key: _held(simulation, key)))
         if wrong is not None:
             yield f"{shared.key!r} {wrong}"
 
@@ -128,6 +128,7 @@ def _left_over(simulation: Simulation) -> Iterator[str]:
         left = {
             "in flight": engine.load.in_flight,
             "bytes of what waits": engine.load.waiting_bytes,
+            "doubts": len(engine.doubts.open),
             "parked": len(engine.parking),
             "calls when something changes": len(engine.parking._calls),
             "hints": sum([len(peer.hints) for peer in engine.roster.peers.values()]),

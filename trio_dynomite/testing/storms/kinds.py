@@ -15,6 +15,7 @@ from trio_dynomite.testing.storms.storm import (
     Storm,
     SuccessionStorm,
 )
+from trio_dynomite.testing.storms.transacting import TransactingStorm
 
 _KINDS = (
     Storm,
@@ -28,6 +29,7 @@ _KINDS = (
     ServedStorm,
     RestartingStorm,
     PipelinedStorm,
+    TransactingStorm,
     ForgettingStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})

@@ -46,6 +46,18 @@ class Shared:
         """A level whose acknowledged writes must not be lost."""
         return self.workload.rng.choice(LOCAL)
 
+    def send_next(self, name: str, request: Request, on_reply: Callable[[bytes], None], **more: Any) -> None:
+        """Send the client's next request, in a turn of its own."""
+
+        def send() -> None:
+            self.workload.ask(name, self.level(), request, on_reply, **more)
+
+        self.workload.simulation.timeline.after(0, send)
+
+    def held(self, look: Callable[[bytes], Any]) -> Any:
+        """What `verdict` judges. `look` returns the final value of a key."""
+        return look(self.key)
+
     def verdict(self, held: Any) -> str | None:
         """The error in the key's final value, or None."""
         raise NotImplementedError
@@ -193,22 +205,16 @@ class Watched(Shared):
         def watched(reply: bytes) -> None:
             if result_of(reply) is Result.DONE:
                 version = int(reply.rpartition(b":")[2])  # of 64 bits, and without a sign
-                self._next(name, [b"GET", self.key], lambda held: read(version, held))
+                self.send_next(name, [b"GET", self.key], lambda held: read(version, held))
 
         def read(version: int, reply: bytes) -> None:
             if result_of(reply) is Result.DONE:
                 number = b"%d" % (int(parsed(reply) or 0) + 1)
-                self._next(name, [[b"SET", self.key, number]], self._replied, watched=[(self.key, version)])
+                self.send_next(
+                    name, [[b"SET", self.key, number]], self._replied, watched=[(self.key, version)]
+                )
 
         self.workload.watch(name, self.level(), [self.key], watched)
-
-    def _next(self, name: str, request: Request, on_reply: Callable[[bytes], None], **more: Any) -> None:
-        """Send the client's next request, in a turn of its own."""
-
-        def send() -> None:
-            self.workload.ask(name, self.level(), request, on_reply, **more)
-
-        self.workload.simulation.timeline.after(0, send)
 
     def _replied(self, reply: bytes) -> None:
         result = result_of(reply)

@@ -107,7 +107,7 @@ class Workload:
         """Start targets of some kinds, shared keys, and queues. New targets replace those that end."""
         self.kinds = tuple(self.rng.sample(self.kinds, min(self.form.kinds, len(self.kinds))))
         self._replenish()
-        self._share(self._drawn(self._shareable(), self.form.shared))
+        self.share(self._drawn(self._shareable(), self.form.shared))
         for kind in self._drawn(list(Queue.kinds), self.form.queues):
             queue = Queue(self, b"queue:%b" % kind.encode(), self.home(), kind)
             self.queues.append(queue)
@@ -116,7 +116,7 @@ class Workload:
     def anything_goes(self) -> None:
         """Start only clients with random changes and flushes."""
         everywhere = sorted(self.simulation.nodes)
-        self._share(
+        self.share(
             [
                 Chaos(self, b"chaos:%d" % number, everywhere, flushes=number == 0)
                 for number in range(self.form.chaos)
@@ -153,7 +153,8 @@ class Workload:
         count = min(self.rng.choice(counts), len(everything))
         return [everything[place] for place in sorted(self.rng.sample(range(len(everything)), count))]
 
-    def _share(self, shared: list[Shared]) -> None:
+    def share(self, shared: list[Shared]) -> None:
+        """Start the clients of these shared keys."""
         self.shared.extend(shared)
         for one in shared:
             one.begin()

@@ -1,0 +1,298 @@
+"""A quorum write of unknown outcome is whole or absent, and never comes back over later writes."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+from attrs import define
+
+from trio_dynomite.coordinator.replication.terms import Terms
+from trio_dynomite.model import Level
+from trio_dynomite.server.report.troubles import Troubles
+from trio_dynomite.testing.contents import contents, parsed, record_on
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
+TRANSFER = "SET {t}a 90; SET {t}b 110"
+
+
+@define
+class Cluster:
+    simulation: Simulation
+    names: tuple[str, ...]
+    """The replicas of the keys in the first datacenter, in the order in which they become primary."""
+
+    def send(self, name: str, text: str, level: Level = QUORUM) -> list[bytes]:
+        """Send a command, or a transaction. The list gets the reply."""
+        commands, replies = [one.encode().split() for one in text.split(";")], list[bytes]()
+        if len(commands) > 1:
+            self.simulation.transact(name, level, commands, replies.append)
+        else:
+            self.simulation.call(name, level, commands[0], replies.append)
+        return replies
+
+    def ask(self, name: str, text: str, level: Level = QUORUM) -> bytes:
+        replies = self.send(name, text, level)
+        for _ in range(100):
+            if not replies:
+                self.simulation.run_for(0.05)
+        return replies[0]
+
+    def write(self, name: str, text: str, level: Level = QUORUM) -> None:
+        assert not (reply := self.ask(name, text, level)).startswith(b"-"), reply
+        self.simulation.run_for(0.1)
+
+    def lose(self, name: str, text: str, level: Level = QUORUM) -> None:
+        """Cut a primary off, let it write, and wait for the failover."""
+        self.simulation.isolate([name])
+        assert self.ask(name, text, level).startswith(b"-UNKNOWN")
+        self.simulation.run_for(1.5)
+
+    def heal(self) -> None:
+        self.simulation.network.heal()
+        self.simulation.run_for(2.5)
+
+    def held(self, keys: str = "abc") -> list[Any]:
+        """The values on which all running nodes agree."""
+        (values,) = {
+            tuple(contents(record_on(node.engine)(b"{t}%c" % key), node.wall_ms()) for key in keys.encode())
+            for node in self.simulation.nodes.values()
+            if node.is_up
+        }
+        return list(values)
+
+    def logged(self, event: str) -> int:
+        return sum(f" {event} " in note for note in self.simulation.notes)
+
+
+def started(*racks: list[int], prepare: Callable[[Simulation], None] = lambda simulation: None) -> Cluster:
+    simulation = Simulation(layout(*racks or ([1, 1, 1],)), 3)
+    prepare(simulation)
+    simulation.start()
+    cluster = Cluster(simulation, simulation.nodes["d1r1n1"].engine.table.of_key(b"{t}").local_names)
+    cluster.write(cluster.names[0], "MSET {t}a 100 {t}b 100 {t}c 100")
+    return cluster
+
+
+def overruled(cluster: Cluster, level: Level = QUORUM) -> None:
+    """The first primary has a transfer from a to b, and its successor one from a to c."""
+    cluster.lose(cluster.names[0], TRANSFER, level)
+    cluster.write(cluster.names[1], "SET {t}a 95; SET {t}c 105")
+
+
+WITHDRAWN = [b"95", b"100", b"105"]
+
+
+@pytest.mark.parametrize("level", [QUORUM, Level.DC_SAFE_QUORUM], ids=lambda level: level.name)
+@pytest.mark.parametrize("racks", [3, 5])
+def test_an_overruled_transaction_is_withdrawn(racks: int, level: Level) -> None:
+    cluster = started([1] * racks)
+    overruled(cluster, level)
+    cluster.heal()
+    assert cluster.held() == WITHDRAWN
+    assert cluster.logged("doubt.withdrawn") == 1
+
+
+def test_a_frame_that_arrives_after_the_failover_is_dropped() -> None:
+    cluster = started()
+    first, second, _ = cluster.names
+    node = cluster.simulation.nodes[first]
+    cluster.simulation.isolate([first])
+    cluster.send(first, TRANSFER)
+    cluster.simulation.run_for(0.05)
+    node.pause()  # so that it does not end its connections
+    cluster.simulation.run_for(2.0)
+    cluster.write(second, "SET {t}a 95; SET {t}c 105")
+    sent = cluster.simulation.nodes[second].engine.roster.acceptors
+    (late,) = [one for one in sent if one.name == first]
+    frames = late._frames
+    cluster.heal()
+    assert late._frames > frames
+    node.resume()
+    cluster.heal()
+    assert cluster.held() == WITHDRAWN
+
+
+def test_a_transaction_is_kept_if_no_other_primary_has_written() -> None:
+    cluster = started()
+    cluster.lose(cluster.names[0], TRANSFER)
+    cluster.heal()
+    assert cluster.held() == [b"90", b"110", b"100"]
+
+
+@pytest.mark.parametrize("reset", ["SET {t}a 0", "DEL {t}a"])
+def test_an_older_write_wipes_no_increments(reset: str) -> None:
+    cluster = started()
+    cluster.lose(cluster.names[0], reset)
+    cluster.write(cluster.names[1], "INCR {t}a")
+    cluster.heal()
+    assert cluster.held("a") == [b"101"]
+
+
+@pytest.mark.parametrize(
+    "storage", [Simulation.give_disks, Simulation.give_servers], ids=["disks", "servers"]
+)
+def test_a_doubt_and_its_verdict_survive_a_crash_of_all_nodes(storage: Callable[[Simulation], None]) -> None:
+    cluster = started(prepare=storage)
+    cluster.simulation.isolate(cluster.names[:1])
+    cluster.send(cluster.names[0], TRANSFER)
+    cluster.simulation.run_for(0.1)
+    cluster.simulation.crash(cluster.names[0])
+    cluster.simulation.run_for(1.5)
+    cluster.write(cluster.names[1], "SET {t}a 95; SET {t}c 105")
+    for name in cluster.names[1:]:
+        cluster.simulation.crash(name)
+    for name in cluster.names:
+        cluster.simulation.restart(name)
+    cluster.heal()
+    cluster.simulation.run_for(2.0)
+    assert cluster.held() == WITHDRAWN
+
+
+@pytest.mark.parametrize("gone", [1, 2], ids=["the successor", "the other replica"])
+def test_one_replica_is_enough_for_a_verdict(gone: int) -> None:
+    cluster = started()
+    overruled(cluster)
+    cluster.simulation.crash(cluster.names[gone])
+    cluster.heal()
+    assert cluster.held() == WITHDRAWN
+    cluster.write(cluster.names[0], "INCR {t}a")
+
+
+def test_two_primaries_in_doubt_need_no_third_node() -> None:
+    cluster = started()
+    first, second, third = cluster.names
+    overruled(cluster)
+    cluster.simulation.crash(third, power=True)
+    assert cluster.ask(second, "SET {t}a 94; SET {t}c 106").startswith(b"-UNKNOWN")
+    cluster.heal()
+    assert cluster.held() == [b"94", b"100", b"106"]
+    cluster.write(first, "INCR {t}a")
+
+
+def test_a_replica_that_has_not_copied_the_new_primary_is_not_enough(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started(prepare=Simulation.give_disks)
+    first, second, _ = cluster.names
+    with monkeypatch.context() as patch:
+        patch.setattr(Terms, "tick", lambda self: None)
+        overruled(cluster)
+        cluster.simulation.crash(second)
+    cluster.heal()
+    assert cluster.ask(first, "INCR {t}b").startswith(b"-NOREPLICAS")
+    troubles = {one.kind: one.reason for one in Troubles(cluster.simulation.nodes[first].front).look()}
+    assert second in troubles["writes_in_doubt"]
+
+    cluster.simulation.restart(second)
+    cluster.heal()
+    assert cluster.held() == WITHDRAWN
+
+
+def test_a_replica_that_restarted_empty_knows_who_was_overruled() -> None:
+    cluster = started()
+    _, second, third = cluster.names
+    overruled(cluster)
+    cluster.simulation.crash(third)
+    cluster.simulation.restart(third)
+    cluster.simulation.run_for(1.0)
+    cluster.simulation.crash(second)
+    cluster.heal()
+    assert cluster.logged("doubt.kept") == 0
+
+
+def test_another_datacenter_gets_nothing_of_an_unsettled_write() -> None:
+    cluster = started([1, 1, 1], [1])
+    first, *others = cluster.names
+    for other in others:
+        cluster.simulation.network.cut(first, other)
+        cluster.simulation.network.cut(other, first)
+    cluster.send(first, TRANSFER)
+    cluster.simulation.run_for(0.1)
+    cluster.simulation.reset_connections(first, "d2r1n1")  # so that it syncs
+    cluster.simulation.run_for(2.5)
+    assert cluster.simulation.nodes["d2r1n1"].engine.roster.peers[first].synced
+    assert parsed(cluster.ask("d2r1n1", "MGET {t}a {t}b", ONE)) == [b"100", b"100"]
+    cluster.write(others[0], "SET {t}a 95; SET {t}c 105")
+    cluster.heal()
+    assert cluster.held() == WITHDRAWN
+
+
+def test_acknowledged_writes_at_dc_one_are_not_withdrawn() -> None:
+    cluster = started()
+    first, second, _ = cluster.names
+    cluster.simulation.isolate([first])
+    cluster.simulation.nodes[first].pause()  # so that one batch has both levels
+    cluster.send(first, TRANSFER)
+    cluster.send(first, "SET {t}d same-batch", ONE)
+    cluster.send(first, "SET {t}e unknown")
+    cluster.simulation.nodes[first].resume()
+    cluster.simulation.run_for(3.0)
+    cluster.write(first, "APPEND {t}e -later", ONE)
+    cluster.write(second, "SET {t}a 95; SET {t}c 105")
+    cluster.heal()
+    assert cluster.held("abcde") == [*WITHDRAWN, b"same-batch", b"unknown-later"]
+
+
+@pytest.mark.parametrize("size", [1, 2000], ids=["whole", "patches"])
+@pytest.mark.parametrize("is_filled", [True, False], ids=["filled", "the primary fails"])
+def test_a_replica_with_a_gap_merges_all_of_a_transaction_or_nothing(size: int, is_filled: bool) -> None:
+    cluster = started()
+    first, second, third = cluster.names
+    simulation = cluster.simulation
+    cluster.write(first, "RPUSH {t}l" + " 0123456789" * size)
+    for name in (first, third):
+        simulation.nodes[name].engine.roster.delivery.is_on = False
+    store = simulation.nodes[second].engine.store
+    slot = store.slot_of(b"{t}l")
+    stale = store.get(slot, b"{t}l")
+    stale = (*stale[:4], stale[4].on(stale[4].shelf))
+    cluster.write(first, "RPUSH {t}l missed")
+    store.set(slot, b"{t}l", stale)
+    simulation.network.cut(first, third)
+    if not is_filled:
+        simulation.network.cut(second, first)
+
+    replies = cluster.send(first, "RPUSH {t}l new; SET {t}a new")
+    simulation.run_for(0.1)
+    simulation.crash(first, power=True)
+    cluster.heal()
+
+    pushed, a = cluster.held("la")
+    assert (pushed[size:], a) == (((b"missed", b"new"), b"new") if is_filled else ((b"missed",), b"100"))
+    assert len(replies) == is_filled
+
+
+def test_older_nodes_get_no_guarded_frames() -> None:
+    cluster = started()
+    cluster.simulation.nodes[cluster.names[2]].engine.own.abilities = 0
+    cluster.simulation.reset_connections(cluster.names[0], cluster.names[2])
+    cluster.simulation.run_for(1.0)
+    cluster.lose(cluster.names[0], TRANSFER)
+    cluster.heal()
+    assert cluster.held() == [b"90", b"110", b"100"]
+    assert cluster.logged("doubt.kept") == 0
+
+
+@pytest.mark.parametrize(
+    ("before", "increment", "read"),
+    [
+        ("INCR k; PEXPIRE k 300", "INCR k", "GET k"),
+        ("SADD k a; SREM k a", "INCR k", "GET k"),
+        ("HINCRBY k f 1; PEXPIRE k 300", "HINCRBY k f 1", "HGET k f"),
+        ("HSET k f 1 g 1; HPEXPIRE k 300 FIELDS 1 f", "HINCRBY k f 1", "HGET k f"),
+        ("HSET k f 1; HPEXPIRE k 300 FIELDS 1 f", "HINCRBY k f 1", "HGET k f"),
+        ("ZINCRBY k 1 m; PEXPIRE k 300", "ZINCRBY k 1 m", "ZSCORE k m"),
+        ("SADD k a; SREM k a", "ZINCRBY k 1 m", "ZSCORE k m"),
+    ],
+)
+def test_increments_of_two_datacenters_add_up_after_an_expiry(before: str, increment: str, read: str) -> None:
+    cluster = started([1], [1])
+    east, west = cluster.simulation.nodes
+    cluster.simulation.nodes[west].engine.store.expires_actively = False  # it still has the value
+    cluster.write(east, before)
+    cluster.simulation.run_for(0.5)
+    cluster.simulation.isolate([east])
+    for name in (east, west, east, west, west):
+        cluster.write(name, increment)
+    cluster.heal()
+    assert [parsed(cluster.ask(name, read)) for name in (east, west)] == [b"5", b"5"]

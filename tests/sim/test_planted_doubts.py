@@ -1,0 +1,80 @@
+"""Do storms find torn transactions and lost increments? Each test breaks one rule that prevents them."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from tests.sim.planting import find
+from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.coordinator.replication.terms import Terms
+from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.data.record import STAMP, tombstone
+from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.undo import Undo
+from trio_dynomite.testing.storms import transacting
+
+Plant = Callable[[pytest.MonkeyPatch], None]
+
+
+def guard_nothing(patch: pytest.MonkeyPatch) -> None:
+    """The writes of a former primary come back key by key."""
+    patch.setattr(Unsettled, "takes", lambda self, route, batch, spread: False)
+
+
+def keep_overruled_writes(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Doubts, "_withdraw", lambda self, keys, copies: None)
+
+
+def hold_no_records(patch: pytest.MonkeyPatch) -> None:
+    """Syncs and repairs send the records of unsettled writes."""
+    patch.setattr(Unsettled, "hold_keys", lambda self, keys, send, again: send())
+    patch.setattr(Unsettled, "hold_page", lambda self, peer, page, send, again: send())
+
+
+def store_no_doubts(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Unsettled, "open", lambda self: None)
+
+
+def know_no_terms(patch: pytest.MonkeyPatch) -> None:
+    """Every doubtful write is kept."""
+    patch.setattr(Terms, "_raise", lambda self, clocks, place, primary, clock: None)
+    patch.setattr(Terms, "_copy", lambda self, route, peer: None)
+
+
+def leave_half_of_a_script(patch: pytest.MonkeyPatch) -> None:
+    patch.setattr(Undo, "roll_back", Undo.commit)
+
+
+def count_on_a_base_of_ones_own(patch: pytest.MonkeyPatch) -> None:
+    """Each datacenter resets an expired counter under its own timestamp."""
+    honest = StoreKeyspace.reset
+
+    def reset(self: StoreKeyspace, slot: int, key: bytes, record: Any) -> Any:
+        return honest(self, slot, key, tombstone(max(self.clock.next(), record[STAMP])))
+
+    patch.setattr(StoreKeyspace, "reset", reset)
+
+
+@pytest.mark.parametrize(
+    ("plant", "checker", "known"),
+    [
+        (guard_nothing, "Appends", 8),
+        (guard_nothing, "Bank", 5),
+        (guard_nothing, "Stages", 6),
+        (guard_nothing, "Restarted", 6),
+        (keep_overruled_writes, None, 5),
+        (hold_no_records, None, 5),
+        (store_no_doubts, None, 6),
+        (know_no_terms, None, 5),
+        (leave_half_of_a_script, "Bank", 0),
+        (count_on_a_base_of_ones_own, None, 4),
+    ],
+)
+def test_a_planted_fault_is_found(
+    plant: Plant, checker: str | None, known: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if checker is not None:
+        monkeypatch.setattr(transacting, "CHECKERS", (getattr(transacting, checker),))
+    plant(monkeypatch)
+    find(f"{plant.__name__} {checker}", "transacting", known)

@@ -1,0 +1,85 @@
+"""Merge a frame with a transaction only as a whole.
+
+An effect with a gap changes nothing until the gap is filled. If the primary failed meanwhile, this replica
+would keep half a transaction. So such a frame waits, with all frames behind it, until the missing records
+have arrived. Then all are merged in one turn.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.deltas import PATCHES_A_STEP
+from trio_dynomite.data.effect import FIELDS, PUT, RECORD, WHOLE, missing_base
+from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.protocol.messages import Deltas, Effects
+
+if TYPE_CHECKING:
+    from trio_dynomite.storage.store import Store
+
+
+@define(eq=False)
+class JointFrames:
+    """The waiting frames of one connection."""
+
+    store: Store
+    held: list[Effects | Deltas] = field(factory=list)
+    _awaited: set[bytes] = field(factory=set)
+    """Keys of transactions with gaps, whose records have not arrived."""
+    _has_gap: dict[bytes, bool] = field(factory=dict)
+    """For keys of these frames that have one, or that are replaced and can have none any more."""
+    _stamps: set[int] = field(factory=set)
+    """The timestamps of their effects, on which later ones may build."""
+    _pinned: list[bytes] = field(factory=list)
+
+    def add_effects(self, sent: Effects, *, is_joint: bool) -> list[bytes]:
+        """Hold a frame. Return the keys whose gaps must be filled for it."""
+        self.held.append(sent)
+        store, has_gap, wanted, fields = self.store, self._has_gap, [], iter(sent.effects)
+        for kind, slot, key, clock, payload, _ in zip(*[fields] * FIELDS, strict=True):
+            stamp = clock << NODE_BITS | sent.origin
+            if kind in (PUT, WHOLE, RECORD):
+                has_gap[key] = False
+                self._awaited.discard(key)
+            elif key and key not in has_gap:
+                base = missing_base(store.get(slot, key), kind, stamp, payload, store.cutoffs[slot])
+                if base is not None and base not in self._stamps:
+                    has_gap[key] = True
+            self._stamps.add(stamp)
+            if is_joint and has_gap.get(key) and key not in self._awaited:
+                self._awaited.add(key)
+                wanted.append(key)
+        if self._awaited:
+            self._pin([key for key in sent.effects[2::FIELDS] if key])
+        return [key for key in wanted if key in self._awaited]
+
+    def add_deltas(self, sent: Deltas) -> list[bytes]:
+        """Hold deltas. Return the keys whose whole records are needed, since one step does not fill them."""
+        self.held.append(sent)
+        self._pin([delta.key for delta in sent.deltas])
+        wanted = []
+        for delta in sent.deltas:
+            if delta.record is not None and not delta.compared and len(delta.patches or ()) < PATCHES_A_STEP:
+                self._has_gap[delta.key] = False
+                self._awaited.discard(delta.key)
+            elif delta.key in self._awaited:
+                wanted.append(delta.key)
+        return wanted
+
+    def _pin(self, keys: list[bytes]) -> None:
+        self.store.pin(keys)
+        self._pinned += keys
+
+    def take(self) -> list[Effects | Deltas]:
+        """Return all frames if they can be merged now."""
+        return [] if self._awaited else self.clear()
+
+    def clear(self) -> list[Effects | Deltas]:
+        """Return all frames. Their records stay in memory until the turn ends."""
+        held, self.held = self.held, []
+        self.store.unpin(self._pinned)
+        for collected in (self._awaited, self._has_gap, self._stamps, self._pinned):
+            collected.clear()
+        return held

@@ -1,0 +1,319 @@
+"""Unsettled writes: a quorum write leaves its primary only as a whole, until a majority has it.
+
+A batch with quorum writes is **guarded**. At first it goes only to the replicas that accept this node as
+primary, and a replica that follows another primary by then drops it. It is **settled** when a majority has
+acknowledged it. Only then it goes to the other replicas and datacenters.
+
+Hints, syncs and repairs send single records, which could be half a transaction. So what they have read while
+a batch was unsettled waits here, too. If the batch does not settle, its writes are in doubt (`doubts.py`).
+The keys of unsettled writes are stored with the data, so the doubt also survives a crash.
+
+With one or two racks, no primary can reach a quorum without this node, and nothing is guarded.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.peers.frame_queue import keys_of
+from trio_dynomite.cluster.peers.packed import encode_effects
+from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
+from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
+from trio_dynomite.protocol.messages import Gap, Slots
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.replication.doubts import Doubts
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
+
+Act = Callable[[], None]
+
+
+@define(eq=False)
+class Pending:
+    """A batch that is guarded, or that follows a guarded one. It waits for the batch's acknowledgements."""
+
+    whole: Unsettled
+    route: Route
+    batch: Batch
+    effects: Flat
+    body: bytes
+    since: int
+    """As in `Doubt`."""
+    spread: Callable[[Pending], None]
+    """Sends it to the replicas that are not in `sent`."""
+    sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
+    """The replicas that it was sent to, with the link and token."""
+
+    def done(self, reply: bytes) -> None:
+        """Go on: a majority has the batch, or `reply` says that none has acknowledged it."""
+        if reply:
+            self.whole.failed(self)
+        else:
+            self.whole.settled(self)
+
+
+@define(eq=False)
+class Held:
+    """Records that wait until some batches are settled."""
+
+    left: int
+    send: Act
+    again: Act
+
+    def done(self, reply: bytes) -> None:
+        """Count a batch that is settled, or give up if `reply` is an error."""
+        if reply and self.left > 0:
+            self.left = -1
+            self.again()
+        self.left -= 1
+        if not self.left:
+            self.send()
+
+
+@define(eq=False)
+class Unsettled:
+    """The unsettled writes of one node."""
+
+    roster: Roster
+    table: RouteTable
+    doubts: Doubts
+    has_changed: bool = False
+    """Whether there are guarded writes that were not stored yet."""
+    _pending: dict[Route, deque[Pending]] = field(factory=dict)
+    """In order. The first one of a route is guarded."""
+    _has_stored_keys: bool = False
+    _is_open: bool = False
+
+    def __attrs_post_init__(self) -> None:
+        able = self.roster.store.capabilities
+        if able.can_list and able.has_stamps:  # caches cannot copy a primary's records
+            self.roster.own.abilities |= int(Ability.GUARDS)
+        self.doubts.is_writing = lambda route: bool(self._guarded(route))
+
+    def guard(self, batch: Batch, first: int) -> None:
+        """Note that the effects of `batch` from `first` on belong to a quorum write."""
+        batch.guard(first)
+        self.has_changed = True
+
+    # Batches
+
+    def takes(self, route: Route, batch: Batch, spread: Callable[[Pending], None]) -> bool:
+        """Send a batch to the agreeing replicas, and leave the others to `spread`. False: it needs no
+        guard."""
+        queue = self._pending.get(route)
+        if queue is None and not (batch.guarded and route.is_guarded):
+            if route.is_in_doubt:
+                self.doubts.spare(route, batch.effects[2::FIELDS])
+            return False
+        body = encode_effects(self.roster.node.id, batch.effects)
+        pending = Pending(self, route, batch, batch.effects, body, self._since(route), spread)
+        self._pending.setdefault(route, deque()).append(pending)
+        if not route.is_in_doubt:
+            for peer in route.copies:
+                if _agrees(peer, route):
+                    self._send_missing(route, peer, pending)
+        if batch.guarded:
+            batch.waiting.insert(0, (route.others_needed, pending, b""))
+            if batch.outstanding < route.others_needed:
+                batch.expire()
+        return True
+
+    def _since(self, route: Route) -> int:
+        return max(route.ready_clock, self.doubts.terms.last_settled(route))
+
+    def _send_missing(self, route: Route, peer: Peer, new: Pending | None = None) -> None:
+        """Send a replica the batches that it may lack. So it has all earlier ones if it acknowledges one."""
+        assert peer.link is not None
+        way = peer.link, peer.token
+        for pending in self._pending.get(route, ()):
+            if pending.sent.get(peer) != way:
+                pending.sent[peer] = way
+                token = peer.token | GUARDED | (JOINT if pending.batch.is_joint else 0)
+                batch = pending.batch if pending is new else Batch()
+                peer.link.send_effects(pending.body, batch, self.roster.node.id, pending.effects, token=token)
+
+    def settled(self, last: Pending) -> None:
+        """Send these and all earlier writes to the remaining replicas."""
+        route = last.route
+        queue = self._pending.get(route)
+        if queue is None or last not in queue:
+            return
+        self.doubts.terms.settled(route, newest_clock(last.effects))
+        is_past = False
+        while queue and not (is_past and queue[0].batch.guarded):
+            pending = queue.popleft()
+            is_past = is_past or pending is last
+            pending.spread(pending)
+        if not queue:
+            del self._pending[route]
+
+    def failed(self, one: Pending) -> None:
+        """Doubt all unsettled writes of a route: each may build on the others."""
+        if one not in self._pending.get(one.route, ()):
+            return
+        queue = self._pending.pop(one.route)
+        guarded: dict[bytes, None] = {}
+        spared: set[bytes] = set()
+        for pending in queue:
+            guarded |= dict.fromkeys(_keys(pending.effects, pending.batch.guarded))
+            spared.update(_keys(pending.effects, [0, *pending.batch.guarded, len(pending.effects)]))
+        until = newest_clock(queue[-1].effects)
+        self.doubts.add([key for key in guarded if key not in spared], queue[0].since, until)
+        for pending in queue:
+            self.hint(pending.effects)
+            pending.batch.expire()
+
+    def hint(self, effects: Flat) -> None:
+        """Keep hints for all replicas that the keys of these effects have now."""
+        for route, group in self.table.by_route(effects).items():
+            for peer in route.everywhere():
+                peer.hints.append(self.roster.node.id, group)
+
+    def dropped(self, peer: Peer, effects: Flat) -> None:
+        """Send a replica that has dropped a guarded frame no more of them, until it agrees again."""
+        peer.agreed -= {self.table.of_effects(effects).number}
+        peer.hints.append(self.roster.node.id, effects)
+
+    # Records
+
+    def _guarded(self, route: Route) -> list[Batch]:
+        """Return the batches after which all writes of a route so far are settled."""
+        if unsent := [one for one in (route.batch, route.direct) if one.guarded and route.is_guarded]:
+            return unsent
+        sent = (pending.batch for pending in reversed(self._pending.get(route, ())))
+        return next(([batch] for batch in sent if batch.guarded), [])
+
+    def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
+        """Call `send` when the present records of these keys may leave, or `again` if they must be read
+        anew."""
+        if any([not doubt.keys.keys().isdisjoint(keys) for doubt in self.doubts.open.values()]):
+            self.doubts.when_ended(again)
+        else:
+            self._hold(dict.fromkeys(map(self.table.of_key, keys)), send, again)
+
+    def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
+        """Like `hold_keys`, for a page of a sync.
+
+        A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
+        take long, and other datacenters only go without the doubtful keys."""
+        routes = self._shared(peer)
+        if doubts := [self.doubts.open[route] for route in routes if route.is_in_doubt]:
+            if peer.node.datacenter == self.roster.node.datacenter:
+                self.doubts.when_ended(again)
+                return
+            page.effects = selected(
+                page.effects, lambda one: not any([one[2] in doubt.keys for doubt in doubts])
+            )
+        self._hold(routes, send, again)
+
+    def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
+        """Answer a call with any records of which `peer` is a replica, or with None if they are in doubt."""
+        routes = self._shared(peer)
+        if any([route.is_in_doubt for route in routes]):
+            answer(None)
+        else:
+            self._hold(routes, partial(answer, value), partial(answer, None))
+
+    def _shared(self, peer: Peer) -> list[Route]:
+        is_moving = self.table.is_changing or not peer.has_same_ring
+        return [route for route in self.table.routes if is_moving or peer.name in route.placement.all]
+
+    def _hold(self, routes: Iterable[Route], send: Act, again: Act) -> None:
+        retired = [route for route in self._pending if route.is_retired]
+        batches = [(route, batch) for route in (*routes, *retired) for batch in self._guarded(route)]
+        if not batches:
+            send()
+            return
+        held = Held(len(batches), send, lambda: self.roster.turn.soon(again))
+        for route, batch in batches:
+            batch.waiting.append((route.others_needed, held, b""))
+            batch.is_urgent = True
+
+    def fill_gaps(self, link: Link, gap: Gap) -> None:
+        """Send a replica the records that it asks for, route by route, so that they keep their place among
+        that route's frames."""
+        of_key = self.table.of_key
+        for route in dict.fromkeys(map(of_key, keys_of(gap))):
+            keys = [key for key in gap.keys if of_key(key) is route]
+            self._fill(
+                link, route, Gap(keys, tuple([lack for lack in gap.lacks if of_key(lack.key) is route]))
+            )
+
+    def _fill(self, link: Link, route: Route, gap: Gap) -> None:
+        """The acknowledgement of an agreeing replica may depend on the records. So it gets them immediately,
+        behind all unsettled writes. It does not take them if it has dropped one of those."""
+        peer, filling = link.peer, self.roster.replica.filling
+        agrees = _agrees(peer, route)
+        if agrees and self._guarded(route) and not any([one.is_retired for one in self._pending]):
+            self.roster.coordinator.send_batches()
+            if not route.is_in_doubt:
+                self._send_missing(route, peer)
+                filling(link, gap)()
+                return
+        send, again = filling(link, gap), partial(link.again, gap)
+        # If it agrees by then, it has had later frames, which the records must include.
+        self.hold_keys(
+            keys_of(gap), lambda: again() if _agrees(peer, route) and not agrees else send(), again
+        )
+
+    # Storage
+
+    def open(self) -> None:
+        """Take over what an earlier run has stored. Called when the store is open."""
+        if self._is_open:
+            return
+        store, self._is_open = self.roster.store, True
+        if stored := store.unsettled():
+            doubts, terms, *_ = decode_body(stored)
+            self.doubts.terms.load(terms)
+            for keys, since, until, is_overruled in doubts:
+                self.doubts.add(keys, since, until, is_overruled)
+        store.unsettled = self._packed
+
+    def end_turn(self) -> None:
+        """Store the changes with the records of this turn."""
+        doubts = self.doubts
+        if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
+            self._has_stored_keys = self.has_changed or bool(self._pending)
+            self.has_changed = doubts.has_changed = doubts.terms.has_changed = False
+            self.roster.store.keep_unsettled()
+
+    def tick(self) -> None:
+        """Do the periodic work. Keys that are settled by now are removed from storage."""
+        self.doubts.terms.tick()
+        self.doubts.tick()
+        self.doubts.has_changed |= self._has_stored_keys and not self._pending
+
+    def _packed(self) -> bytes:
+        doubts: list[Any] = [
+            [list(doubt.keys), doubt.since, doubt.until, doubt.is_overruled]
+            for doubt in self.doubts.open.values()
+        ]
+        batches = [(one.effects, one.batch, one.since) for queue in self._pending.values() for one in queue]
+        for route in self.table.routes:
+            batches += [
+                (one.effects, one, self._since(route)) for one in (route.batch, route.direct) if one.guarded
+            ]
+        for effects, batch, since in batches:
+            doubts.append([list(_keys(effects, batch.guarded)), since, newest_clock(effects), False])
+        return encode_body([doubts, self.doubts.terms.packed()])
+
+
+def _agrees(peer: Peer, route: Route) -> bool:
+    return peer.is_open and route.number in peer.agreed and peer in route.copies
+
+
+def _keys(effects: Flat, bounds: list[int]) -> Iterator[bytes]:
+    """Iterate over the keys in some stretches of effects, given by the start and end of each."""
+    for start, end in zip(bounds[::2], bounds[1::2], strict=True):
+        yield from effects[start + 2 : end : FIELDS]

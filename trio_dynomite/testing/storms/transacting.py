@@ -1,0 +1,310 @@
+"""Storms for transactions and increments across failovers.
+
+Each transaction writes only some of its keys, and clients go on after `UNKNOWN`. So a write of a former
+primary that comes back in part, or over later writes, breaks a guarantee.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from itertools import count
+from typing import Any, ClassVar
+
+from attrs import define, field
+
+from trio_dynomite.config.settings import Settings
+from trio_dynomite.model import Level
+from trio_dynomite.testing.contents import parsed
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.replies import Result, result_of
+from trio_dynomite.testing.storms.serializability import Transaction, anomaly
+from trio_dynomite.testing.storms.shared import Shared, SharedTally
+from trio_dynomite.testing.storms.storm import Storm
+
+_CREDIT = 100
+"""What each account has while its key is absent or 0."""
+_TRANSFER = b"""
+local amount = tonumber(ARGV[1])
+if (tonumber(redis.call('GET', KEYS[1])) or 0) + %d < amount then return 0 end
+redis.call('DECRBY', KEYS[1], amount)
+while ARGV[2] == 'stopped' do end
+return redis.call('INCRBY', KEYS[2], amount)""" % (_CREDIT,)
+
+
+@define(eq=False)
+class Group(Shared):
+    """Three keys with the hash tag of `key`, and the clients of one datacenter."""
+
+    numbers: count[int] = field(factory=lambda: count(1))
+
+    @property
+    def keys(self) -> list[bytes]:
+        """The keys."""
+        return [b"%b:%d" % (self.key, number) for number in range(3)]
+
+    def held(self, look: Callable[[bytes], Any]) -> Any:
+        """The value of each key."""
+        return {key: look(key) for key in self.keys}
+
+
+@define(eq=False)
+class Appends(Group):
+    """Transactions and single commands that append to lists and read them. They must have a serial order."""
+
+    history: list[Transaction] = field(factory=list)
+
+    def act(self, name: str) -> None:
+        """Append to some lists, and read some."""
+        rng, began = self.workload.rng, next(self.numbers)
+        appends = rng.sample(self.keys, rng.choice((0, 1, 2, 2)))
+        reads = rng.sample(self.keys, rng.randint(not appends, 2))
+        self.history.append(one := Transaction(b"%d" % began, appends, began))
+        commands = [[b"RPUSH", key, one.value] for key in appends]
+        commands += [[b"LRANGE", key, b"0", b"-1"] for key in reads]
+
+        def replied(reply: bytes) -> None:
+            one.result, one.ended = result_of(reply), next(self.numbers)
+            if one.result is Result.DONE:
+                replies = parsed(reply) if len(commands) > 1 else [parsed(reply)]
+                one.reads = dict(zip(reads, replies[len(appends) :], strict=True))
+
+        self.workload.ask(name, self.level(), commands if len(commands) > 1 else commands[0], replied)
+
+    def verdict(self, held: Any) -> str | None:
+        """Check the history against the final lists."""
+        return anomaly(self.history, {key: values or () for key, values in held.items()})
+
+
+@define(eq=False)
+class Bank(Group):
+    """Transfers by scripts and under WATCH. The total never changes, and no balance is negative."""
+
+    def act(self, name: str) -> None:
+        """Transfer an amount, or read all accounts."""
+        rng = self.workload.rng
+        pair, amount = rng.sample(self.keys, 2), rng.randint(1, _CREDIT)
+        how = rng.choice((b"script", b"script", b"stopped", b"watch", b"watch", b"audit"))
+        if how == b"audit":
+            self.workload.ask(name, self.level(), [[b"GET", key] for key in self.keys], self._audited)
+        elif how == b"watch":
+            self._watch(name, pair, amount)
+        else:
+            request = [b"EVAL", _TRANSFER, b"2", *pair, b"%d" % amount, how]
+            self.workload.ask(name, self.level(), request, lambda reply: None, refusals=(b"-ERR Script ran",))
+
+    def _watch(self, name: str, pair: list[bytes], amount: int) -> None:
+        def watched(reply: bytes) -> None:
+            if result_of(reply) is Result.DONE:
+                # Versions have 64 bits and no sign, which is too much for a parser of replies.
+                versions = list(zip(pair, map(int, reply.split(b":")[1:]), strict=True))
+                self.send_next(name, [[b"GET", key] for key in pair], lambda held: read(versions, held))
+
+        def read(versions: list[tuple[bytes, int]], reply: bytes) -> None:
+            if result_of(reply) is Result.DONE:
+                source, target = (int(value or 0) for value in parsed(reply))
+                writes = [
+                    [b"SET", pair[0], b"%d" % (source - amount)],
+                    [b"SET", pair[1], b"%d" % (target + amount)],
+                ]
+                if source + _CREDIT >= amount:
+                    self.send_next(name, writes, lambda reply: None, watched=versions)
+
+        self.workload.watch(name, self.level(), pair, watched)
+
+    def _audited(self, reply: bytes) -> None:
+        if result_of(reply) is Result.DONE and (wrong := self.verdict(dict(enumerate(parsed(reply))))):
+            self.workload.fault(f"{self.key!r} {wrong}")
+
+    def verdict(self, held: Any) -> str | None:
+        """Check the balances."""
+        balances = [_CREDIT + int(value or 0) for value in held.values()]
+        is_right = sum(balances) == _CREDIT * len(balances) and min(balances) >= 0
+        return None if is_right else f"has the balances {balances}"
+
+
+@define(eq=False)
+class Stages(Group):
+    """Jobs that move between lists. Each acknowledged job is in exactly one of them."""
+
+    results: dict[bytes, Result] = field(factory=dict)
+
+    def act(self, name: str) -> None:
+        """Add a job, or move one."""
+        source, target = self.workload.rng.sample(self.keys, 2)
+        if self.workload.rng.random() < 0.6:
+            move = [b"LMOVE", source, target, b"LEFT", b"RIGHT"]
+            self.workload.ask(name, self.level(), move, lambda reply: None)
+            return
+        job = b"%d" % next(self.numbers)
+        self.results[job] = Result.UNKNOWN
+        push = [b"RPUSH", target, job]
+        self.workload.ask(
+            name, self.level(), push, lambda reply: self.results.update({job: result_of(reply)})
+        )
+
+    def verdict(self, held: Any) -> str | None:
+        """Count each job in all lists."""
+        found = Counter([job for jobs in held.values() for job in jobs or ()])
+        allowed = {Result.DONE: (1,), Result.UNKNOWN: (0, 1)}
+        wrong = {
+            job: found[job] for job, one in self.results.items() if found[job] not in allowed.get(one, (0,))
+        }
+        return f"has these jobs so often: {wrong}" if wrong else None
+
+
+@define(eq=False)
+class Restarted(Shared):
+    """A counter that one client increments, sets and deletes. An increment ends all earlier doubts."""
+
+    possible: set[int] = field(factory=lambda: {0})
+    is_waiting: bool = False
+    is_doubtful: bool = False
+    """After an unknown outcome it only increments, since a later SET would hide a loss."""
+
+    def act(self, name: str) -> None:
+        """Send the next request, if the last one has its reply."""
+        if self.is_waiting:
+            return
+        key, self.is_waiting = self.key, True
+        resets = [] if self.is_doubtful else [[b"SET", key, b"0"], [b"DEL", key]]
+        request: list[bytes] = self.workload.rng.choice([[b"INCR", key], *resets])
+
+        def replied(reply: bytes) -> None:
+            result, self.is_waiting = result_of(reply), False
+            after = {number + 1 for number in self.possible} if request[0] == b"INCR" else {0}
+            if result is Result.UNKNOWN:
+                self.possible, self.is_doubtful = self.possible | after, True
+            elif result is Result.DONE:
+                number = parsed(reply) if request[0] == b"INCR" else 0
+                if number not in after:
+                    self.workload.fault(f"{key!r} was counted to {number}, and not to one of {after}")
+                self.possible = {number}
+
+        self.workload.ask(name, self.level(), request, replied)
+
+    def verdict(self, held: Any) -> str | None:
+        """Check the final number."""
+        return (
+            None if int(held or 0) in self.possible else f"ends as {held}, and not as one of {self.possible}"
+        )
+
+
+CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Stages, Restarted)
+
+
+@define(eq=False)
+class TransactingStorm(Storm):
+    """Every fault strikes a primary, and may move on to its successor. Every other cluster has disks."""
+
+    kind: ClassVar[str] = "transacting"
+    layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (
+        lambda: layout([1, 1, 1], [1, 1]),
+        lambda: layout([1, 1, 1]),
+        lambda: layout([2, 1, 2], partitioner="murmur"),
+    )
+    few: ClassVar[tuple[Callable[[], Settings], ...]] = (
+        lambda: layout([1, 1, 1]),
+        lambda: layout([1, 1, 1], [1]),
+        lambda: layout([1, 1, 1], partitioner="murmur"),
+    )
+
+    @property
+    def _has_disks(self) -> bool:
+        return self.seed // 6 % 2 == 1
+
+    def _start(self) -> None:
+        if self._has_disks:
+            self.simulation.give_disks()
+        self.simulation.start()
+
+    def _begin(self) -> None:
+        workload, everywhere = self.workload, sorted(self.simulation.nodes)
+        home = self._datacenters()["dc1"]
+        tally = SharedTally(workload, b"expired", everywhere, self.rng.choice(("string", "hash")))
+        self._let_expire(tally)
+        for name in everywhere:
+            tally.act(name)
+        workload.share(
+            [tally, *[kind(workload, b"{t}%b" % kind.__name__.encode(), home) for kind in CHECKERS]]
+        )
+
+    def _let_expire(self, tally: SharedTally) -> None:
+        """Make the counter one that has expired, as that of a rate limiter."""
+        requests: dict[str, list[bytes]] = {
+            "string": [b"SET", tally.key, b"7", b"PX", b"1"],
+            "hash": [b"HSETEX", tally.key, b"PX", b"1", b"FIELDS", b"1", b"n", b"7"],
+        }
+        reply = self.simulation.ask(tally.nodes[0], Level.DC_EACH_SAFE_QUORUM, *requests[tally.kind])
+        assert result_of(reply) is Result.DONE, reply
+        self.simulation.run_for(0.7)  # by every clock
+
+    def _primary(self, asked: str) -> str:
+        """The primary of the keys, as a node sees it."""
+        return self.simulation.nodes[asked].engine.table.of_key(b"{t}").primary_name or asked
+
+    def _strike(self) -> None:
+        victim = self._primary(self._datacenters()["dc1"][0])
+        faults = [
+            self._isolate,
+            self._move_on,
+            self._move_on,
+            self._cut_in_turn,
+            self._deliver_late,
+            *self._faults(),
+        ]
+        self.rng.choice([*faults, *[self._cut_and_crash] * 3 * self._has_disks])(victim)
+        self.simulation.network.heal()
+        self._recover()
+
+    def _neighbours(self, victim: str) -> list[str]:
+        """The other replicas of the keys in its datacenter."""
+        names = self.simulation.nodes[victim].engine.table.of_key(b"{t}").local_names
+        return [name for name in names if name != victim]
+
+    def _write_unheard(self, victim: str) -> None:
+        """Cut off a node, and let every client send it a request."""
+        self.simulation.isolate([victim])
+        for shared in self.workload.shared:
+            shared.act(victim)
+
+    def _isolate(self, victim: str) -> None:
+        self._note(f"isolate {victim}")
+        self._write_unheard(victim)
+        self.simulation.run_for(self.rng.choice((0.3, 1.2, 2.5, 3.5)))
+
+    def _deliver_late(self, victim: str) -> None:
+        """Pause a primary, so that its last frames arrive after the failover."""
+        self._note(f"isolate and pause {victim}")
+        self._write_unheard(victim)
+        self.simulation.run_for(0.05)
+        self.simulation.nodes[victim].pause()
+        self.simulation.run_for(self.rng.uniform(1.0, 3.0))
+        self.simulation.network.heal()
+        self.simulation.run_for(0.1)
+        self.simulation.nodes[victim].resume()
+
+    def _move_on(self, victim: str) -> None:
+        """Cut off a node, and another one in the moment in which the first is back."""
+        self._isolate(victim)
+        self.simulation.network.heal()
+        self._isolate(self.rng.choice(self._neighbours(victim)))
+
+    def _cut_in_turn(self, victim: str) -> None:
+        """Cut a primary off from one replica, then from the other. Other datacenters still hear it."""
+        for other in self.rng.sample(self._neighbours(victim), 2):
+            self._note(f"cut {victim} and {other}")
+            self.simulation.network.cut(victim, other)
+            self.simulation.network.cut(other, victim)
+            self.simulation.run_for(self.rng.choice((0.0, 0.1, 1.0)))
+        self.simulation.run_for(self.rng.uniform(0.5, 3.0))
+
+    def _cut_and_crash(self, victim: str) -> None:
+        """Restart a node, or all, while it has writes that nobody else has."""
+        self._isolate(victim)
+        if self.rng.random() < 0.5:
+            self._crash(victim)
+            return
+        self.simulation.crash(victim, power=True)
+        self.simulation.network.heal()
+        self._blackout((0.0, 0.3))
