@@ -236,12 +236,16 @@ class Connections:
                 call.link = None
         for callback in list(core.on_end):
             callback()
-        for pool in core.pools.values():
-            pool.reads = pool.writes = [core.parking]
+        self.fail_all("the client was closed")
         core.pools.clear()
         core.parked, core.later, core.timers = [], [], []
+        core.calls.clear()
+
+    def fail_all(self, why: str) -> None:
+        """Fail every call of a core that has ended, also those that are still to be sent."""
+        core = self.core
+        for pool in core.pools.values():
+            pool.reads = pool.writes = [core.parking]
         for call in reversed(list(core.calls)):  # parts before their wholes
             may_have_run = call.command is WHOLE or (call.link is not None and not call.command.is_repeatable)
-            why = "the client was closed"
             call.fail(unknown(call.command, why) if may_have_run else ConnectionError(why))
-        core.calls.clear()

@@ -38,9 +38,10 @@ class AsyncPipeline(PipelineCommands[S]):
     Each node gets its commands in one piece. With `transaction` they are executed atomically. Then all their
     keys must have the same primary, as keys with the same `{tag}` have."""
 
+    _link: Link | None = None
+    """The reserved connection while keys are watched. `__del__` needs it, also without `__init__`."""
+
     def __init__(self, client: AsyncClient[S], *, transaction: bool) -> None:
-        self._link: Link | None = None
-        """The reserved connection while keys are watched."""
         self._client: AsyncClient[S] = client
         self._is_transaction = transaction
         self._items: list[Item] = []

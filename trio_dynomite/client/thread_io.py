@@ -158,9 +158,8 @@ class ThreadIO(IO):
             os.close(wakeup_fd)
         for other in self._depths.keys() - {get_ident()}:
             del self._depths[other]
-        for link in core.connections.all():
-            link.unsent = 0  # the parent will send them
-        core.connections.end()
+        # A signal handler may have forked within a change, which goes on: leave the core's queues alone.
+        core.connections.fail_all("the process has forked, and the call belongs to its parent")
 
     # Called by the core
 

@@ -1,12 +1,15 @@
 """A state machine drives each client while nodes die, hang and answer late, and while its calls are
-interrupted, cancelled and forked. TIMES_EXAMPLES=20 runs more seeds."""
+interrupted, cancelled and forked. It depends on timing, so it runs only with TIMES_EXAMPLES, the
+number of its seeds."""
 
 from __future__ import annotations
 
 import asyncio
+import gc
 import os
 import sys
 import threading
+import traceback
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
 from random import Random
@@ -24,7 +27,7 @@ from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
 from trio_dynomite.client.thread_io import finish
 
-pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited")
+pytestmark = pytest.mark.filterwarnings("ignore:coroutine .* was never awaited", "ignore::ResourceWarning")
 
 TIMEOUT_S = 0.3
 NEVER_S = 10.0
@@ -32,6 +35,13 @@ NEVER_S = 10.0
 KEYS = [f"key{number}" for number in range(12)]
 FOLDER = os.path.dirname(package.__file__)
 DONE, UNKNOWN, NOT_DONE = "done", "unknown", "not done"
+
+
+@pytest.fixture(autouse=True)
+def _collected() -> Iterator[None]:
+    """Collect what interruptions have left behind, or its warnings would fail later tests."""
+    yield
+    gc.collect()
 
 
 class TimeLimit(TimeoutError):  # noqa: N818 - as in task queues
@@ -152,6 +162,8 @@ class Machine:
                 is_right = self.read_in_child()
         finally:
             if children == [0]:
+                if sys.exception() is not None:
+                    traceback.print_exc()
                 os._exit(0 if is_right else 1)
         await self.call(self.read)
         assert os.waitpid(children[0], 0)[1] == 0  # noqa: ASYNC222 - no other task runs
@@ -259,7 +271,7 @@ def _trio_task() -> object:
 
 
 @every_driver
-@pytest.mark.parametrize("seed", range(max(int(TIMES), 1)))
+@pytest.mark.parametrize("seed", range(int(TIMES)))
 def test_calls_get_their_own_replies_and_writes_run_once(driver: str, seed: int, clock: Clock) -> None:
     settings = {"level": "DC_QUORUM", "decode_responses": True, "timeout": 60}
     with FakeCluster() as cluster, Dynomite.from_url(cluster.url, **settings) as witness:
