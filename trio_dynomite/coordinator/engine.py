@@ -292,7 +292,7 @@ class Engine:
     ) -> bytes | None:
         reason = route.write_shortfall[caller.write_level]
         if need != VERIFIED or reason is not None:
-            if route.is_changing:
+            if route.is_changing and not self.keyspace.may_block:
                 return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return nothing_done(reason or "the level cannot be reached")
