@@ -146,6 +146,28 @@ def test_change_stays_while_the_file_does(how: str) -> None:
     assert accepted(simulation) == ["second"] * 3
 
 
+@pytest.mark.parametrize("how", ["SIGHUP to one", "REWRITE"])
+def test_user_deleted_after_it_got_into_the_file_stays_deleted(how: str) -> None:
+    simulation = with_file(None)
+    unread = simulation.nodes[C].settings
+    change(simulation, how)
+    say(simulation, B, "ACL", "DELUSER", "shop")
+    restart(simulation, [A])
+    assert accepted(simulation) == [""] * 3
+    simulation.nodes[C].settings = unread
+    edit(simulation, "second", [C])
+    assert accepted(simulation) == [""] * 3
+
+
+def test_user_changed_after_a_rewrite_ends_with_its_removal_from_the_file() -> None:
+    simulation = with_file(None)
+    change(simulation, "REWRITE")
+    say(simulation, A, "ACL", "SETUSER", "shop", ">third")
+    edit(simulation, None)
+    restart(simulation, NAMES)
+    assert accepted(simulation) == [""] * 3
+
+
 def test_change_during_a_rolling_restart_applies_to_all_nodes() -> None:
     simulation = with_file("first")
     edit(simulation, "third")

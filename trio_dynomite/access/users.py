@@ -7,7 +7,8 @@ definition. Nodes send the whole map, and the larger timestamp wins (`changes`, 
 A change lasts until the user changes in the file. So it is sent with its **base**: a digest of that user in
 the sender's file. A starting node skips changes with another base than its own, and they end with the last
 node that has the old file. A change that is itself in a file has no base that matches: every node finds it in
-its own file, unless the file has changed again.
+its own file, unless the file has changed again. It is the base of later changes, also on nodes that have not
+read the file since.
 """
 
 import hashlib
@@ -62,6 +63,8 @@ class Users:
     _changes: dict[bytes, Change] = field(factory=dict)
     _in_file: dict[bytes, Definition] = field(factory=dict)
     """The users as this node's file defines them."""
+    _unread: dict[bytes, bytes] = field(factory=dict)
+    """The bases of users that other nodes have found in the file, or written into it, since it was read."""
     _skipped: dict[bytes, int] = field(factory=dict)
     """The timestamp of the newest change of each user that the file has replaced."""
     _serves_from: int | None = None
@@ -86,14 +89,14 @@ class Users:
             raise CommandError(f"ERR there would be more than {self.most} users: limits.users")
         self._in_file, changed = now, []
         for name in before | now:
-            if before.get(name) != now.get(name):
+            if before.get(name) != now.get(name) and self._unread.pop(name, None) != self._base(name):
                 self._changes[name] = Change(since, now.get(name), is_in_file=True)
                 changed += self._take_over(name, now.get(name))
         return changed
 
     def saved(self, users: Configured, since: int) -> None:
         """Note that CONFIG REWRITE has written these users into the file."""
-        self._in_file = _defined(users)
+        self._in_file, self._unread = _defined(users), {}
         for name, change in self._changes.items():
             if not change.is_in_file and change.definition == self._in_file.get(name):
                 self._changes[name] = Change(since, change.definition, is_in_file=True)
@@ -162,7 +165,7 @@ class Users:
         return [*changes, (_BASES, stamp.pack(0), bases)] if changes else []
 
     def _base(self, name: bytes) -> bytes:
-        return _digest(self._in_file.get(name))
+        return self._unread.get(name) or _digest(self._in_file.get(name))
 
     @property
     def newest(self) -> int:
@@ -190,9 +193,12 @@ class Users:
                 continue
             if self._is_in_force(name, since, base):
                 self._changes[name] = Change(since, definition, is_in_file=base == _IN_FILE)
+                if base == _IN_FILE:
+                    self._unread[name] = _digest(definition)
                 changed += self._take_over(name, definition)
             else:
                 self._skipped[name] = since
+                self._unread.pop(name, None)
                 if self._changes.pop(name, None) is not None:
                     changed += self._take_over(name, self._in_file.get(name))
         return changed
