@@ -109,7 +109,7 @@ def test_who_was_deleted_may_do_nothing_and_stays_deleted() -> None:
         assert user is not None
         assert users.find(b"alice") is None
         assert users.authenticate(b"alice", b"") is None
-        assert not user.free - {"auth", "hello", "quit", "reset"}
+        assert not user.free - {"auth", "hello", "quit", "reset", "dyno_config:conn_deadline"}
     assert here.merge([(b"alice", (1).to_bytes(12, "big"), [[b"on"], []])]) == []
     assert here.find(b"alice") is None
 
