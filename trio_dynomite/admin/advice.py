@@ -148,6 +148,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Raise the limit, add nodes, or let old keys be evicted:",
             "CONFIG SET maxmemory-policy allkeys-lru",
         ),
+        "server_refuses": Advice(
+            WARNING,
+            "The storage server of {name} has refused {count} write{s}",
+            "It is full or cannot write, so clients get its error, or this replica lacks the keys.",
+            "Raise redis.memory, or let the server evict keys with redis.memory_policy.",
+        ),
         "digests_drifted": Advice(
             WARNING,
             "{name} has corrected {count} digest{s}",

@@ -112,6 +112,8 @@ class Store(Listing):
     """The libraries of functions (`server/lua.py`)."""
     unsettled: Callable[[], bytes] = bytes
     """Returns the keys of unsettled writes (`replication/unsettled.py`): at first those that were stored."""
+    server_refusals: int = 0
+    """Writes that the server of a plain cache has refused: there, the server decides, not the node."""
     other_data: str = ""
     """Describes data that another engine has left in the node's directory."""
     was_flushed: bool = False

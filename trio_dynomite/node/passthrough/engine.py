@@ -103,6 +103,7 @@ class Asked:
         if reply is LOST:
             return
         if reply[0] in ERRORS:
+            engine.passthrough.note_error(reply)
             engine.executor.on_failed(self.row, reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace"))
         elif self.row.write and not self.route.is_alone and self.flushes == engine.passthrough.flushes:
             engine.pass_on(self.route, self.row, self.args, reply, self.keys, found)

@@ -134,6 +134,7 @@ class Group(Place):
     def _count_errors(self, replies: list[bytes]) -> None:
         for reply in replies:
             if reply[0] in ERRORS:
+                self.engine.passthrough.note_error(reply)
                 text = reply[1:].split(b"\r", 1)[0].decode("utf-8", "replace")
                 self.client.server.statistics.tallies.gave_error(text)
 

@@ -28,6 +28,7 @@ from trio_dynomite.storage.store import Store
 
 ERRORS = frozenset(b"-!")
 """The first byte of error replies."""
+_CANNOT_WRITE = (b"-OOM", b"-MISCONF", b"-READONLY")
 FUNCTION = b"trio_dynomite_plain_1"
 """Runs a write if the same keys exist as on the primary. Raise the number with every change."""
 SOURCE = (files(__package__) / "library.lua").read_bytes()
@@ -135,6 +136,10 @@ class PassthroughStore(Store):
             self._resp = resp
             self.connection.send(_HELLO[resp], _ignore)
 
+    def note_error(self, reply: bytes) -> None:
+        """Count an error of the server if it means that it cannot write."""
+        self.server_refusals += reply.startswith(_CANNOT_WRITE)
+
     # Effects from peers
 
     def apply(self, origin: int, effects: list[Any]) -> list[bytes]:
@@ -162,6 +167,7 @@ class PassthroughStore(Store):
             return
         for request, reply in zip(requests, replies, strict=True):
             if reply[0] in ERRORS:
+                self.note_error(reply)
                 self._drop(request)
         self.applied.confirm(number)
 

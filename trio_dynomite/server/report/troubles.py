@@ -102,6 +102,7 @@ def incident_totals(server: Server) -> dict[str, int]:
     engine, statistics = server.engine, server.statistics
     return {
         "writes_discarded": engine.roster.conflicts.count,
+        "server_refuses": engine.store.server_refusals,
         "clients_refused": statistics.rejected,
         "clients_cut_off": statistics.cut_off + statistics.too_much_input,
         "internal_errors": engine.counters.internal_errors,

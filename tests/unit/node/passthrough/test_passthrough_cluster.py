@@ -72,6 +72,19 @@ def test_writes_are_answered_and_arrive_everywhere(level: Level) -> None:
     assert simulation.ask(NAMES[0], Level.DC_ONE, b"MGET", *KEYS) == b"*12\r\n" + b"$1\r\n2\r\n" * 12
 
 
+def test_server_that_refuses_writes_is_a_trouble_of_its_node() -> None:
+    simulation = cluster(1)
+    for key, node in zip(KEYS, simulation.nodes.values(), strict=False):
+        assert isinstance(node.server, TinyServer)
+        assert node.front.troubles.look() == []
+        node.server.refuses.add(key)
+    for key in KEYS[:3]:
+        simulation.ask(NAMES[0], Level.DC_ONE, b"SET", key, b"1")
+    simulation.run_for(0.1)
+    for node in simulation.nodes.values():
+        assert [(one.kind, one.figure) for one in node.front.troubles.look()] == [("server_refuses", 1)]
+
+
 def test_an_acknowledgement_waits_for_the_server() -> None:
     simulation = cluster(2)
     stuck = [simulation.nodes[name].server for name in NAMES[1:]]
