@@ -7,14 +7,17 @@ import pytest
 import trio
 import trio.testing
 from attrs import evolve
+from msgspec.structs import replace
 
 from tests.sim.test_full_storage import NAMES, A, B, C, become, started
 from tests.sim.test_shared_data import edit, restart, say, with_file
+from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.cli.repair import unequal
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level, NodeState
-from trio_dynomite.server.report.troubles import RECENT_S
+from trio_dynomite.server.report.report import report_of
+from trio_dynomite.server.report.troubles import RECENT_S, Trouble
 from trio_dynomite.storage.snapshotter import DAMAGED, Snapshotter
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -60,6 +63,14 @@ def test_full_disks_are_a_warning_until_writes_fail() -> None:
     become(simulation, "full", NAMES)
     assert problems(simulation)["keys_unavailable"] == "Writes fail"
     assert metric(simulation, A, "writable_ratio") == 0
+
+
+def test_full_disk_of_an_older_primary_makes_keys_unwritable() -> None:
+    simulation = started()
+    report = replace(report_of(simulation.nodes[B].front), peers=None, troubles=[Trouble("disk_full")])
+    levels = Levels(Level.DC_ONE, Level.DC_ONE)
+    ranges = availability_of(simulation.nodes[A].engine, "dc1", levels, {B: report}).ranges()
+    assert {one["leader"]: one["is_writable"] for one in ranges} == {A: True, B: False, C: True}
 
 
 def test_replica_that_stores_nothing_is_no_spare() -> None:

@@ -134,6 +134,10 @@ def availability_of(
     else:
         found = others or list(_seen_from_here(engine, datacenter))
     unready = {number for report in kin for number in report.unready}
+    full = {name for name, report in reports.items() if report.hides_full_storage}
+    for route, now in zip(table.routes, found, strict=True):
+        if now.primary != NO_PRIMARY and route.placement.in_datacenter(datacenter)[now.primary] in full:
+            unready.add(route.number)
     return Availability(
         engine,
         datacenter,

@@ -118,6 +118,11 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     users: tuple[bytes, bytes] | None = None
     """The timestamp of the last change of users, and a digest of all users."""
 
+    @property
+    def hides_full_storage(self) -> bool:
+        """Whether it is of an older node that refuses writes. Its `unready` does not show that."""
+        return self.peers is None and any(one.kind in ("disk_full", "storage_fails") for one in self.troubles)
+
 
 def listen(server: Server) -> None:
     """Answer requests for the report from now on."""
