@@ -65,6 +65,14 @@ def test_full_disks_are_a_warning_until_writes_fail() -> None:
     assert metric(simulation, A, "writable_ratio") == 0
 
 
+def test_writes_that_a_full_disk_refuses_count_as_failed_on_the_node_of_their_client() -> None:
+    simulation = started()
+    become(simulation, "full", NAMES)
+    for name in NAMES:
+        assert str(say(simulation, name, "SET", "k", "v")).startswith("MISCONF")
+    assert [metric(simulation, name, 'failed_total{error="MISCONF"}') for name in NAMES] == [1, 1, 1]
+
+
 def test_full_disk_of_an_older_primary_makes_keys_unwritable() -> None:
     simulation = started()
     report = replace(report_of(simulation.nodes[B].front), peers=None, troubles=[Trouble("disk_full")])

@@ -149,7 +149,7 @@ class Engine:
         self.common.topics[b"terms"] = Topic(self.terms.written, self.terms.merge)
         self.eviction = Eviction(self.keyspace, self.turn, self.table, self.executor, self.broadcasts)
         self.repair = AntiEntropy(roster)
-        self.disk = FullDisk(roster, self.sender, self.eviction)
+        self.disk = FullDisk(roster, self.sender, self.eviction, self.counters)
         surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk)
         self.walker = Walker(surveyor, groups, self.parking, roster.peers)
         self.acknowledgements = Acknowledgements(

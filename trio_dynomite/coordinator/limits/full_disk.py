@@ -23,6 +23,7 @@ from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.limits.eviction import Eviction
     from trio_dynomite.coordinator.replication.sending import Sender
 
@@ -37,6 +38,7 @@ class FullDisk:
     roster: Roster
     sender: Sender
     eviction: Eviction
+    counters: Counters
     refused: int = 0
     """Number of writes refused."""
     behind_bytes: int = 0
@@ -141,6 +143,7 @@ class FullDisk:
         return self._misconfigured(f": {store.failure or 'it catches up'}")
 
     def _misconfigured(self, why: str) -> bytes:
+        self.counters.refused += 1  # sessions look for failures among their replies only then
         return error(f"MISCONF {self.roster.node.name} cannot write{why}; nothing was done")
 
     def _too_large(self, row: Row, args: list[bytes], shortage: str) -> bytes | None:
