@@ -358,6 +358,22 @@ def test_replica_with_a_backup_is_no_quorum(restarts: int) -> None:
     assert_no_quorum_without_a(simulation)
 
 
+def test_wiped_replica_is_still_no_quorum_after_a_restart_during_its_initial_sync() -> None:
+    simulation = filled(1, 1, 1)
+    lock_without_the_third(simulation)
+    stop_all(simulation)
+    simulation.nodes[SECOND].disk.restore(None)
+    start(simulation, SECOND, THIRD)
+    simulation.run_for(0.5)
+    assert reason(simulation, SECOND)
+
+    simulation.crash(SECOND)
+    start(simulation, SECOND)
+    simulation.run_for(5.0)
+
+    assert_no_quorum_without_a(simulation)
+
+
 @pytest.mark.parametrize("has_copy", [True, False])
 def test_peer_notices_an_old_copy_of_a_disk_although_the_node_began_alone(has_copy: bool) -> None:
     simulation = filled(1, 1, 1)

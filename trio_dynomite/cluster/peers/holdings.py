@@ -65,7 +65,7 @@ class Holdings:
         self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
         if store.is_superseded:
             return
-        if stored:
+        if stored and "ring" in stored:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
             self.former_nodes = tuple(self.ring.nodes)
@@ -78,7 +78,7 @@ class Holdings:
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
         if self.ring is None:
-            return {}
+            return {"is_behind": self.is_behind}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind}
 
