@@ -374,8 +374,11 @@ def test_wiped_replica_is_still_no_quorum_after_a_restart_during_its_initial_syn
     assert_no_quorum_without_a(simulation)
 
 
+@pytest.mark.parametrize("runs_alone", [1, 2])
 @pytest.mark.parametrize("has_copy", [True, False])
-def test_peer_notices_an_old_copy_of_a_disk_although_the_node_began_alone(has_copy: bool) -> None:
+def test_peer_notices_an_old_copy_of_a_disk_although_the_node_began_alone(
+    has_copy: bool, runs_alone: int
+) -> None:
     simulation = filled(1, 1, 1)
     disk = simulation.nodes[SECOND].disk
     simulation.crash(SECOND)
@@ -386,9 +389,12 @@ def test_peer_notices_an_old_copy_of_a_disk_although_the_node_began_alone(has_co
     stop_all(simulation)
     disk.restore(copy)
 
-    for name in (SECOND, THIRD):
-        start(simulation, name)
+    for _ in range(runs_alone):
+        stop_all(simulation)
+        start(simulation, SECOND)
         simulation.run_for(5.0)
+    start(simulation, THIRD)
+    simulation.run_for(5.0)
 
     assert_no_quorum_without_a(simulation)
 

@@ -62,12 +62,12 @@ class History(Fields):
 
     started_ms: int = 0
     """When the sender's run began."""
-    previous_ms: int = 0
-    """When the last run began that its data knows of."""
+    runs_ms: tuple[int, ...] = ()
+    """When the runs began that its data has been through. It also has the writes of all before the first."""
     is_behind: bool = False
     """The sender may lack writes that it has acknowledged."""
     saw_later_run: bool = False
-    """In a WELCOME: the sender has known a later run of the caller than the caller's data does."""
+    """In a WELCOME: the sender has known a run of the caller that the caller's data does not."""
     elders: tuple[str, ...] = ()
     """In a WELCOME: the nodes of the sender's former ring, if the caller was not in it."""
 

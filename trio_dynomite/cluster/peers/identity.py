@@ -38,6 +38,8 @@ UNPROVEN = 2
 """Code of a REFUSE frame: you must prove the secret, or use TLS."""
 LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
+_RUNS_MAX = 100
+"""How many of its starts a node remembers."""
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
 
@@ -58,9 +60,9 @@ class Identity:
     is_taken: bool = False
     """`on_taken` was called."""
     started_ms: int = 0
-    """When this run began. It is later than `_previous_ms`, whatever the clock says."""
-    _previous_ms: int = 0
-    """When the last run began that the data knows of."""
+    """When this run began. It is later than the earlier ones, whatever the clock says."""
+    _runs_ms: tuple[int, ...] = ()
+    """As in `History`. New data begins with 0."""
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
@@ -77,8 +79,9 @@ class Identity:
             self.founders = frozenset(() if is_copy else kept["founders"])
             is_own = kept.get("node") == roster.node.name
             self.data = kept["data"] if is_own else self.run
-            self._previous_ms = kept.get("started_ms", 0) if is_own else 0
-            self.started_ms = max(roster.turn.now_ms, self._previous_ms + 1)
+            earlier_ms = kept.get("runs_ms", [0]) if is_own else [0]
+            self.started_ms = max(roster.turn.now_ms, earlier_ms[-1] + 1)
+            self._runs_ms = (*earlier_ms, self.started_ms)[-_RUNS_MAX:]
         roster.members.begin()
         peers_started_ms = {} if is_copy else kept.get("peers_started_ms", {})
         for name, started_ms in peers_started_ms.items():
@@ -99,10 +102,15 @@ class Identity:
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
             peers = [peer for peer in self.roster.peers.values() if peer.started_ms]
-            stored["started_ms"] = self.started_ms
+            stored["runs_ms"] = self._runs_ms
             stored["peers_started_ms"] = {peer.name: peer.started_ms for peer in peers}
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
+
+    def caught_up(self) -> None:
+        """Note that the data has the writes of all earlier runs, also of those that it does not know."""
+        self._runs_ms = (self.started_ms,)
+        self.keep()
 
     @property
     def _cluster_name(self) -> str:
@@ -122,7 +130,7 @@ class Identity:
         """The identity as the last field of a message; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        history = History(self.started_ms, self._previous_ms, self.roster.holdings.is_behind, **for_caller)
+        history = History(self.started_ms, self._runs_ms, self.roster.holdings.is_behind, **for_caller)
         return Claim(self.run, self.data, self.founders, history).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
@@ -130,7 +138,8 @@ class Identity:
         if history is None or not self._has_begun:
             return
         if history.started_ms != peer.started_ms:
-            peer.has_gone_back = history.previous_ms < peer.started_ms
+            runs_ms = history.runs_ms
+            peer.has_gone_back = peer.started_ms not in runs_ms and peer.started_ms > min(runs_ms, default=0)
             peer.started_ms = history.started_ms
             self.keep()
         peer.was_behind |= history.is_behind or peer.has_gone_back

@@ -64,7 +64,7 @@ def check_quorums(roster: Roster) -> None:
             is_catching_up = not _may_have_lost_writes(roster, read | connected)
         else:
             holdings.is_behind, holdings.has_caught_up = False, True
-            roster.identity.keep()
+            roster.identity.caught_up()
     if (reason, is_catching_up) != (own.no_quorum, own.is_catching_up):
         own.no_quorum, own.is_catching_up = reason, is_catching_up
         if reason and not is_catching_up:

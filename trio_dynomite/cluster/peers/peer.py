@@ -94,7 +94,7 @@ class Peer:
     started_ms: int = 0
     """When its last run began that this node has met, also in earlier runs."""
     has_gone_back: bool = False
-    """That run began with data that did not know the run before."""
+    """That run began with data that did not know the run that this node had met before."""
     was_behind: bool = False
     """At some time in this node's run, it may have lacked writes that it had acknowledged."""
     rival: int = 0
