@@ -430,21 +430,53 @@ def test_request_waits_while_ready_nodes_with_backups_read_each_other(
     fill(simulation, A)
 
 
-def test_added_node_waits_for_a_stopped_node_that_it_has_never_met() -> None:
+@pytest.mark.parametrize("restarts", [1, 2])
+def test_added_node_waits_for_a_stopped_node_that_it_has_never_met(restarts: int) -> None:
     simulation, added = Simulation(layout([3]), seed=1), "d1r1n3"
     simulation.give_disks()
     edit(simulation, simulation.settings.nodes[:2])
     start(simulation, A, B)
     simulation.run_for(2.0)
     fill(simulation, A)
-    stop_all(simulation)
     edit(simulation, simulation.settings.nodes)
-    start(simulation, added, A)
-    simulation.run_for(5.0)
+    for _ in range(restarts):
+        stop_all(simulation)
+        start(simulation, added, A)
+        simulation.run_for(5.0)
     assert reason(simulation, added).endswith(f"must restart with this node in [[nodes]] ({B})")
 
     start(simulation, B)
     wait_serving(simulation)
+
+    assert values(simulation, added) == {VALUE}
+
+
+def replace_b(*racks: int) -> tuple[Simulation, str]:
+    """Give the place of B in [[nodes]] to a new node, while all are stopped."""
+    simulation, added = Simulation(layout([3, *racks]), seed=1), "d1r1n3"
+    simulation.give_disks()
+    nodes = simulation.settings.nodes
+    for left_out in (added, B):
+        stop_all(simulation)
+        edit(simulation, tuple(node for node in nodes if node.name != left_out))
+        start(simulation, *[node.name for node in nodes if node.name != left_out])
+        simulation.run_for(5.0)
+        if left_out == added:
+            fill(simulation, A)
+    return simulation, added
+
+
+def test_new_name_for_the_only_replica_needs_an_accepted_loss() -> None:
+    simulation, added = replace_b()
+    assert reason(simulation, added).endswith(f"nodes that may have them are not in [[nodes]] ({B})")
+
+    accept_loss(simulation, added)
+
+    assert values(simulation, added) == {VALUE, ABSENT}
+
+
+def test_new_name_for_one_of_two_replicas_copies_from_the_other() -> None:
+    simulation, added = replace_b(1)
 
     assert values(simulation, added) == {VALUE}
 

@@ -21,6 +21,7 @@ from trio_dynomite.membership.member import Member, decode_member, encode_member
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
+    from trio_dynomite.model import Node
     from trio_dynomite.storage.store import Store
 
 
@@ -48,8 +49,10 @@ class Holdings:
     """None: the data has no range completely."""
     read: set[str] = field(factory=set)
     """Peers that this node has copied from since its ring last changed."""
-    former_nodes: tuple[str, ...] = ()
+    former_nodes: Mapping[str, Node] = field(factory=dict)
     """The nodes of `ring` at the start."""
+    elders: set[str] = field(factory=set)
+    """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_behind: bool = False
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
@@ -63,12 +66,13 @@ class Holdings:
 
         It is taken to be complete, unless all its records belong to other nodes."""
         self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
+        self.elders.update(stored.get("elders", ()) if stored else ())
         if store.is_superseded:
             return
         if stored and "ring" in stored:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
-            self.former_nodes = tuple(self.ring.nodes)
+            self.former_nodes = self.ring.nodes
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
@@ -78,7 +82,7 @@ class Holdings:
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
         if self.ring is None:
-            return {"is_behind": self.is_behind}
+            return {"is_behind": self.is_behind, "elders": sorted(self.elders)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind}
 

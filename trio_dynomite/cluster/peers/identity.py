@@ -150,8 +150,15 @@ class Identity:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
         self._note_history(peer, claim.history)
-        former = self.roster.holdings.former_nodes
-        return self.claim(saw_later_run=peer.has_gone_back, elders=() if peer.name in former else former)
+        return self.claim(saw_later_run=peer.has_gone_back, elders=self._elders_of(peer))
+
+    def _elders_of(self, peer: Peer) -> tuple[str, ...]:
+        """The nodes of the former ring, if `peer` is new. Of those that were removed, only its rack's."""
+        former, rack = self.roster.holdings.former_nodes, (peer.node.datacenter, peer.node.rack)
+        if peer.name in former:
+            return ()
+        present = self.roster.own.view.nodes
+        return tuple(n.name for n in former.values() if n.name in present or (n.datacenter, n.rack) == rack)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""
@@ -221,17 +228,17 @@ class Identity:
         holdings = self.roster.holdings
         if history.saw_later_run and not (holdings.is_behind or holdings.has_caught_up):
             holdings.is_behind = True
-            self.keep()
-        for name in history.elders:
-            if name in self.roster.peers:
-                self.roster.peers[name].ran_without_us = True
+        holdings.elders.update(history.elders)
+        self.keep()
 
     def refused(self, peer: Peer | None, refusal: Refuse) -> None:
         """Handle a refusal by a peer or a seed."""
         reason = refusal.reason
         if peer is not None:
             peer.was_refused = False  # something listens there
-            peer.ran_without_us |= reason.startswith(unknown_peer(self.roster.node.name))
+            if reason.startswith(unknown_peer(self.roster.node.name)):
+                self.roster.holdings.elders.add(peer.name)
+                self.keep()
             if peer.refusal != reason:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason

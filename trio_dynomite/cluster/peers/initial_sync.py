@@ -122,6 +122,8 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         if roster.members.is_open:
             return f"nodes that may have them do not answer ({awaited})"
         return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
+    if not roster.members.is_open and (removed := roster.holdings.elders - roster.own.view.nodes.keys()):
+        return f"nodes that may have them are not in [[nodes]] ({', '.join(sorted(removed))})"
     silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
 
@@ -133,7 +135,7 @@ def _elders(roster: Roster, part: Missing) -> str:
     return ", ".join(
         peer.name
         for peer in peers
-        if (peer.ran_without_us or has_joined)
+        if (peer.name in roster.holdings.elders or has_joined)
         and (peer.name in part.replicas or (peer.node.datacenter, peer.node.rack) == here)
         and peer.name not in roster.holdings.read
         and _may_have_data(roster, peer)

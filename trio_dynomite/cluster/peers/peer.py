@@ -103,8 +103,6 @@ class Peer:
     """When that process first connected."""
     refusal: str = ""
     """Its reason for refusing this node's last connection."""
-    ran_without_us: bool = False
-    """It was a member before this node, so it may have data of this node's ranges."""
     called_from: str = ""
     """The address from which it last connected."""
 
