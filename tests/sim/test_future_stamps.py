@@ -109,6 +109,7 @@ def test_one_that_comes_with_an_old_snapshot_is_overruled(victim: str) -> None:
     """The others have never seen such stamps: their clocks are at the present."""
     simulation = a_cluster()
     make_all(simulation)
+    simulation.run_for(0.1)  # the other datacenter gets a write after its reply
     for name in simulation.nodes:
         simulation.crash(name)
         if name != victim:

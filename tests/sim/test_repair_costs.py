@@ -5,7 +5,7 @@ from collections.abc import Callable
 
 import pytest
 
-from trio_dynomite.cluster.peers import deltas, sync_pages
+from trio_dynomite.cluster.peers import deltas, joint_frames, sync_pages
 from trio_dynomite.data import cells, ranges
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Kind
@@ -78,6 +78,7 @@ class Cluster:
         merge, own = replica.merge_effects, self.away.engine.replica
         with self.patch.context() as patch:
             patch.setattr(replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
+            patch.setattr(joint_frames, "missing_base", lambda *effect: None)
             self.write(*requests)
         assert not are_alike(self.simulation)
 

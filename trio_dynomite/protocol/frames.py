@@ -43,12 +43,12 @@ _HEAD = 4
 _TOKEN = 4
 
 
-class Ability(enum.IntFlag):
+class Ability(enum.IntEnum):
     """What a node supports beyond the first version of protocol 2. Frames that need an ability are sent only
     to nodes that have it.
 
     Reports have the abilities and the steady clock after their original fields. Older nodes send neither, and
-    ignore both."""
+    ignore both. The bits are combined as plain numbers: operations on an `IntFlag` run in Python."""
 
     GROUPS = 1  # GROUPS, ANSWERS, deadlines of surveys and of blocking requests, small cursors of SCAN
     DATABASES = 2  # names that contain a database

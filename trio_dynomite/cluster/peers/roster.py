@@ -47,7 +47,7 @@ if TYPE_CHECKING:
     from trio_dynomite.turn import Turn
 
 
-@define(eq=False)
+@define(eq=False, repr=False)
 class Roster:
     """The peers of one node."""
 
