@@ -32,7 +32,8 @@ class NodeSettings:
     memcached_port: kinds.PortOrZero = 0
     """Where memcached's clients are served; 0: nowhere."""
     shard_port: kinds.PortOrZero | None = None
-    """Where Redis Cluster's clients find this node; 0: at `client_port`; None: 10000 above it."""
+    """Where Redis Cluster's clients and Dyno find this node; 0: at `client_port`; None: 10000 above it, but
+    with Dynomite's partitioners only if no other machine can reach the node."""
     client_tls_port: kinds.PortOrZero = 0
     """Where Redis clients are served with TLS, beside `client_port`; 0: nowhere."""
     memcached_tls_port: kinds.PortOrZero = 0

@@ -315,6 +315,9 @@ class Settings:
             return node.shard_port
         if node.announce_client_port is not None:
             return 0  # its address for clients is unknown
+        is_local = is_loopback(node.host) and is_loopback(node.announced)
+        if self.cluster.partitioner != kinds.SLOTS and not is_local:
+            return 0  # Dyno would move to it, but firewalls may know only `client_port`
         return self._implied_port(node.client_port)
 
     def _implied_port(self, port: int) -> int:

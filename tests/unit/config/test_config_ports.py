@@ -95,3 +95,25 @@ def test_a_base_port_without_room_is_refused(tmp_path: Path, base: object, messa
 
     problem = next(problem for problem in caught.value.problems if problem.path == "cluster.base_port")
     assert problem.message.startswith(message)
+
+
+@pytest.mark.parametrize(
+    ("lines", "expected"),
+    [
+        ("", 18102),
+        ('host = "10.0.0.1"', 0),
+        ('host = "0.0.0.0"\nannounce_host = "127.0.0.1"', 0),
+        ('announce_host = "10.0.0.1"', 0),
+        ('host = "10.0.0.1"\nshard_port = 9000', 9000),
+    ],
+)
+def test_dyno_gets_no_port_that_a_firewall_may_block_unless_it_is_set(
+    tmp_path: Path, lines: str, expected: int
+) -> None:
+    path = tmp_path / "cluster.toml"
+    path.write_text(
+        '[cluster]\npartitioner = "murmur"\n[access]\nallow_unprotected = true\n'
+        f'[[nodes]]\nname = "a"\nrack = "r"\nclient_port = 8102\npeer_port = 8101\n{lines}\n',
+        encoding="utf-8",
+    )
+    assert load(path, {}).members[0].shard_port == expected
