@@ -92,6 +92,17 @@ def test_a_running_server_is_copied_as_often_as_one_likes(cluster: LocalCluster,
     assert counted == [(0, 3004, 3004), (4, 1, 1)]
 
 
+def test_a_database_in_a_url_is_ignored_with_a_warning(cluster: LocalCluster, tmp_path: Path) -> None:
+    empty(cluster)
+    with started(KINDS[0], tmp_path) as path:
+        connected(path).close()
+        with redis.Redis(unix_socket_path=path) as source:
+            source.set("key", 1)
+        code, outcome, said = run(f"unix://{path}?db=3", f"dyno://{address(cluster)}/2")
+    assert (code, outcome["keys"], cluster["node1"].command("GET", "key")) == (0, 1, b"1"), said
+    assert said.count("all databases are copied") == 2
+
+
 def test_a_snapshot_is_copied(cluster: LocalCluster, server: Any, tmp_path: Path) -> None:
     empty(cluster)
     server.save()
@@ -186,7 +197,6 @@ def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, server: 
         (["127.0.0.1:1", "127.0.0.1:1"], "127.0.0.1:1 cannot be reached: connection refused"),
         (["no/dump.rdb", "127.0.0.1:1"], "no such file"),
         (["127.0.0.1:1", "no.toml"], "no.toml"),
-        (["redis://127.0.0.1:1/3", "127.0.0.1:1"], "all databases are copied"),
         (["ftp://a", "127.0.0.1:1"], "begins with none of"),
     ],
 )

@@ -41,6 +41,11 @@ def target_options(text: str, variable: str = TARGET_PASSWORD) -> Options:
     return _with_password(options, variable)
 
 
+def ignored_in(options: Options) -> str:
+    """What a URL asks for in vain, or ""."""
+    return f"a URL names database {options.db}, but all databases are copied" if options.db else ""
+
+
 def _can_read(path: str) -> bool:
     return os.access(path, os.R_OK)
 
@@ -52,8 +57,6 @@ def _options(text: str, port: int) -> Options:
         raise MigrationError(str(error)) from None
     if not options.seeds:
         raise MigrationError("a token map cannot be used here: give the address of a node")
-    if options.db:
-        raise MigrationError(f"the URL names database {options.db}, but all databases are copied: remove it")
     if any(number > _PORT_MAX for _, number in options.seeds):
         raise MigrationError(f"a port cannot be greater than {_PORT_MAX}")
     return options

@@ -14,7 +14,7 @@ import trio
 from attrs import asdict, define, evolve, field
 
 from trio_dynomite.cli.migration import target
-from trio_dynomite.cli.migration.arguments import file_of, source_options, target_options
+from trio_dynomite.cli.migration.arguments import file_of, ignored_in, source_options, target_options
 from trio_dynomite.cli.migration.comparison import Sample
 from trio_dynomite.cli.migration.copying import Copy, in_pieces
 from trio_dynomite.cli.migration.files import mapped, opened
@@ -37,6 +37,7 @@ from trio_dynomite.cli.migration.rdb_file import RdbFile, verify
 from trio_dynomite.cli.migration.replica import Replica
 from trio_dynomite.cli.migration.scan import Running
 from trio_dynomite.cli.migration.server import now_ms
+from trio_dynomite.client.options import Options
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
 
 _LAST_S = 10.0
@@ -57,7 +58,7 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
         path = file_of(options.source)
         if path is not None and options.follow:
             raise MigrationError(f"{options.source} is a file: only a running server can be followed")
-        work = _Import(options, path, print_line)
+        work = _Import(options, path, print_line, print_error)
         trio.run(work.run)
     except DamagedFile as error:
         print_error(f"{options.source}: {error}")
@@ -76,6 +77,7 @@ class _Import:
     options: Namespace
     path: Path | None
     print_line: Print
+    print_error: Print
     is_complete: bool = True
     is_interrupted: bool = True
     written: int = 0
@@ -87,7 +89,7 @@ class _Import:
 
     async def run(self) -> None:
         """Run the import. Raises MigrationError and ConfigError."""
-        to = target_options(self.options.target)
+        to = self._noted(target_options(self.options.target))
         async with open_nursery() as nursery, target.opened(to) as cluster:
             copy = Copy(cluster, Sample(max(self.options.sample, 0)))
             nursery.start_soon(self._stop_at_signals, nursery.cancel_scope)
@@ -97,7 +99,8 @@ class _Import:
                 if self.path is not None:
                     await self._from_file(copy, self.path)
                 else:
-                    async with aclosing(Running(source_options(self.options.source))) as source:
+                    options = self._noted(source_options(self.options.source))
+                    async with aclosing(Running(options)) as source:
                         await source.open()
                         await cluster.inspect()
                         copy.expected = source.size
@@ -106,6 +109,11 @@ class _Import:
             finally:
                 self.written = cluster.written
             nursery.cancel_scope.cancel()
+
+    def _noted(self, options: Options) -> Options:
+        if why := ignored_in(options):
+            self.print_error(f"{why}, each into the database with its number")
+        return options
 
     def _line(self, copy: Copy) -> str:
         return self._status().line() if self.is_following else state(copy.read, copy.expected, copy.began_s)

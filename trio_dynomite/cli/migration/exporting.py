@@ -15,7 +15,7 @@ from typing import IO, Any, TextIO
 import trio
 
 from trio_dynomite.admin.words import clean, many, size, span
-from trio_dynomite.cli.migration.arguments import SOURCE_PASSWORD, target_options
+from trio_dynomite.cli.migration.arguments import SOURCE_PASSWORD, ignored_in, target_options
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.outcome import COMPLETE, INTERRUPTED, LOG_EVERY_S, UNUSABLE, Progress, state
 from trio_dynomite.cli.migration.rdb_file import MAGICS
@@ -31,6 +31,8 @@ def run(options: Namespace, out: TextIO, errors: TextIO) -> int:
     try:
         _check_replaceable(path)
         cluster = target_options(options.cluster, SOURCE_PASSWORD)
+        if why := ignored_in(cluster):
+            raise MigrationError(f"{why}: remove it")
         if not trio.run(_write, export, cluster, path.resolve(), began_s):
             errors.write(f"interrupted after {export.keys:,} keys; {path} was not written\n")
             return INTERRUPTED
