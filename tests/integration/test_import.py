@@ -11,9 +11,13 @@ from typing import Any
 
 import pytest
 import redis
+import trio
 
 from tests.integration.cluster import client
 from tests.servers import KINDS, connected, started
+from trio_dynomite.cli.migration import target
+from trio_dynomite.cli.migration.arguments import target_options
+from trio_dynomite.client.errors import ClientError
 from trio_dynomite.testing.local import LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration
@@ -101,6 +105,33 @@ def test_a_database_in_a_url_is_ignored_with_a_warning(cluster: LocalCluster, tm
         code, outcome, said = run(f"unix://{path}?db=3", f"dyno://{address(cluster)}/2")
     assert (code, outcome["keys"], cluster["node1"].command("GET", "key")) == (0, 1, b"1"), said
     assert said.count("all databases are copied") == 2
+
+
+def test_a_cluster_without_a_quorum_is_written_at_its_own_level(make_cluster: Any, tmp_path: Path) -> None:
+    cluster = make_cluster({"dc1": [1, 1]})
+    with started(KINDS[0], tmp_path) as path:
+        connected(path).close()
+        with redis.Redis(unix_socket_path=path) as source, following(source, cluster) as running:
+            assert json.loads(running.stdout.readline())["is_complete"]
+            cluster["node2"].kill()
+            source.mset({f"key:{number}": number for number in range(20)})
+            running.send_signal(signal.SIGINT)
+            assert "continues at the cluster's level" in running.communicate(timeout=100)[1]
+        assert (running.returncode, cluster["node1"].command("DBSIZE")) == (0, 20)
+        code, outcome, said = run(f"unix://{path}", address(cluster))
+    assert (code, outcome["keys"]) == (0, 20), said
+
+
+def test_a_higher_level_of_the_cluster_is_kept(make_cluster: Any) -> None:
+    cluster = make_cluster({"dc1": [1], "dc2": [1]}, {"consistency": {"write": "DC_EACH_SAFE_QUORUM"}})
+
+    async def write() -> list[Any]:
+        async with target.opened(target_options(address(cluster)), print) as opened:
+            await opened.inspect()
+            return await opened.attempt(0, [("SET", "key", 1)])
+
+    cluster["node2"].kill()
+    assert isinstance(trio.run(write)[0], ClientError)
 
 
 def test_a_snapshot_is_copied(cluster: LocalCluster, server: Any, tmp_path: Path) -> None:

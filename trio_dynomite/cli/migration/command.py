@@ -90,7 +90,7 @@ class _Import:
     async def run(self) -> None:
         """Run the import. Raises MigrationError and ConfigError."""
         to = self._noted(target_options(self.options.target))
-        async with open_nursery() as nursery, target.opened(to) as cluster:
+        async with open_nursery() as nursery, target.opened(to, self.print_error) as cluster:
             copy = Copy(cluster, Sample(max(self.options.sample, 0)))
             nursery.start_soon(self._stop_at_signals, nursery.cancel_scope)
             log_every_s = LOG_EVERY_S if self.options.follow else 0.0

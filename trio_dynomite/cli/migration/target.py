@@ -6,12 +6,12 @@ as a crashed node or a lost reply. Permanent errors are recorded.
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import aclosing, asynccontextmanager
 from typing import Any
 
 import trio
-from attrs import define, evolve, field
+from attrs import define, field
 
 from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library
 from trio_dynomite.cli.migration.large import REPEATED, Steps, steps_of
@@ -23,6 +23,7 @@ from trio_dynomite.cli.migration.server import (
     TEMPORARY_CODES,
     Server,
     address_text,
+    facts_in,
     is_error,
     now_ms,
     time_in,
@@ -48,6 +49,8 @@ _AGAIN_S = (0.05, 0.2, 0.5, 1.0)
 _ANSWER_S = 30.0
 """The timeout for a pipeline, which contains many keys."""
 _FULL = ("OOM", "MISCONF")
+_QUORUM = Level.DC_QUORUM.name
+_NO_QUORUM = f"NOREPLICAS {_QUORUM} needs"
 _STARTS = 3
 """How often a large collection is written from its start."""
 _SCANNED = 1000
@@ -75,6 +78,7 @@ class Target:
 
     options: Options
     _nursery: trio.Nursery
+    _warn: Callable[[str], object]
     written: int = 0
     written_bytes: int = 0
     refused: dict[tuple[int, bytes], str] = field(factory=dict)
@@ -82,6 +86,8 @@ class Target:
     _unusable: list[str] = field(factory=list)
     """See `Server.refusals_of_databases`."""
     _ahead_ms: int = 0
+    _is_raised: bool = False
+    """Whether requests use DC_QUORUM instead of the cluster's DC_ONE."""
     _clients: dict[int, Dynomite[bytes]] = field(factory=dict)
     _opening: trio.Lock = field(factory=trio.Lock)
     _room: trio.Semaphore = field(factory=lambda: trio.Semaphore(_AT_ONCE))
@@ -107,13 +113,14 @@ class Target:
         """Learn the cluster's time and databases, and choose the consistency level."""
         async with aclosing(Server(self.options)) as server:
             await server.greet()
-            # At DC_ONE, a node that crashes loses writes that it has acknowledged.
-            level = self.options.level or Level.DC_QUORUM.name
-            moment, answer = await server.read(("TIME",), (LEVEL, level))
+            moment, info, answer = await server.read(("TIME",), ("INFO",), (LEVEL, _QUORUM))
             self._ahead_ms = time_in(moment) - now_ms()
             (probe,) = await server.ask(("EXISTS", ""))
-            if not is_error(answer) and not is_error(probe, "ERR"):  # a plain cache has no quorum reads
-                self.options = evolve(self.options, level=level)
+            # At DC_ONE, a node that crashes loses writes that it has acknowledged.
+            is_weak = not is_error(info) and facts_in(info).get("write_consistency") == Level.DC_ONE.name
+            has_quorums = not is_error(answer) and not is_error(probe, "ERR")  # a plain cache has none
+            self._is_raised = is_weak and has_quorums and not self.options.level
+            self._keep_level_reachable([probe])
             self._unusable = await server.refusals_of_databases()
 
     async def used_databases(self) -> list[int]:
@@ -126,15 +133,26 @@ class Target:
         if why := self._unusable[min(database, len(self._unusable) - 1)]:
             return [ResponseError(why)] * len(requests)
         try:
-            queue = (await self._client(database)).pipeline()
+            queue = (await self._client(database)).at(_QUORUM if self._is_raised else None).pipeline()
             for words in requests:
                 queue.execute_command(*words)
             replies: list[Any] = await queue.execute(raise_on_error=False)
         except AuthenticationError as error:
             raise MigrationError(f"{self.name}: {error}") from None
         except ClientError as error:
-            return [error] * len(requests)
+            replies = [error] * len(requests)
+        self._keep_level_reachable(replies)
         return replies
+
+    def _keep_level_reachable(self, replies: Sequence[Any]) -> None:
+        """Return to the cluster's own level if too few replicas are up for the raised one."""
+        errors = [str(reply) for reply in replies if isinstance(reply, Exception)]
+        if self._is_raised and (why := next((one for one in errors if one.startswith(_NO_QUORUM)), "")):
+            self._is_raised = False
+            self._warn(
+                f"{self.name}: {why}. The copy continues at the cluster's level, DC_ONE: repeat it if another"
+                " node fails meanwhile"
+            )
 
     async def execute(self, database: int, requests: Sequence[Request]) -> list[Any]:
         """Like `attempt`, for idempotent requests in any order: they are repeated after temporary errors."""
@@ -283,10 +301,10 @@ class Target:
 
 
 @asynccontextmanager
-async def opened(options: Options) -> AsyncIterator[Target]:
+async def opened(options: Options, warn: Callable[[str], object]) -> AsyncIterator[Target]:
     """A target whose connections are closed after the block."""
     async with open_nursery() as nursery:
-        yield Target(options, nursery)
+        yield Target(options, nursery, warn)
         nursery.cancel_scope.cancel()
 
 
