@@ -35,6 +35,11 @@ def bytes_of(text: str) -> bytes:
     return text.encode(errors="surrogateescape")
 
 
+def _split_at_spaces(line: bytes) -> list[bytes]:
+    """The words of a line in a file of users, where quotes are ordinary characters."""
+    return [word for word in line.split(b" ") if word]
+
+
 @define
 class Configuration:
     """The lines that Redis reads, in their order."""
@@ -56,14 +61,13 @@ class Configuration:
             found._include(users[0], 0)
         return found
 
-    def _add(self, path: Path, text: str, depth: int) -> None:
+    def _add(self, path: Path, text: str, depth: int, *, has_quotes: bool = True) -> None:
+        split = split_arguments if has_quotes else _split_at_spaces
         for number, raw in enumerate(text.split("\n"), 1):
             if not (raw := raw.strip(" \t\r\0")) or raw.startswith("#"):
                 continue
             try:
-                name, *words = [
-                    word.decode(errors="surrogateescape") for word in split_arguments(bytes_of(raw))
-                ]
+                name, *words = [word.decode(errors="surrogateescape") for word in split(bytes_of(raw))]
             except (ProtocolError, ValueError):
                 raise MigrationError(f"{path.name}, line {number}: unbalanced quotes") from None
             line = Line(raw, name.lower(), words)
@@ -83,7 +87,7 @@ class Configuration:
             self.unread.append(line)
             return
         for path, text in texts:
-            self._add(path, text, depth)
+            self._add(path, text, depth, has_quotes=line.name != "aclfile")
 
     def _paths(self, pattern: str) -> list[Path]:
         """The files that a pattern means. Raises OSError if not even their directory is here."""

@@ -201,6 +201,14 @@ def test_included_files_and_the_file_of_users_count(tmp_path: Path) -> None:
         convert(tmp_path, "redis.conf", "include redis.conf")
 
 
+@pytest.mark.parametrize("password", ["it's", '"quoted"', "back\\x41slash"])
+def test_quotes_in_the_file_of_users_belong_to_the_password(tmp_path: Path, password: str) -> None:
+    (tmp_path / "users.acl").write_text(f"user default on ~* +@all\nuser shop on  >{password} ~* +@all")
+    users = users_of(convert(tmp_path, "redis.conf", "aclfile users.acl")[0])
+    assert users.authenticate(b"shop", password.encode())
+    assert not users.is_open
+
+
 @pytest.mark.parametrize("line", ["include missing.conf", "include missing/*.conf", "aclfile missing.acl"])
 def test_a_file_that_cannot_be_read_leaves_the_node_locked(tmp_path: Path, line: str) -> None:
     settings, text = convert(tmp_path, "redis.conf", f"protected-mode no\n{line}")
