@@ -40,8 +40,8 @@ class Asking:
     seeds: list[Seed] = field(factory=list)
     wake: trio.Event = field(factory=trio.Event)
     """Set when there is a new address to ask."""
-    silent: set[Address | str] = field(factory=set)
-    """The seeds that did not answer the last time, and SOURCE if the list could not be read."""
+    silent: set[Address | str] = field(factory=lambda: {SOURCE})
+    """The seeds that did not answer the last time or yet, and SOURCE until the list is read."""
     is_read: bool = False
     """Whether the list has been read at least once."""
     _due_s: float = 0.0
@@ -72,6 +72,7 @@ class Asking:
             return  # without a list, the node cannot know whether it has any seeds
         to_ask = self._in_turn(lambda: self.members.to_ask(addresses(self.seeds)))
         self.silent.intersection_update([SOURCE, *to_ask])
+        self.silent.update([address for address in to_ask if address not in self._logged])
         async with trio.open_nursery() as questions:
             for address in to_ask:
                 questions.start_soon(self._ask, address)

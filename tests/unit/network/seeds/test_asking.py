@@ -150,6 +150,22 @@ async def test_who_does_not_answer_is_told_from_who_is_not_there(
         assert task.silent == silent
 
 
+async def test_source_and_seed_are_silent_until_their_first_answer(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def hang(*_: object) -> None:
+        await trio.sleep_forever()
+
+    monkeypatch.setattr(Calls, "call", hang)
+    task, _, _ = asking([Seed("127.0.0.1", 1)])
+    assert task.silent == {SOURCE}
+
+    async with trio.open_nursery() as nursery:
+        nursery.start_soon(task.round)
+        await trio.testing.wait_all_tasks_blocked()
+        nursery.cancel_scope.cancel()
+
+    assert task.silent == {("127.0.0.1", 1)}
+
+
 @pytest.mark.parametrize("trouble", ["no answer", "garbage"])
 async def test_what_was_known_of_seeds_stays_known(
     trouble: str, autojump_clock: trio.testing.MockClock
