@@ -197,10 +197,12 @@ def test_two_that_served_alone_are_one_cluster_with_all_they_had_once_they_meet(
     assert not diverged(simulation)
 
 
-def test_a_seed_that_does_not_answer_may_have_a_cluster() -> None:
+@pytest.mark.parametrize("has_empty_snapshot", [False, True])
+def test_a_seed_that_does_not_answer_may_have_a_cluster(has_empty_snapshot: bool) -> None:
     simulation = nobody_yet()
     node = simulation.add(a_node("a", "rack-a"), seeds=["b"])
     node.start()
+    node.engine.store.is_restored = has_empty_snapshot
     members = node.engine.roster.members
     members.silent = [("b", PEER_PORT)]
     simulation.run_for(8.0)

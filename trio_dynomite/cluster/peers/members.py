@@ -365,7 +365,9 @@ class Members:
         """Whether a silent seed may belong to a running cluster while this node has no data.
 
         A refused connection and a missing list count as answers."""
-        return bool(self.silent) and not self.roster.store.is_restored
+        # A node that was stopped while it waited has a snapshot, but no range and no other member.
+        is_new = self.roster.holdings.ring is None and len(self.known) == 1
+        return bool(self.silent) and (is_new or not self.roster.store.is_restored)
 
     def _introduced(self, how: str) -> None:
         if not self.is_introduced:
