@@ -68,6 +68,45 @@ def test_write_runs_only_before_its_deadline(
     assert (isinstance(replies[-1], Exception), exists) == (not runs, [runs])
 
 
+@pytest.mark.parametrize("words", [b"FLUSHALL", b"FLUSHDB", b"BLPOP K 0.1", b"BLMOVE K {K}n LEFT LEFT 0.1"])
+@pytest.mark.parametrize(("pause_s", "runs"), [(0.1, True), (0.8, False)])
+def test_forwarded_flush_or_blocking_command_runs_only_before_its_deadline(
+    simulation: Simulation, words: bytes, pause_s: float, runs: bool
+) -> None:
+    node = simulation.nodes[HERE]
+    keys = (b"%s%d%d" % (words[:6].strip(), runs, number) for number in range(100))
+    key = next(key for key in keys if not node.engine.table.of_key(key).is_primary)
+    primary = simulation.nodes[node.engine.table.of_key(key).primary_name]
+    connection = Connection.open(node, Level.DC_QUORUM)
+    _, now_ms = send(simulation, connection, b"RPUSH %s job" % key, DEADLINE)
+    send(simulation, connection, b"%s %d" % (DEADLINE, now_ms + 600))
+    primary.pause()
+    send(simulation, connection, words.replace(b" K", b" " + key).replace(b"{K}", b"{%s}" % key))
+    simulation.run_for(pause_s)
+    primary.resume()
+    simulation.run_for(0.5)
+
+    exists = send(simulation, connection, b"EXISTS " + key)
+    assert exists == [not runs]
+
+
+def test_blocked_command_takes_nothing_when_its_node_wakes_too_late(simulation: Simulation) -> None:
+    node = simulation.nodes[HERE]
+    keys = (b"queue%d" % number for number in range(100))
+    key = next(key for key in keys if node.engine.table.of_key(key).is_primary)
+    worker, producer = (Connection.open(node, Level.DC_QUORUM) for _ in range(2))
+    (now_ms,) = send(simulation, worker, DEADLINE)
+    replies = send(simulation, worker, b"%s %d" % (DEADLINE, now_ms + 300), b"BLPOP %s 0.3" % key)
+    node.pause()
+    send(simulation, producer, b"RPUSH %s job" % key)
+    simulation.run_for(0.6)
+    node.resume()
+    simulation.run_for(0.5)
+
+    length = send(simulation, producer, b"LLEN " + key)
+    assert (replies[-1], length) == (None, [1])
+
+
 def test_deadline_ends_with_zero_and_with_reset(simulation: Simulation) -> None:
     connection = Connection.open(simulation.nodes[HERE], Level.DC_ONE)
     for end in (DEADLINE + b" 0", b"RESET"):

@@ -124,6 +124,8 @@ def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
 
     ring = _shared(stretches_to_flush(walker.surveyor.table, walker.surveyor.store), caller)
     walk = Walk(walker, asked, ring, fold, lambda: replies.OK, is_flush=True)
+    if caller.lanes is not None:
+        walk.until_ms = caller.lanes.until_ms
     return walk.start(caller.block)
 
 

@@ -8,11 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from itertools import chain
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field, frozen
 
-from trio_dynomite.cluster.peers.batch import Waiter, partly_done
+from trio_dynomite.cluster.peers.batch import Waiter, nothing_done, partly_done
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.all_keys import survey
@@ -95,6 +96,8 @@ class Walk:
     """Returns the reply at the end of the walk."""
     is_flush: bool = False
     """Whether it deletes keys."""
+    until_ms: float = inf
+    """The deadline that the client of a flush has set. No stretch is flushed after it."""
     waiter: Waiter | None = None
     stretch: Stretch | None = None
     tried: list[Peer] = field(factory=list)
@@ -121,6 +124,9 @@ class Walk:
             self._ask(self.stretch)
 
     def _ask(self, stretch: Stretch) -> None:
+        if self.until_ms <= self.walker.groups.turn.steady_ms:
+            self._end(nothing_done("the deadline of this connection has passed"))
+            return
         if stretch.route.is_retired:
             self._cut_again(stretch)
             return
@@ -138,7 +144,8 @@ class Walk:
             )
             return
         groups = self.walker.groups
-        groups.send_call(Group(groups, stretch.route, link.peer, self._surveyed, self._failed), request)
+        group = Group(groups, stretch.route, link.peer, self._surveyed, self._failed)
+        groups.send_call(group, request, self.until_ms)
 
     def _cut_again(self, stretch: Stretch) -> None:
         """Cut the stretch by the new ring."""

@@ -130,6 +130,7 @@ class Blocked(Request):
 
     def attempt(self, stake: Stake) -> None:
         """Try a stake on its primary, or wait until there is one."""
+        self._expire_if_late()
         if self.is_over or self.executed or not self._is_here(stake):
             return
         if self.is_busy:
@@ -182,6 +183,7 @@ class Blocked(Request):
             self.is_trying = False
 
     def _called_here(self, stake: Stake) -> bool:
+        self._expire_if_late()
         if self.is_over or self.executed:
             return True
         if not self._is_here(stake):
@@ -214,7 +216,8 @@ class Blocked(Request):
             else:  # its place was lost with the link, while the answer waited for this node's copy
                 self._failed(stake, REFUSED)
 
-        groups.send_call(Group(groups, stake.route, primary, answered, partial(self._failed, stake)), call)
+        group = Group(groups, stake.route, primary, answered, partial(self._failed, stake))
+        groups.send_call(group, call, self.until_ms)
 
     def _failed(self, stake: Stake, failure: Failure) -> None:
         """Try again later, unless the command may have taken something."""
@@ -245,6 +248,11 @@ class Blocked(Request):
     def expire(self) -> None:
         """End it: the timeout has passed."""
         self.end_with(self.null)
+
+    def _expire_if_late(self) -> None:
+        """Take nothing for a client that has given up. After a pause, a write may come before the timeout."""
+        if self.until_ms <= self.blocking.turn.steady_ms:
+            self.expire()
 
     def end_with(self, reply: bytes) -> None:
         """End it with `reply`, unless an attempt that is under way gets something."""
@@ -418,6 +426,8 @@ class Blocking:
             return self.router.submit_to(next(iter(routes)), row, args, caller)
         levels = (caller.read_level, caller.write_level)
         blocked = Blocked(row, args, *levels, caller.resp, NO_LANES, NOBODY, owner=caller, blocking=self)
+        if row.write and timeout_s and caller.lanes is not None:
+            blocked.until_ms = caller.lanes.until_ms + timeout_s * 1000
         blocked.stake(args, routes)
         return self.start(blocked, timeout_s)
 

@@ -152,12 +152,13 @@ class GroupSender:
         link.serve(terms, requests, place, group.answered, until_s, writes=True)
         return until_s
 
-    def send_call(self, group: Group, call: Block | Survey) -> None:
-        """Send a call about keys. One that may write must run within the request timeout."""
+    def send_call(self, group: Group, call: Block | Survey, until_ms: float) -> None:
+        """Send a call about keys. One that may write must run within the request timeout, and before
+        `until_ms`, the deadline that its client has set."""
         peer, until_s = group.peer, 0.0
         assert peer.link is not None
         if isinstance(call, Block | Flush | Empty):
-            until_s = self.turn.mono_s + self.deadlines.patience_s
+            until_s = self.deadlines.within(until_ms, self.turn, self.turn.mono_s + self.deadlines.patience_s)
             if peer.takes_groups:
                 call.until_ms = peer.clock.at(until_s)
         peer.link.ask(call, group.answered, until_s)
