@@ -26,7 +26,6 @@ from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
 from trio_dynomite.client.core import T
 from trio_dynomite.client.driver import IO
-from trio_dynomite.client.errors import ClientError
 from trio_dynomite.client.link import Link, State
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
@@ -216,10 +215,10 @@ class ThreadIO(IO):
             coroutine.send(None)
         except StopIteration as end:
             return end.value
-        except ClientError:
-            raise
-        except BaseException:
-            self._spares.get(depth + 1, self)._clean_up()
+        except BaseException:  # also a ClientError, since a signal handler may use the client
+            # Within another call, this driver's roles are that call's.
+            if (io := self._spares.get(depth + 1) if depth else self) is not None:
+                io._clean_up()
             raise
         finally:
             if depth:

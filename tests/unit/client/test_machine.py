@@ -22,7 +22,7 @@ from tests.search import TIMES
 from tests.unit.client.conftest import Clock
 from tests.unit.client.drivers import every_driver, run, together
 from trio_dynomite import client as package
-from trio_dynomite.client.errors import ClientError, OutcomeUnknown
+from trio_dynomite.client.errors import ClientError, LockError, OutcomeUnknown
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
 from trio_dynomite.client.thread_io import finish
@@ -308,3 +308,11 @@ def test_signal_handler_may_use_the_client_that_it_has_interrupted() -> None:
             with at_step(steps, lambda: inner.append(db.echo("inner")), lambda: True) as happened:  # noqa: B023
                 assert db.echo("outer") == b"outer"
             assert inner == [b"inner"] * len(happened)
+
+
+def test_client_goes_on_after_a_call_in_a_signal_handler_has_failed() -> None:
+    with FakeCluster(1) as cluster, Dynomite.from_url(cluster.url, timeout=3) as db:
+        for steps in range(1, 60):
+            with suppress(LockError), at_step(steps, db.lock("job").release, lambda: True):
+                db.echo("interrupted")
+            assert db.echo("next") == b"next"
