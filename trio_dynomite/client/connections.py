@@ -91,7 +91,7 @@ class Connections:
         link.quiet_since = now
         username, password = link.login
         hello: list[str | int] = ["HELLO", options.resp]
-        if password:
+        if username or password:
             hello += ["AUTH", username or "default", password]
         if options.client_name:
             hello += ["SETNAME", options.client_name]

@@ -83,7 +83,7 @@ class Options:
     db: int = 0
     username: str = ""
     password: str = field(default="", repr=False)
-    credential_provider: Any = field(default=None, repr=False)
+    credential_provider: Any = field(default=None, repr=False, hash=False)  # it may be unhashable
     """Its `get_credentials` returns (password,) or (username, password) for each new connection."""
     client_name: str = ""
     resp: int = 3

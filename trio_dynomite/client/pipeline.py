@@ -171,7 +171,7 @@ class AsyncPipeline(PipelineCommands[S]):
                     "nothing was executed"
                 )
             replies = (await client._exchange(TRANSACTION, places[0], requests, started)).replies
-        if isinstance(replies[0], Exception) and first_error(replies[1:-1]) is None:
+        if isinstance(replies[0], Exception) and not all(isinstance(one, Exception) for one in replies):
             raise OutcomeUnknown(f"MULTI was refused, so the commands have run one by one: {replies[0]}")
         if self._link is not None and not isinstance(replies[0], Exception):
             self._link.is_watching = isinstance(replies[-1], Exception)

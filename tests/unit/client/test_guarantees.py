@@ -49,8 +49,16 @@ def test_refused_level_tracking_or_channel_is_an_error(cluster: FakeCluster, lim
             pass
         with pytest.raises(errors.OutcomeUnknown, match="have run one by one"):
             db.pipeline(transaction=True).set("k", "x").execute()
+        with pytest.raises(errors.OutcomeUnknown, match="have run one by one"):
+            db.pipeline(transaction=True).set("k", "y").lpush("k", "z").execute()
     with pytest.raises(errors.NoPermissionError, match="cache"):
         Dynomite.from_url(cluster.url, cache=10, **limited).__enter__()
+
+
+def test_user_without_a_password_logs_in(cluster: FakeCluster, db: Any) -> None:
+    db.acl_setuser("reader", enabled=True, nopass=True, keys="*", commands=["+@all", "-@write"])
+    with Dynomite.from_url(cluster.url, username="reader", timeout=60) as reader:
+        assert reader.acl_whoami() == "reader"
 
 
 @pytest.mark.parametrize("error", ["TRYAGAIN x", "NOREPLICAS x", "MOVED 1 127.0.0.1:1", "NOSCRIPT x"])
@@ -175,7 +183,11 @@ def test_large_values_pass_full_sockets(db: Any) -> None:
 def test_compat_honours_or_refuses_arguments(cluster: FakeCluster, db: Any, limited: Any) -> None:
     compat = pytest.importorskip("trio_dynomite.client.compat", exc_type=ImportError)
     host, port = cluster.addresses["node1"]
-    login = redis.UsernamePasswordCredentialProvider("app", "pw")
+
+    class Unhashable(redis.UsernamePasswordCredentialProvider):
+        __hash__ = None  # type: ignore[assignment]  # as with a dataclass
+
+    login = Unhashable("app", "pw")
     with pytest.raises(redis.exceptions.NoPermissionError, match="app"):
         compat.Redis(host, port, credential_provider=login).config_get()
     with compat.Redis.from_url(f"redis://{host}:{port}/3", db=0) as client:
