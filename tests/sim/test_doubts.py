@@ -200,6 +200,32 @@ def test_a_replica_that_restarted_empty_knows_who_was_overruled() -> None:
     assert cluster.logged("doubt.kept") == 0
 
 
+def test_a_withdrawal_from_a_replica_that_lags_loses_no_acknowledged_write() -> None:
+    cluster = started([1] * 5)
+    simulation, (first, second, lagging, *_) = cluster.simulation, cluster.names
+    cluster.lose(first, "RPUSH {t}l unknown")
+    cluster.write(second, "RPUSH {t}l copied")
+    simulation.run_for(0.5)
+    simulation.isolate([lagging])
+    cluster.write(second, "RPUSH {t}l acknowledged")
+    simulation.run_for(1.5)
+
+    # It asks the lagging replica, and syncs with the others before it has that one's records.
+    network, doubts = simulation.network, simulation.nodes[first].engine.doubts
+    network.distances[lagging, first] = 0.25
+    network.heal()
+    simulation.isolate([first, lagging])
+    for _ in range(300):
+        if not any([doubt.is_asking for doubt in doubts.open.values()]):
+            simulation.run_for(0.01)
+    simulation.run_for(0.1)
+    network.cuts -= {pair for pair in network.cuts if first in pair}
+    simulation.run_for(1.5)
+    cluster.write(first, "RPUSH {t}l later")
+    cluster.heal()
+    assert cluster.held("l") == [(b"copied", b"acknowledged", b"later")]
+
+
 def test_another_datacenter_gets_nothing_of_an_unsettled_write() -> None:
     cluster = started([1, 1, 1], [1])
     first, *others = cluster.names

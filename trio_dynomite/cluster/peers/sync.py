@@ -70,6 +70,10 @@ class Sync:
         self._own_view = self.roster.own.view_number
         self._next()
 
+    def void(self) -> None:
+        """Let it end as incomplete: what it has read may be gone."""
+        self._own_view = -1
+
     def _next(self) -> None:
         store = self.roster.store
         if self._named:
@@ -182,6 +186,13 @@ class Syncs:
             for peer in self.to_copy():
                 if peer.name not in self.under_way:
                     self._copy(peer)
+
+    def start_over(self) -> None:
+        """Read all peers again: this node has forgotten records that it may have got from them."""
+        for sync in self:
+            sync.void()
+        for peer in self.roster.peers.values():
+            peer.synced = False
 
     def to_copy(self) -> list[Peer]:
         """Return the connected peers that may have missing data, and that no usual sync reads.
