@@ -259,6 +259,33 @@ def test_acknowledged_writes_at_dc_one_are_not_withdrawn() -> None:
     assert cluster.held("abcde") == [*WITHDRAWN, b"same-batch", b"unknown-later"]
 
 
+def test_an_earlier_write_at_dc_one_is_not_withdrawn_with_its_key() -> None:
+    cluster = started()
+    first, second, _ = cluster.names
+    cluster.simulation.isolate([first])
+    cluster.write(first, "SADD {t}s acknowledged", ONE)
+    cluster.lose(first, "SADD {t}s unknown; SET {t}b 110")
+    cluster.write(second, "SADD {t}s other")
+    cluster.heal()
+    assert cluster.held("sb") == [{b"acknowledged", b"unknown", b"other"}, b"100"]
+
+
+def test_a_stored_write_at_dc_one_is_not_withdrawn_after_a_crash() -> None:
+    cluster = started(prepare=Simulation.give_disks)
+    first, second, _ = cluster.names
+    cluster.simulation.isolate([first])
+    cluster.send(first, "SADD {t}s unknown; SET {t}b 110")
+    cluster.simulation.run_for(0.05)
+    cluster.write(first, "SADD {t}s acknowledged", ONE)
+    cluster.simulation.run_for(0.3)
+    cluster.simulation.crash(first)
+    cluster.simulation.run_for(2.0)
+    cluster.write(second, "SADD {t}s other")
+    cluster.simulation.restart(first)
+    cluster.heal()
+    assert cluster.held("sb") == [{b"acknowledged", b"unknown", b"other"}, b"100"]
+
+
 @pytest.mark.parametrize("size", [1, 2000], ids=["whole", "patches"])
 @pytest.mark.parametrize("is_filled", [True, False], ids=["filled", "the primary fails"])
 def test_a_replica_with_a_gap_merges_all_of_a_transaction_or_nothing(size: int, is_filled: bool) -> None:

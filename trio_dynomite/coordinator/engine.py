@@ -533,6 +533,10 @@ class Engine:
         """A peer has rejected a guarded frame, and has not merged it."""
         self.unsettled.dropped(peer, effects)
 
+    def unreplicated(self, effects: Flat) -> None:
+        """A link has ended before any replica acknowledged these writes at `DC_ONE`."""
+        self.unsettled.spare(effects)
+
     def fill_gaps(self, link: Link, gap: Gap) -> None:
         """Send a peer the records that it asks for."""
         self.unsettled.fill_gaps(link, gap)

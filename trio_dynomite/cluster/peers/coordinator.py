@@ -67,6 +67,9 @@ class Coordinator(Protocol):
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """A peer has rejected a guarded frame, and has not merged it."""
 
+    def unreplicated(self, effects: Flat) -> None:
+        """A link has ended before any replica acknowledged these writes at `DC_ONE`."""
+
     def fill_gaps(self, link: Link, gap: Gap) -> None:
         """Send a peer the records that it asks for."""
 

@@ -421,7 +421,9 @@ class Link:
         self.roster.link_lost(self.peer, self, reason)
         lost = list(self._unacked)
         self._unacked.clear()
-        for batch, effects, origin, *_ in lost:
+        for batch, effects, origin, _, _, token in lost:
+            if token and batch.effects and not batch.guarded and not batch.acks:
+                self.roster.coordinator.unreplicated(effects)
             if not batch.is_hinted:
                 self.peer.hints.append(origin, effects)
             batch.lost()

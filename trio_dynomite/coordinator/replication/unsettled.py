@@ -53,6 +53,8 @@ class Pending:
     """Sends it to the replicas that are not in `sent`."""
     sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
     """The replicas that it was sent to, with the link and token."""
+    spared: tuple[bytes, ...] = ()
+    """Keys of earlier writes at `DC_ONE` that may be only on this node."""
 
     def done(self, reply: bytes) -> None:
         """Go on: a majority has the batch, or `reply` says that none has acknowledged it."""
@@ -162,16 +164,18 @@ class Unsettled:
         if one not in self._pending.get(one.route, ()):
             return
         queue = self._pending.pop(one.route)
-        guarded: dict[bytes, None] = {}
-        spared: set[bytes] = set()
-        for pending in queue:
-            guarded |= dict.fromkeys(_keys(pending.effects, pending.batch.guarded))
-            spared.update(_keys(pending.effects, [0, *pending.batch.guarded, len(pending.effects)]))
-        until = newest_clock(queue[-1].effects)
-        self.doubts.add([key for key in guarded if key not in spared], queue[0].since, until)
+        self.doubts.add(_doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
         for pending in queue:
             self.hint(pending.effects)
             pending.batch.expire()
+
+    def spare(self, effects: Flat) -> None:
+        """Never withdraw the keys of these writes at `DC_ONE`, which came before the unsettled ones."""
+        route = self.table.of_effects(effects)
+        if queue := self._pending.get(route):
+            queue[-1].spared += tuple(effects[2::FIELDS])
+        if route.is_in_doubt:
+            self.doubts.spare(route, effects[2::FIELDS])
 
     def hint(self, effects: Flat) -> None:
         """Keep hints for all replicas that the keys of these effects have now."""
@@ -283,6 +287,8 @@ class Unsettled:
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""
         doubts = self.doubts
+        if self._has_stored_keys and any([route.batch.effects for route in self._pending]):
+            self.has_changed = True  # a write at DC_ONE may spare a key that is stored
         if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
             self._has_stored_keys = self.has_changed or bool(self._pending)
             self.has_changed = doubts.has_changed = doubts.terms.has_changed = False
@@ -299,18 +305,28 @@ class Unsettled:
             [list(doubt.keys), doubt.since, doubt.until, doubt.is_overruled]
             for doubt in self.doubts.open.values()
         ]
-        batches = [(one.effects, one.batch, one.since) for queue in self._pending.values() for one in queue]
-        for route in self.table.routes:
-            batches += [
-                (one.effects, one, self._since(route)) for one in (route.batch, route.direct) if one.guarded
-            ]
-        for effects, batch, since in batches:
-            doubts.append([list(_keys(effects, batch.guarded)), since, newest_clock(effects), False])
+        for route in dict.fromkeys([*self._pending, *self.table.routes]):
+            queue = self._pending.get(route, deque())
+            unsent = [one for one in (route.batch, route.direct) if one.guarded or (queue and one.effects)]
+            if queue or unsent:
+                since = queue[0].since if queue else self._since(route)
+                last = [one.effects for one in unsent] or [queue[-1].effects]
+                doubts.append([_doubtful(queue, unsent), since, max(map(newest_clock, last)), False])
         return encode_body([doubts, self.doubts.terms.packed()])
 
 
 def _agrees(peer: Peer, route: Route) -> bool:
     return peer.is_open and route.number in peer.agreed and peer in route.copies
+
+
+def _doubtful(sent: Sequence[Pending], unsent: Sequence[Batch] = ()) -> list[bytes]:
+    """Return the keys that only quorum writes have changed."""
+    guarded: dict[bytes, None] = {}
+    spared = {key for one in sent for key in one.spared}
+    for effects, batch in [(one.effects, one.batch) for one in sent] + [(one.effects, one) for one in unsent]:
+        guarded |= dict.fromkeys(_keys(effects, batch.guarded))
+        spared.update(_keys(effects, [0, *batch.guarded, len(effects)]))
+    return [key for key in guarded if key not in spared]
 
 
 def _keys(effects: Flat, bounds: list[int]) -> Iterator[bytes]:
