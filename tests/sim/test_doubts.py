@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 from attrs import define
 
+from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.troubles import Troubles
@@ -313,6 +314,32 @@ def test_a_replica_with_a_gap_merges_all_of_a_transaction_or_nothing(size: int, 
     pushed, a = cluster.held("la")
     assert (pushed[size:], a) == (((b"missed", b"new"), b"new") if is_filled else ((b"missed",), b"100"))
     assert len(replies) == is_filled
+
+
+def test_a_transaction_does_not_wait_for_a_delta_that_is_held_with_it(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    cluster = started()
+    simulation, (first, second, _) = cluster.simulation, cluster.names
+    cluster.write(first, "ZADD {t}z" + "".join([f" 1 member-{at}" for at in range(1000)]))
+    with monkeypatch.context() as patch:
+        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
+        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
+        cluster.write(first, "ZADD {t}z 1 missed; RPUSH {t}l missed")
+
+    # The last one leaves between the answers to the gaps of the other two.
+    simulation.network.distances[second, first] = 0.06
+    increment = "ZINCRBY {t}z 1 missed"
+    for text, pause_s in (
+        (increment, 0.04),
+        ("RPUSH {t}l new; INCR {t}a", 0.04),
+        (f"{increment}; INCR {{t}}a", 1),
+    ):
+        cluster.send(first, text)
+        simulation.run_for(pause_s)
+    lag_s = simulation.nodes[first].engine.roster.peers[second].lag_s(simulation.timeline.now_s)
+    assert lag_s == 0
+    assert cluster.held("la") == [(b"missed", b"new"), b"102"]
 
 
 def test_older_nodes_get_no_guarded_frames() -> None:

@@ -224,6 +224,8 @@ class Acceptor:
         assert self.peer is not None
         if gaps := self._joint.add_effects(sent, is_joint=is_joint):
             self._ask(self._gaps.found(gaps, self._frames + 1, has_deltas=self.peer.takes_deltas))
+            if wholes := [key for key in gaps if key in self._joint.unfinished]:
+                self._ask(Gap(wholes))
         self._merge_held()
 
     def _on_deltas(self, sent: Deltas) -> None:

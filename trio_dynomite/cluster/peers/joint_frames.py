@@ -30,6 +30,8 @@ class JointFrames:
     """Keys of transactions with gaps, whose records have not arrived."""
     _has_gap: dict[bytes, bool] = field(factory=dict)
     """For keys of these frames that have one, or that are replaced and can have none any more."""
+    unfinished: set[bytes] = field(factory=set)
+    """Keys whose held deltas need another step. No answer is on its way for them."""
     _stamps: set[int] = field(factory=set)
     """The timestamps of their effects, on which later ones may build."""
     _pinned: list[bytes] = field(factory=list)
@@ -66,6 +68,8 @@ class JointFrames:
                 self._awaited.discard(delta.key)
             elif delta.key in self._awaited:
                 wanted.append(delta.key)
+            else:
+                self.unfinished.add(delta.key)
         return wanted
 
     def _pin(self, keys: list[bytes]) -> None:
@@ -80,6 +84,6 @@ class JointFrames:
         """Return all frames. Their records stay in memory until the turn ends."""
         held, self.held = self.held, []
         self.store.unpin(self._pinned)
-        for collected in (self._awaited, self._has_gap, self._stamps, self._pinned):
+        for collected in (self._awaited, self.unfinished, self._has_gap, self._stamps, self._pinned):
             collected.clear()
         return held
