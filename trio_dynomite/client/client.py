@@ -151,7 +151,7 @@ class AsyncClient(AsyncCommands[S]):
 
     def lock(
         self,
-        name: str,
+        name: str | bytes,
         ttl: float | None = None,
         *,
         sleep: float = 0.1,

@@ -37,16 +37,16 @@ _RENEWALS = 3
 _TTL_S = 10.0
 
 
-def token_key(name: str) -> str:
+def token_key(name: bytes) -> bytes:
     """The key that counts the tokens of a lock, in the same slot."""
-    start = name.find("{")
-    end = name.find("}", start + 1)
-    return f"{name}:token" if start >= 0 and end > start + 1 else f"{{{name}}}:token"
+    start = name.find(b"{")
+    end = name.find(b"}", start + 1)
+    return (name if start >= 0 and end > start + 1 else b"{%b}" % name) + b":token"
 
 
 def make_lock(
     client: AsyncClient[Any],
-    name: str,
+    name: str | bytes,
     ttl: float | None,
     sleep: float,
     wait: float | None,
@@ -85,7 +85,7 @@ class AsyncLock:
     def __init__(
         self,
         client: AsyncClient[Any],
-        name: str,
+        name: str | bytes,
         ttl: float,
         sleep: float,
         wait: float | None,
@@ -215,8 +215,8 @@ class AsyncLock:
         return await self._client._send(COMMANDS["get"], ("GET", key), key)  # never from the cache
 
     def _words(self, script: str, owner: str, ttl: float) -> tuple[Any, ...]:
-        keys = [self._client.get_encoder().encode(key) for key in (self.name, token_key(self.name))]
-        return ("EVAL", script, 2, *keys, owner, ceil(ttl * 1000))
+        key = self._client.get_encoder().encode(self.name)
+        return ("EVAL", script, 2, key, token_key(key), owner, ceil(ttl * 1000))
 
     async def _call(self, script: str, owner: str, ttl: float = 0.0) -> Any:
         return await self._client.execute_command(*self._words(script, owner, ttl))

@@ -189,7 +189,7 @@ class Dynomite(SyncCommands[S]):
 
     def lock(
         self,
-        name: str,
+        name: str | bytes,
         ttl: float | None = None,
         *,
         sleep: float = 0.1,

@@ -175,6 +175,13 @@ def test_lock_lasts_as_long_as_it_says_after_a_lost_reply(
     assert lock.token == 1
 
 
+@pytest.mark.parametrize(("name", "counter"), [("job", "{job}:token"), ("a{b}", "a{b}:token")])
+def test_lock_has_the_same_keys_for_text_and_bytes(db: Any, name: str, counter: str) -> None:
+    with db.lock(name.encode(), ttl=100):
+        assert not db.lock(name).acquire(blocking=False)
+    assert db.get(counter) == b"1"
+
+
 def test_large_values_pass_full_sockets(db: Any) -> None:
     value = bytes(range(256)) * 30_000
     assert db.pipeline().set("large", value).strlen("large").execute() == [True, len(value)]
