@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import hiredis
 
-from trio_dynomite.client.calls import INTERNAL, Call, Exchange, Way, ignore
+from trio_dynomite.client.calls import INTERNAL, Call, Exchange, Way, ignore, unknown
 from trio_dynomite.client.errors import ConnectionError
 from trio_dynomite.client.wire import pack
 
@@ -214,6 +214,13 @@ class Link:
                     call.done(reply)
         except hiredis.ProtocolError as error:
             raise ConnectionError(f"{self.node} sent an invalid reply: {error}") from error
+        except TypeError as error:
+            if "unhashable" not in str(error) or not waiting:
+                raise
+            # The reader cannot go on behind this reply, and another node would give the same one.
+            why = "the reply has a map whose key is a list or a map; let the script return other keys"
+            waiting[0].fail(unknown(waiting[0].command, why))
+            raise ConnectionError(f"{self.node} sent a map that is no dict") from error
         self.last_count = answered
 
     @property

@@ -73,6 +73,24 @@ def test_script_runs_once_whatever_it_returns(db: Any, error: str) -> None:
 
 
 @every_driver
+def test_map_with_a_table_as_key_fails_only_its_call(cluster: FakeCluster, db: Any, driver: str) -> None:
+    source = "return {map={[{1}]=1}}"
+
+    async def program(client: Any) -> None:
+        for call in (
+            lambda: client.eval("redis.call('INCR', KEYS[1]) " + source, 1, "n"),
+            lambda: client.eval_ro(source, 1, "n"),
+            client.pipeline().get("n").eval(source, 1, "n").execute,
+            client.pipeline(transaction=True).eval(source, 1, "n").execute,
+        ):
+            with pytest.raises(errors.OutcomeUnknown, match="a map whose key is a list"):
+                await call()
+            assert await client.get("n") == b"1"
+
+    run(driver, cluster.url, program, level="DC_QUORUM", timeout=60)
+
+
+@every_driver
 def test_watch_ends_with_its_connection_and_its_pipeline(cluster: FakeCluster, db: Any, driver: str) -> None:
     async def program(client: Any) -> None:
         async with client.pipeline() as queue:
