@@ -12,6 +12,7 @@ from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, Self
 from urllib.parse import parse_qsl
+from weakref import WeakValueDictionary
 
 import redis
 from attrs import evolve
@@ -50,10 +51,35 @@ class OutcomeUnknown(redis.ConnectionError):
     """A write was sent and may have been carried out: `errors.OutcomeUnknown` among redis-py's errors."""
 
 
-@cache
+_clients: dict[Options, Dynomite[Any]] = {}
+_pools: WeakValueDictionary[int, ConnectionPool] = WeakValueDictionary()
+"""The pools that have a credential provider."""
+
+
 def client_of(options: Options) -> Dynomite[Any]:
     """The client for these settings, which all pools of the process share. Its replies are bytes."""
-    return Dynomite._of(evolve(options, decode_responses=False))
+    found = _clients.get(options)
+    if found is None:
+        _close_unused()
+        found = _clients.setdefault(options, Dynomite._of(evolve(options, decode_responses=False)))
+    return found
+
+
+def _close_unused() -> None:
+    """Close the clients whose credential provider no pool has: a program may make one for each request."""
+    for options in _clients.copy():
+        if _is_unused(options) and (client := _clients.pop(options, None)) is not None:
+            if _is_unused(options):
+                client.close()
+            else:  # another thread has just made a pool, and may have the client already
+                _clients.setdefault(options, client)
+
+
+def _is_unused(options: Options) -> bool:
+    return options.credential_provider is not None and not any(
+        pool is not None and pool.provider == options.credential_provider
+        for pool in [reference() for reference in _pools.valuerefs()]
+    )
 
 
 class _Moving:
@@ -144,6 +170,9 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
             raise redis.DataError("cache needs protocol 3")
         self.has_state = any(settings.get(name) is not None for name in _OWN_CONNECTIONS)
         """Its connections have state that shared ones cannot have, so all commands use them."""
+        self.provider = options.credential_provider
+        if self.provider is not None:
+            _pools[id(self)] = self
         settings.update(_ssl_settings(options), retry=Retry(NoBackoff(), 0))
         kind = _moving(connection_class, tls=options.tls)
         super().__init__(kind, max_connections, dynomite=options, **settings)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import os
 import pickle
 from collections.abc import Iterator
@@ -118,3 +119,18 @@ def test_a_forked_process_has_connections_of_its_own(cluster: FakeCluster) -> No
         os._exit(0 if client.get("parent") == b"1" and client.set("child", 1) else 1)
     assert os.waitpid(child, 0)[1] == 0
     assert client.get("child") == b"1"
+
+
+def test_client_is_closed_when_no_pool_has_its_credential_provider(cluster: FakeCluster) -> None:
+    def used() -> Any:
+        provider = redis.UsernamePasswordCredentialProvider("default", "any")
+        client = compat.Redis.from_url(cluster.url, credential_provider=provider, socket_timeout=60)
+        assert client.ping()
+        return client
+
+    kept, dropped = used(), used()
+    cores = [compat.client_of(client._options)._core for client in (kept, dropped)]
+    del dropped
+    gc.collect()
+    used()
+    assert [core.is_ended for core in cores] == [False, True]
