@@ -123,7 +123,7 @@ def _moving(kind: type, *, tls: bool) -> type:
 
 
 def _shared(settings: dict[str, Any]) -> dict[str, Any]:
-    """The settings for this package's client. Removes those for TLS."""
+    """The settings for this package's client. Removes the level and those for TLS."""
     tls = {name: settings.pop(name) for name in list(settings) if name.startswith(("ssl", "tls"))}
     for name, value in tls.items():
         if (
@@ -134,6 +134,7 @@ def _shared(settings: dict[str, Any]) -> dict[str, Any]:
             raise redis.DataError(f"{name} is not supported; use {', '.join(_TLS_FILES)} and ssl_cert_reqs")
     found = {name: value for name, value in tls.items() if value or name in ("tls_verify", "ssl_cert_reqs")}
     found |= {name: settings[name] for name in _SHARED if settings.get(name) not in (None, 0)}
+    found["level"] = settings.pop("level", None)
     return {"encoding_errors": "strict", **found, "db": int(found.get("db", 0))}
 
 

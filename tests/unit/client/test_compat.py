@@ -134,3 +134,14 @@ def test_client_is_closed_when_no_pool_has_its_credential_provider(cluster: Fake
     gc.collect()
     used()
     assert [core.is_ended for core in cores] == [False, True]
+
+
+def test_level_holds_as_an_argument_and_in_any_url(cluster: FakeCluster) -> None:
+    host, port = cluster.addresses["node1"]
+    for url, settings in (
+        (cluster.url, {"level": "DC_QUORUM"}),
+        (f"redis://{host}:{port}?level=DC_QUORUM", {}),
+    ):
+        with compat.Redis.from_url(url, socket_timeout=60, **settings) as client:
+            assert client.execute_command("PING")
+            assert list(compat.client_of(client._options)._core.pools) == ["DC_QUORUM"]
