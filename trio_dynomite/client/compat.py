@@ -221,6 +221,15 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
         self.connection_kwargs.update(common, dynomite=evolve(options, **common))
 
 
+def _refuse_compression(pool: Any) -> None:
+    """Raise DataError if redis-py's own connections would return compressed bytes as values."""
+    if isinstance(pool, ConnectionPool) and pool.connection_kwargs["dynomite"].compress:
+        raise redis.DataError(
+            "compress needs shared connections, but a setting or a command such as CLIENT TRACKING needs "
+            "redis-py's own; use another client for that"
+        )
+
+
 class Redis(_REDIS):  # type: ignore[misc,valid-type]
     """redis-py's client on top of this package's."""
 
@@ -234,6 +243,8 @@ class Redis(_REDIS):  # type: ignore[misc,valid-type]
             pool = ConnectionPool(**{"host": "localhost", "port": 6379, "db": 0, **given})
         elif not isinstance(pool, ConnectionPool) and "connection_pool" not in pool.connection_kwargs:
             pool = ConnectionPool(pool.connection_class, pool.max_connections, **pool.connection_kwargs)
+        if isinstance(pool, ConnectionPool) and pool.connection_kwargs["dynomite"].compress:
+            is_single = False  # only shared connections can read compressed values
         super().__init__(connection_pool=pool, single_connection_client=is_single)
         self.auto_close_connection_pool = owns_pool
 
@@ -264,6 +275,7 @@ class Redis(_REDIS):  # type: ignore[misc,valid-type]
             pool.changed(words)
             return reply
         if pool.has_state:
+            _refuse_compression(pool)
             return super().execute_command(*args, **options)
         client, command = client_of(self._options), lookup(words)
         try:
@@ -277,6 +289,7 @@ class Redis(_REDIS):  # type: ignore[misc,valid-type]
     def pipeline(self, transaction: bool | None = None, shard_hint: Any = None) -> Any:
         """Collect commands. With None they are a transaction, except on a Redis Cluster."""
         if getattr(self.connection_pool, "has_state", True):
+            _refuse_compression(self.connection_pool)
             return super().pipeline(transaction is None or transaction, shard_hint)
         return Pipeline(self, transaction, shard_hint)
 
@@ -335,6 +348,7 @@ class Pipeline(redis.client.Pipeline):
         commands = self.command_stack
         stateful = [words for args, _ in commands if name_of(words := split(args)) in _STATEFUL]
         if stateful and not self.watching:
+            _refuse_compression(self.connection_pool)
             found: list[Any] = super().execute(raise_on_error)
             if any(name_of(words) not in _LEAVE_NO_STATE for words in stateful):
                 self._client.connection_pool.has_state = True

@@ -145,3 +145,17 @@ def test_level_holds_as_an_argument_and_in_any_url(cluster: FakeCluster) -> None
         with compat.Redis.from_url(url, socket_timeout=60, **settings) as client:
             assert client.execute_command("PING")
             assert list(compat.client_of(client._options)._core.pools) == ["DC_QUORUM"]
+
+
+def test_compressed_bytes_never_pass_for_a_value(cluster: FakeCluster) -> None:
+    url = f"{cluster.url}?compress=10&level=DC_QUORUM&timeout=60"
+    with compat.Redis.from_url(url) as client:
+        client.set("k", "a" * 100)
+        with compat.Redis.from_url(url, single_connection_client=True) as single:
+            assert single.get("k") == b"a" * 100
+        with pytest.raises(redis.DataError, match="compress"):
+            client.pipeline().select(0).get("k").execute()
+        client.client_tracking_on()
+        for call in (lambda: client.get("k"), client.pipeline):
+            with pytest.raises(redis.DataError, match="compress"):
+                call()
