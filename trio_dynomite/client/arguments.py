@@ -145,6 +145,11 @@ def either(condition: Any, then: str, otherwise: str) -> str:
     return then if condition else otherwise
 
 
+def as_bit(value: Any) -> Any:
+    """A truth value as 0 or 1. Text is left to the server, since "0" is true."""
+    return value if isinstance(value, str | bytes) else int(bool(value))
+
+
 def value_of(option: Any) -> Any:
     """A word, which may be given as a member of an enumeration."""
     return getattr(option, "value", option)

@@ -13,7 +13,7 @@
 
 METHODS = """
 append(key: K, value: V) -> int :: APPEND key value
-bitcount(key: K, start: int = None, end: int = None, mode: str = None) -> int :: BITCOUNT key ?start ?end ?mode *together(start=start,end=end)
+bitcount(key: K, start: int = None, end: int = None, mode: str = None) -> int :: BITCOUNT key ?start ?end ?mode *needs(end=end,start=start)
 bitfield_ro(key: K, encoding: str, offset: V, items: list[Any] = None) -> list[int] :: BITFIELD_RO key GET encoding offset *gets(items)
 bitop(operation: str, dest: K, *keys: K) -> int :: BITOP operation dest *keys
 bitpos(key: K, bit: int, start: int = None, end: int = None, mode: str = None) -> int :: BITPOS key one_bit(bit) ?start ?end ?mode *needs(end=end,start=start)
@@ -54,7 +54,7 @@ rename(src: K, dst: K) -> bool :: RENAME src dst :: ok
 renamenx(src: K, dst: K) -> bool :: RENAMENX src dst :: flag
 restore(name: K, ttl: float, value: bytes, replace: bool = False, absttl: bool = False, idletime: int = None, frequency: int = None) -> bool :: RESTORE name ttl value REPLACE?replace ABSTTL?absttl IDLETIME=idletime FREQ=frequency :: ok
 set(name: K, value: V, ex: Seconds = None, px: Seconds = None, nx: bool = False, xx: bool = False, keepttl: bool = False, get: bool = False, exat: When = None, pxat: When = None, ifeq: V = None, ifne: V = None, ifdeq: str = None, ifdne: str = None) -> Any :: SET name value EX=whole(seconds(ex)) PX=whole(milliseconds(px)) NX?nx XX?xx KEEPTTL?keepttl GET?get EXAT=unix(exat) PXAT=unix_ms(pxat) IFEQ=ifeq IFNE=ifne IFDEQ=ifdeq IFDNE=ifdne *one_of(ex=ex,px=px,exat=exat,pxat=pxat,keepttl=keepttl) *one_of(nx=nx,xx=xx,ifeq=ifeq,ifne=ifne,ifdeq=ifdeq,ifdne=ifdne) :: None if get else ok
-setbit(name: K, offset: int, value: int) -> int :: SETBIT name offset int(bool(value))
+setbit(name: K, offset: int, value: int) -> int :: SETBIT name offset as_bit(value)
 setex(name: K, time: Seconds, value: V) -> bool :: SETEX name seconds(time) value :: ok
 setnx(name: K, value: V) -> bool :: SETNX name value :: flag
 setrange(name: K, offset: int, value: V) -> int :: SETRANGE name offset value

@@ -200,6 +200,13 @@ def test_lock_has_the_same_keys_for_text_and_bytes(db: Any, name: str, counter: 
     assert db.get(counter) == b"1"
 
 
+def test_bits_may_be_text_and_be_counted_without_an_end(db: Any) -> None:
+    for offset, bit in enumerate(["0", b"0", "1", True, 0], 8):
+        db.setbit("bits", offset, bit)
+    assert db.get("bits") == bytes([0, 0b00110000])
+    assert db.bitcount("bits", 1) == 2
+
+
 def test_large_values_pass_full_sockets(db: Any) -> None:
     value = bytes(range(256)) * 30_000
     assert db.pipeline().set("large", value).strlen("large").execute() == [True, len(value)]
