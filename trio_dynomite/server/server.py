@@ -59,7 +59,7 @@ Gate = Callable[[Session, Row, list[bytes]], str | None]
 """Of a session in mode GATED: why it may not run this, or None when it may."""
 
 
-@define(eq=False)
+@define(eq=False, repr=False)
 class Server:
     """All clients of one node."""
 

@@ -85,7 +85,7 @@ class Answer:
         self.acceptor.result(self.number, reply, self.clock)
 
 
-@define(eq=False)
+@define(eq=False, repr=False)
 class Acceptor:
     """One peer's connection to this node."""
 

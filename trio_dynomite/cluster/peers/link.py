@@ -114,7 +114,7 @@ class Questions:
     """For a peer that answers with truncated digests: this node's truncated and mixed digest of each."""
 
 
-@define(eq=False)
+@define(eq=False, repr=False)
 class Link:
     """The opening end of a connection to a peer."""
 

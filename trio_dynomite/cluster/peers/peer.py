@@ -29,7 +29,7 @@ class Liveness(enum.Enum):
     """Other replicas are primary for its keys until it comes back."""
 
 
-@define(eq=False)
+@define(eq=False, repr=False)
 class Peer:
     """Another member of the cluster."""
 

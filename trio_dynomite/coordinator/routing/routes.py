@@ -39,7 +39,7 @@ _GUARDED_FROM = 3
 """With fewer racks, there is no majority without the primary."""
 
 
-@define(eq=False)
+@define(eq=False, repr=False)
 class Route:
     """One placement, as this node sees it now."""
 
