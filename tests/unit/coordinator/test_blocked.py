@@ -10,6 +10,8 @@ from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 NODES = ["d1r1n1", "d1r2n1", "d1r3n1"]
 KEYS = [b"a", b"b", b"c", b"d"]
 QUORUM = Level.DC_QUORUM

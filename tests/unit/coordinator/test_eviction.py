@@ -11,6 +11,8 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 LIMIT = 60_000
 VALUE = b"v" * 100
 QUORUM = Level.DC_QUORUM

@@ -1,10 +1,14 @@
 """Commands run on the same terms, whichever way they came."""
 
+import pytest
+
 from tests.unit.coordinator.lone_node import lone_node
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, pack_transaction
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
+
+pytestmark = pytest.mark.usefixtures("few_slots")
 
 
 def test_script_may_use_its_keys_when_read_repair_runs_it_again() -> None:

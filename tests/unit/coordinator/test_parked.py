@@ -6,6 +6,8 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 QUORUM = Level.DC_QUORUM
 
 

@@ -10,6 +10,8 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 TERMS = (Level.DC_ONE, Level.DC_ONE, 2)
 
 

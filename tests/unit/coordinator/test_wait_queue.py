@@ -8,6 +8,8 @@ from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 NODES = ["d1r1n1", "d1r2n1", "d1r3n1"]
 QUORUM = Level.DC_QUORUM
 SERVED = [b"*2\r\n$1\r\nk\r\n$1\r\nx\r\n"]
