@@ -342,6 +342,34 @@ def test_a_transaction_does_not_wait_for_a_delta_that_is_held_with_it(
     assert cluster.held("la") == [(b"missed", b"new"), b"102"]
 
 
+@pytest.mark.parametrize("more", ["", "; SET {t}a new"], ids=["a command", "a transaction"])
+def test_the_reset_of_an_expired_field_fills_no_gap(more: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    cluster.write(first, "HSET {t}h stays 1 expired 1; HPEXPIRE {t}h 50 FIELDS 1 expired")
+    with monkeypatch.context() as patch:
+        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
+        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
+        cluster.write(first, "HSET {t}h missed 1")
+
+    # The primary hears the replica, but fails before its answer to the gap arrives.
+    simulation.network.cut(first, third)
+    simulation.network.distances[second, first] = 0.06
+    replies = cluster.send(first, "HINCRBY {t}h missed 1" + more)
+    simulation.run_for(0.03)
+    cluster.send(first, "HINCRBY {t}h expired 1")
+    simulation.run_for(0.005)
+    simulation.nodes[first].turn(simulation.nodes[first].engine.send_batches)
+    simulation.run_for(0.02)
+    simulation.network.cut(first, second)
+    simulation.run_for(0.1)
+    simulation.crash(first, power=True)
+    cluster.heal()
+
+    missed = parsed(cluster.ask(second, "HGET {t}h missed"))
+    assert (replies, missed, cluster.held("a")) == ([], b"1", [b"100"]), (replies, missed)
+
+
 def test_older_nodes_get_no_guarded_frames() -> None:
     cluster = started()
     cluster.simulation.nodes[cluster.names[2]].engine.own.abilities = 0

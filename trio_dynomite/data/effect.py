@@ -235,7 +235,12 @@ def unpack_record(packed: Any) -> Record:
 
 def record_effect(slot: int, key: bytes, record: Record, only: Iterable[bytes] | None = None) -> Flat:
     """Return an effect with the whole `record`, or with `only` these elements of a collection."""
-    return [RECORD, slot, key, newest(record) >> NODE_BITS, pack_record(record, only), 0]
+    return [RECORD, slot, key, newest(record) >> NODE_BITS, pack_record(record, only), int(only is not None)]
+
+
+def is_whole_record(kind: int, expires_ms: int) -> bool:
+    """Whether an effect has a whole record. One with only some elements has 1 instead of an expiry time."""
+    return kind == RECORD and not expires_ms
 
 
 def offer_effect(slot: int, key: bytes, record: Record) -> Flat:

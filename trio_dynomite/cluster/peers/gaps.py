@@ -9,7 +9,7 @@ from collections.abc import Callable
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.deltas import CatchUp
-from trio_dynomite.data.effect import FIELDS, RECORD, Flat
+from trio_dynomite.data.effect import FIELDS, Flat, is_whole_record
 from trio_dynomite.protocol.messages import Delta, Gap
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.sizes import is_divisible
@@ -49,8 +49,8 @@ class Gaps:
     def merged(self, effects: Flat) -> None:
         """Close the gaps whose whole records are among these effects."""
         if self._wholes:
-            for kind, key in zip(effects[::FIELDS], effects[2::FIELDS], strict=True):
-                if kind == RECORD:
+            for kind, _, key, _, _, expires_ms in zip(*[iter(effects)] * FIELDS, strict=True):
+                if is_whole_record(kind, expires_ms):
                     self._wholes.pop(key, None)
 
     def found(self, keys: list[bytes], frame: int, *, has_deltas: bool) -> Gap | None:

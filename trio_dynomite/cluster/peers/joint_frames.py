@@ -12,7 +12,9 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.deltas import PATCHES_A_STEP
-from trio_dynomite.data.effect import FIELDS, PUT, RECORD, WHOLE, missing_base
+from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.effect import FIELDS, PUT, RECORD, WHOLE, is_whole_record, missing_base, unpack_record
+from trio_dynomite.data.record import COUNTS, STAMP
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.protocol.messages import Deltas, Effects
 
@@ -40,11 +42,14 @@ class JointFrames:
         """Hold a frame. Return the keys whose gaps must be filled for it."""
         self.held.append(sent)
         store, has_gap, wanted, fields = self.store, self._has_gap, [], iter(sent.effects)
-        for kind, slot, key, clock, payload, _ in zip(*[fields] * FIELDS, strict=True):
+        for kind, slot, key, clock, payload, expires_ms in zip(*[fields] * FIELDS, strict=True):
             stamp = clock << NODE_BITS | sent.origin
-            if kind in (PUT, WHOLE, RECORD):
+            if kind in (PUT, WHOLE) or is_whole_record(kind, expires_ms):
                 has_gap[key] = False
                 self._awaited.discard(key)
+            elif kind == RECORD:
+                if isinstance(body := unpack_record(payload)[COUNTS], Cells):
+                    self._stamps.update([cell[STAMP] for _, cell in body.cells.items()])
             elif key and key not in has_gap:
                 base = missing_base(store.get(slot, key), kind, stamp, payload, store.cutoffs[slot])
                 if base is not None and base not in self._stamps:
