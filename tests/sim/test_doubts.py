@@ -367,7 +367,37 @@ def test_the_reset_of_an_expired_field_fills_no_gap(more: str, monkeypatch: pyte
     cluster.heal()
 
     missed = parsed(cluster.ask(second, "HGET {t}h missed"))
-    assert (replies, missed, cluster.held("a")) == ([], b"1", [b"100"]), (replies, missed)
+    assert (replies, missed, cluster.held("a")) == ([], b"1", [b"100"])
+
+
+def test_a_hint_that_was_read_before_a_write_does_not_fill_its_gap(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    node = simulation.nodes[first]
+    with monkeypatch.context() as patch:
+        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
+        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
+        cluster.write(first, "RPUSH {t}l missed")
+
+    # The hint waits for the first write, and the second one overtakes it.
+    simulation.network.distances[third, first] = 0.03
+    simulation.network.distances[second, first] = 0.06
+    cluster.send(first, "SET {t}a new")
+    simulation.run_for(0.01)
+    simulation.network.cut(first, third)
+    peer = node.engine.roster.peers[second]
+    peer.hints.add(b"{t}l")
+    node.turn(lambda: node.engine.roster.delivery.deliver(peer))
+    replies = cluster.send(first, "RPUSH {t}l new")
+    simulation.run_for(0.005)
+    node.turn(node.engine.send_batches)
+    simulation.run_for(0.04)
+    simulation.network.cut(first, second)
+    simulation.run_for(0.1)
+    simulation.crash(first, power=True)
+    cluster.heal()
+
+    assert (replies, cluster.held("l")) == ([], [(b"missed",)])
 
 
 def test_older_nodes_get_no_guarded_frames() -> None:

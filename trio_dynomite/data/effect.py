@@ -238,8 +238,14 @@ def record_effect(slot: int, key: bytes, record: Record, only: Iterable[bytes] |
     return [RECORD, slot, key, newest(record) >> NODE_BITS, pack_record(record, only), int(only is not None)]
 
 
+def as_partial(effects: Flat) -> Flat:
+    """Mark records as partial, since later effects may be sent before them. Return the same list."""
+    effects[FIELDS - 1 :: FIELDS] = [int(kind == RECORD) for kind in effects[::FIELDS]]
+    return effects
+
+
 def is_whole_record(kind: int, expires_ms: int) -> bool:
-    """Whether an effect has a whole record. One with only some elements has 1 instead of an expiry time."""
+    """Whether an effect has a record that fills a gap. A partial one has 1 instead of an expiry time."""
     return kind == RECORD and not expires_ms
 
 

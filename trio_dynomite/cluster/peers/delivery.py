@@ -16,7 +16,7 @@ from attrs import define
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.packed import encode_effects
-from trio_dynomite.data.effect import Flat
+from trio_dynomite.data.effect import Flat, as_partial
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import PAGE_BYTES
 
@@ -75,7 +75,7 @@ class Delivery:
         for origin, effects in hints.take_flushes():
             self._send(link, origin, effects, Batch(is_hinted=True))
         keys = hints.take(HINTS_A_FRAME, PAGE_BYTES, replica.weight_of)
-        effects = replica.records_of(keys, hints.part_of, may_offer=peer.takes_deltas)
+        effects = as_partial(replica.records_of(keys, hints.part_of, may_offer=peer.takes_deltas))
 
         def send() -> None:
             if link.is_closed:

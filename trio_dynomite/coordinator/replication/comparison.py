@@ -22,6 +22,7 @@ from trio_dynomite.cluster.peers.link import LATE, LOST, Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.pull import Pull
+from trio_dynomite.data.effect import Flat, as_partial
 from trio_dynomite.model import Level
 from trio_dynomite.storage.sizes import LARGE_BYTES
 
@@ -32,7 +33,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.replication.unsettled import Unsettled
     from trio_dynomite.coordinator.routing.routes import Route
-    from trio_dynomite.data.effect import Flat
     from trio_dynomite.turn import Turn
 
 
@@ -206,7 +206,7 @@ class Comparison:
     def _send_back(self) -> None:
         """Send the merged records to all replicas that were asked."""
         may_offer = all([peer.takes_deltas for peer in self.compared])
-        effects = self.comparing.replica.records_of(self.keys, may_offer=may_offer)
+        effects = as_partial(self.comparing.replica.records_of(self.keys, may_offer=may_offer))
         self.reply = self.answer()
         self.comparing.unsettled.hold_keys(self.keys, partial(self._send_settled, effects), self._go_on)
 
