@@ -19,7 +19,10 @@ from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.testing.storms.soundness import plain
 
-pytestmark = pytest.mark.filterwarnings("ignore:Generating overly large repr")
+pytestmark = [
+    pytest.mark.filterwarnings("ignore:Generating overly large repr"),
+    pytest.mark.usefixtures("few_slots"),  # as for all tests that share the store on disk
+]
 _CHANGED_IN_PLACE = [
     one for one in FAMILIES if one.name in ("strings", "hashes", "sorted sets", "lists", "streams")
 ]

@@ -72,7 +72,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
 def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
     """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
     engine, state = settings.storage.engine, last_run.BEHIND
-    if has_stopped:
+    if has_stopped and (engine != kinds.MEMORY or settings.storage.snapshot_every):
         state = last_run.COMPLETE
     elif engine == kinds.ROCKSDB:
         state = last_run.COMPLETE if settings.rocksdb.durability == "always" else last_run.WRITTEN

@@ -40,6 +40,14 @@ def test_store_names_a_rocksdb_unless_its_loss_is_accepted(
     assert ("holds a RocksDB" in store_maker(settings, NODE)(SLOTS).other_data) is not accept_loss
 
 
+def test_snapshot_is_behind_after_a_run_without_snapshots(tmp_path: Path) -> None:
+    settings = with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))
+    (tmp_path / NODE).mkdir()
+    note_run(with_storage(3, Storage(path=str(tmp_path))), NODE, has_stopped=True)
+
+    assert store_maker(settings, NODE)(SLOTS).may_lack_writes
+
+
 def test_switch_back_to_an_engine_with_older_files_is_noticed(tmp_path: Path) -> None:
     on_disk = Storage(engine="rocksdb", path=str(tmp_path))
     store_maker(with_storage(3, on_disk), NODE)(SLOTS).close()
