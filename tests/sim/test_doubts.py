@@ -95,6 +95,22 @@ def test_an_overruled_transaction_is_withdrawn(racks: int, level: Level) -> None
     assert cluster.logged("doubt.withdrawn") == 1
 
 
+def test_a_batch_that_waits_is_stored_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With Redis as storage, each commit is followed by another end of the turn."""
+    cluster = started()
+    first = cluster.names[0]
+    node, stored = cluster.simulation.nodes[first], []
+    cluster.simulation.isolate([first])
+    cluster.send(first, TRANSFER)
+    monkeypatch.setattr(type(node.engine.store), "keep_unsettled", lambda store: stored.append(1))
+
+    cluster.send(first, "SET {t}a 1", ONE)
+    for _ in range(3):
+        node.turn(lambda: None)
+
+    assert len(stored) == 1
+
+
 def test_a_frame_that_arrives_after_the_failover_is_dropped() -> None:
     cluster = started()
     first, second, _ = cluster.names

@@ -94,6 +94,8 @@ class Unsettled:
     _pending: dict[Route, deque[Pending]] = field(factory=dict)
     """In order. The first one of a route is guarded."""
     _has_stored_keys: bool = False
+    _unsent: list[tuple[Batch, int]] = field(factory=list)
+    """The batches behind `_pending` at the end of the last turn, with their sizes."""
     _is_open: bool = False
 
     def __attrs_post_init__(self) -> None:
@@ -287,8 +289,12 @@ class Unsettled:
     def end_turn(self) -> None:
         """Store the changes with the records of this turn."""
         doubts = self.doubts
-        if self._has_stored_keys and any([route.batch.effects for route in self._pending]):
-            self.has_changed = True  # a write at DC_ONE may spare a key that is stored
+        unsent = [(route.batch, len(route.batch.effects)) for route in self._pending if route.batch.effects]
+        # A write at DC_ONE may spare a key that is stored. A batch that only waits is no change: each
+        # commit to a server makes the hub end the turn once more.
+        if self._has_stored_keys and unsent and unsent != self._unsent:
+            self.has_changed = True
+        self._unsent = unsent
         if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
             self._has_stored_keys = self.has_changed or bool(self._pending)
             self.has_changed = doubts.has_changed = doubts.terms.has_changed = False
