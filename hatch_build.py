@@ -100,13 +100,12 @@ def build(folder: Path) -> None:
     """Compile the modules that are out of date into `folder`. Raises RuntimeError in the compiler's words."""
     if why := obstacle() or (None if compiler() else "there is no C compiler"):
         raise RuntimeError(why)
-    shared = [Path(__file__), *sorted(SOURCES.glob("*.pxd"))]
     stale = {}
     for source in sorted(SOURCES.glob("*.pyx"), key=lambda path: path.stat().st_size, reverse=True):
-        mark = sha1(b"".join(path.read_bytes() for path in (*shared, source)))
+        mark = checksum(source)
         made = folder / f"{source.stem}{SUFFIX}"
-        if not made.exists() or mark.digest() not in made.read_bytes():
-            stale[source] = mark.hexdigest()
+        if not made.exists() or mark not in made.read_bytes():
+            stale[source] = mark.hex()
     cores = os.cpu_count() or 1
     with TemporaryDirectory(dir=folder) as work, ThreadPoolExecutor() as pool:
         groups = [[*stale][core::cores] for core in range(min(cores, len(stale)))]
@@ -114,6 +113,18 @@ def build(folder: Path) -> None:
         list(pool.map(_to_module, stale, stale.values(), repeat(work)))
         for made in Path(work).glob(f"*{SUFFIX}"):
             made.replace(folder / made.name)
+
+
+def checksum(source: Path) -> bytes:
+    """Of all that a module is made from: its source, the declarations that it imports, and this file."""
+    parts = [source]
+    for path in parts:
+        imported = re.findall(r"trio_dynomite\.native\.(\w+) cimport", path.read_text("utf-8"))
+        for name in (path.stem, *imported):
+            declarations = SOURCES / f"{name}.pxd"
+            if declarations.exists() and declarations not in parts:
+                parts.append(declarations)
+    return sha1(b"".join(path.read_bytes() for path in (Path(__file__), *parts))).digest()
 
 
 def _to_c(sources: list[Path], work: str) -> None:
