@@ -178,6 +178,20 @@ def test_who_was_told_that_nobody_knows_is_told_nothing_more(node: Node) -> None
     assert node.engine.load.in_flight == node.engine.load.waiting_bytes == 0
 
 
+@pytest.mark.parametrize("is_expired", [False, True], ids=["before the tick", "after the tick"])
+def test_write_that_has_waited_for_the_server_does_not_start_late(node: Node, is_expired: bool) -> None:
+    node.run(b"SET", KEY, b"old")
+    node.submit(b"APPEND", KEY, b"er")
+    said = node.submit(b"X.SET", KEY, b"late")
+    node.lone.now_s += 60
+    node.lone.turn()
+    if is_expired:
+        node.engine.tick()
+    node.settle()
+    assert [reply.endswith(b"nothing was written\r\n") for reply in said] == [True]
+    assert node.run(b"GET", KEY) == b"older"
+
+
 def test_who_leads_no_more_does_not_know(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")

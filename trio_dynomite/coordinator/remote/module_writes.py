@@ -41,6 +41,7 @@ if TYPE_CHECKING:
 _TRIES_MAX = 3
 _NONE = "none"
 _NOT_AS_IT_WAS = "the storage server has not got the key as it was, or cannot read it"
+_TOO_SLOW = "the storage server did not answer in time"
 _OWN = frozenset(["string", "hash", "set", "zset", "list", "stream"])
 
 
@@ -66,20 +67,20 @@ class ModuleWrite(Request):
     ) -> None:
         """Run the command: all of its keys are here."""
         waiter = caller.wait() if len(row.keys(args)) == 1 else caller.block()
-        levels = (caller.read_level, caller.write_level)
-        write = cls(
-            *(row, args, *levels, caller.resp, caller.lanes, waiter),
-            engine=engine,
-            store=store,
-            route=route,
-            term=route.term,
-            keys=list(dict.fromkeys(row.keys(args))),
+        keys = list(dict.fromkeys(row.keys(args)))
+        write = cls.of(
+            caller, row, args, waiter, engine=engine, store=store, route=route, term=route.term, keys=keys
         )
+        write.deadline_s = engine.deadlines.within(write.until_ms, engine.turn, write.deadline_s)
         write.begin(engine.load, engine.deadlines, engine.turn.mono_s)
         store.lock(write.keys, write._send)
 
     def _send(self) -> None:
         """Send the command: the server has all earlier writes to the keys."""
+        if self.deadline_s <= self.engine.turn.mono_s:
+            self.done(nothing_done(_TOO_SLOW))
+            self.store.unlock(self.keys)
+            return
         self.tries += 1
         self.stamp = self.engine.keyspace.clock.next()
         self.places = [self._place(key) for key in self.keys]
@@ -199,11 +200,10 @@ class ModuleWrite(Request):
         return error(f"UNKNOWN {reason}; the write may be kept")
 
     def expire(self) -> None:
-        """Answer with an error: the deadline has passed. The command still ends in order."""
+        """Answer with an error: the deadline has passed. A command that was sent still ends in order."""
         if self.is_waiting:
-            reason = "the storage server did not answer in time"
             waiter, self.waiter = self.waiter, NOBODY
-            waiter.done(self._unknown(reason) if self.tries else nothing_done(reason))
+            waiter.done(self._unknown(_TOO_SLOW) if self.tries else nothing_done(_TOO_SLOW))
 
 
 def _refusal(outcome: Outcome) -> bytes | None:
