@@ -8,7 +8,7 @@ have. `install` replaces redis-py's classes, for libraries that create their cli
 from __future__ import annotations
 
 import inspect
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import cache
 from typing import Any, Self
 from urllib.parse import parse_qsl
@@ -23,7 +23,8 @@ from redis.retry import Retry
 
 from trio_dynomite.client import errors
 from trio_dynomite.client.commands import SETTINGS, STATEFUL, lookup, name_of, split
-from trio_dynomite.client.options import Options, make_options, parse_url
+from trio_dynomite.client.extras import VALUE_READS
+from trio_dynomite.client.options import NAMES, Options, make_options, parse_url
 from trio_dynomite.client.pipeline import of_whole
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.sync import Pipeline as Queue
@@ -41,6 +42,11 @@ _OWN_CONNECTIONS = ("redis_connect_func", "cache", "cache_config", "connection_p
 _TLS_FILES = ("ssl_ca_certs", "ssl_certfile", "ssl_keyfile")
 _REDIS, _POOL = redis.Redis, redis.ConnectionPool
 _ARGUMENTS = inspect.signature(_REDIS.__init__)
+_ONLY_OURS = NAMES.keys() - _ARGUMENTS.parameters.keys()
+"""Settings of this package's client that redis-py lacks."""
+_FORMER_NAMES = {"charset": "encoding", "errors": "encoding_errors"}
+_POOL_ARGUMENTS = {*_ONLY_OURS, *_FORMER_NAMES, "connection_class", "parser_class", "socket_type"}
+"""What `Redis` takes beyond redis-py's arguments."""
 _RESUBSCRIBES = 50
 _LEVEL = "dyno_config:conn_consistency"
 _STATEFUL = STATEFUL | SETTINGS
@@ -102,6 +108,25 @@ class _Moving:
             self.host, self.port = client._core.subscription_node(None)
         return super()._connect()  # type: ignore[misc]
 
+    def send_command(self, *args: Any, **options: Any) -> None:
+        """Send a command."""
+        self._refuse_compression([args])
+        super().send_command(*args, **options)  # type: ignore[misc]
+
+    def pack_commands(self, commands: Iterable[Sequence[Any]]) -> Any:
+        """Encode a pipeline."""
+        commands = list(commands)
+        self._refuse_compression(commands)
+        return super().pack_commands(commands)  # type: ignore[misc]
+
+    def _refuse_compression(self, commands: Sequence[Sequence[Any]]) -> None:
+        """Raise DataError if a reply could pass compressed bytes off as a value."""
+        if self._dynomite.compress and any(name_of(split(args)) in VALUE_READS for args in commands):
+            raise redis.DataError(
+                "compress needs the shared connections of compat.Redis, but this command is on one of "
+                "redis-py's own; use a client without CLIENT TRACKING or the like, or no compression"
+            )
+
     def on_connect_check_health(self: Any, check_health: bool = True) -> None:
         """Configure a new connection."""
         super().on_connect_check_health(check_health)  # type: ignore[misc]
@@ -123,7 +148,8 @@ def _moving(kind: type, *, tls: bool) -> type:
 
 
 def _shared(settings: dict[str, Any]) -> dict[str, Any]:
-    """The settings for this package's client. Removes the level and those for TLS."""
+    """The settings for this package's client. Removes those for TLS, and those that redis-py lacks."""
+    settings |= {new: settings.pop(old) for old, new in _FORMER_NAMES.items() if old in settings}
     tls = {name: settings.pop(name) for name in list(settings) if name.startswith(("ssl", "tls"))}
     for name, value in tls.items():
         if (
@@ -134,7 +160,9 @@ def _shared(settings: dict[str, Any]) -> dict[str, Any]:
             raise redis.DataError(f"{name} is not supported; use {', '.join(_TLS_FILES)} and ssl_cert_reqs")
     found = {name: value for name, value in tls.items() if value or name in ("tls_verify", "ssl_cert_reqs")}
     found |= {name: settings[name] for name in _SHARED if settings.get(name) not in (None, 0)}
-    found["level"] = settings.pop("level", None)
+    found |= {name: settings.pop(name) for name in settings.keys() & _ONLY_OURS}
+    if isinstance(settings.get("cache"), int):  # redis-py's is an object
+        found["cache"] = settings.pop("cache")
     return {"encoding_errors": "strict", **found, "db": int(found.get("db", 0))}
 
 
@@ -185,7 +213,7 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
             kind = {name: settings[name] for name in settings.keys() & {"connection_class"}}
             return cls(**{**settings, **parse_redis_url(url), **kind})  # type: ignore[no-untyped-call]
         try:
-            options = parse_url(url, _shared(settings))
+            options = parse_url(url, _shared(settings), url_wins=True)
         except errors.DataError as error:
             raise translated(error) from None
         settings |= {name: getattr(options, name) for name in _COMMON if getattr(options, name) != ""}
@@ -221,21 +249,12 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
         self.connection_kwargs.update(common, dynomite=evolve(options, **common))
 
 
-def _refuse_compression(pool: Any) -> None:
-    """Raise DataError if redis-py's own connections would return compressed bytes as values."""
-    if isinstance(pool, ConnectionPool) and pool.connection_kwargs["dynomite"].compress:
-        raise redis.DataError(
-            "compress needs shared connections, but a setting or a command such as CLIENT TRACKING needs "
-            "redis-py's own; use another client for that"
-        )
-
-
 class Redis(_REDIS):  # type: ignore[misc,valid-type]
     """redis-py's client on top of this package's."""
 
     def __init__(self, *args: Any, **settings: Any) -> None:
-        tls = {name: settings.pop(name) for name in list(settings) if name.startswith("tls")}
-        given = {**_ARGUMENTS.bind(self, *args, **settings).arguments, **tls}
+        others = {name: settings.pop(name) for name in settings.keys() & _POOL_ARGUMENTS}
+        given = {**_ARGUMENTS.bind(self, *args, **settings).arguments, **others}
         del given["self"]
         pool, is_single = given.pop("connection_pool", None), given.pop("single_connection_client", False)
         owns_pool = pool is None
@@ -275,7 +294,6 @@ class Redis(_REDIS):  # type: ignore[misc,valid-type]
             pool.changed(words)
             return reply
         if pool.has_state:
-            _refuse_compression(pool)
             return super().execute_command(*args, **options)
         client, command = client_of(self._options), lookup(words)
         try:
@@ -289,7 +307,6 @@ class Redis(_REDIS):  # type: ignore[misc,valid-type]
     def pipeline(self, transaction: bool | None = None, shard_hint: Any = None) -> Any:
         """Collect commands. With None they are a transaction, except on a Redis Cluster."""
         if getattr(self.connection_pool, "has_state", True):
-            _refuse_compression(self.connection_pool)
             return super().pipeline(transaction is None or transaction, shard_hint)
         return Pipeline(self, transaction, shard_hint)
 
@@ -348,7 +365,6 @@ class Pipeline(redis.client.Pipeline):
         commands = self.command_stack
         stateful = [words for args, _ in commands if name_of(words := split(args)) in _STATEFUL]
         if stateful and not self.watching:
-            _refuse_compression(self.connection_pool)
             found: list[Any] = super().execute(raise_on_error)
             if any(name_of(words) not in _LEAVE_NO_STATE for words in stateful):
                 self._client.connection_pool.has_state = True

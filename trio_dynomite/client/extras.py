@@ -36,7 +36,7 @@ _VALUES = {
 }
 """The positions of the values that may be compressed."""
 _WITH_VALUES = "get getset getdel getex mget set hget hgetall hmget hvals hgetex hgetdel hscan hrandfield"
-_READS = frozenset(_WITH_VALUES.split())
+VALUE_READS = frozenset(_WITH_VALUES.split())
 _BINARY = ("dump", "function|dump")
 _OF_ALL_KEYS = ("flushall", "flushdb", "swapdb")
 
@@ -71,7 +71,7 @@ class Extras:
         return self.encoder.decode(reply) if self._decodes else reply
 
     def _incoming(self, command: Command, reply: Any) -> Any:
-        if self._compress and command.name in _READS:
+        if self._compress and command.name in VALUE_READS:
             reply = _inflated(reply)
         return reply if command.name in _BINARY else self.decode(reply)
 

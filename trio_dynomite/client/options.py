@@ -134,7 +134,7 @@ class Options:
 
 
 _INTERNAL = ("seeds", "token_maps", "resp", "on_connect")
-_NAMES = {attribute.name: attribute for attribute in fields(Options) if attribute.name not in _INTERNAL}
+NAMES = {attribute.name: attribute for attribute in fields(Options) if attribute.name not in _INTERNAL}
 _REDIS_NAMES = {
     "socket_timeout": "timeout",
     "socket_connect_timeout": "connect_timeout",
@@ -162,12 +162,12 @@ def make_options(host: str, port: int, settings: Mapping[str, Any]) -> Options:
     return Options(seeds=seeds, **_known(settings))
 
 
-def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
+def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) -> Options:
     """Options from a URL: `dyno://user:password@host1,host2:8102/0?rack=a&timeout=0.5`.
 
     `dynos` and `rediss` use TLS, `redis` has Redis's default port, and `unix:///path?db=0` is a socket.
     `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager.
-    As in redis-py, the URL wins over `settings`."""
+    `settings` win over the URL, except over its database, or with `url_wins`."""
     # Recent versions of `urlsplit` refuse an address in brackets beside other hosts.
     head = url.partition("?")[0]
     parts = urlsplit(head.replace("[", "%5B").replace("]", "%5D") + url[len(head) :])
@@ -179,8 +179,10 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
     given |= {
         name: unquote(text) for name, text in {"username": username, "password": password}.items() if text
     }
+    stronger = {name: value for name, value in given.items() if url_wins or name == "db"}
+    known = _known(given) | _known(settings) | _known(stronger)
     if parts.scheme == "unix":
-        return Options(seeds=((unquote(parts.path), 0),), **_known(settings) | _known(given))
+        return Options(seeds=((unquote(parts.path), 0),), **known)
     port = _SCHEMES[parts.scheme]
     where = where.replace("%5B", "[").replace("%5D", "]")
     addresses = tuple(_address(part, port) for part in (where or "localhost").split(","))
@@ -188,12 +190,12 @@ def parse_url(url: str, settings: Mapping[str, Any]) -> Options:
         begin, path = parts.scheme.removeprefix("dyno+"), parts.path.rstrip("/") or _TOKEN_MAP
         hosts = [(f"[{host}]" if ":" in host else host, number) for host, number in addresses]
         maps = tuple(f"{begin}://{host}:{number}{path}" for host, number in hosts)
-        return Options(token_maps=maps, **_known(settings) | _known(given))
+        return Options(token_maps=maps, **known)
     if parts.path.strip("/"):
-        given.setdefault("db", _value("db", parts.path.strip("/")))
+        known["db"] = given.get("db", _value("db", parts.path.strip("/")))
     if parts.scheme in ("dynos", "rediss"):
-        given["tls"] = True
-    return Options(seeds=addresses, **_known(settings) | _known(given))
+        known["tls"] = True
+    return Options(seeds=addresses, **known)
 
 
 def _address(text: str, port: int) -> Address:
@@ -218,8 +220,8 @@ def _known(settings: Mapping[str, Any]) -> dict[str, Any]:
             own, value = "tls_verify", value not in (None, "none", ssl.CERT_NONE)
         if own == "ssl_check_hostname":
             continue  # a certificate that is verified must always name its host
-        if own not in _NAMES:
-            raise DataError(f"{name!r} is no setting of a client; there are {', '.join(sorted(_NAMES))}")
+        if own not in NAMES:
+            raise DataError(f"{name!r} is no setting of a client; there are {', '.join(sorted(NAMES))}")
         if value is not None:
             found[own] = value
     return found
@@ -227,7 +229,7 @@ def _known(settings: Mapping[str, Any]) -> dict[str, Any]:
 
 def _value(name: str, text: str) -> Any:
     """Convert a setting in a URL to the type of its default."""
-    attribute = _NAMES.get(_REDIS_NAMES.get(name, name))
+    attribute = NAMES.get(_REDIS_NAMES.get(name, name))
     default = attribute.default if attribute is not None else ""
     try:
         if isinstance(default, bool):

@@ -147,6 +147,29 @@ def test_level_holds_as_an_argument_and_in_any_url(cluster: FakeCluster) -> None
             assert list(compat.client_of(client._options)._core.pools) == ["DC_QUORUM"]
 
 
+def test_settings_of_both_clients_are_arguments(cluster: FakeCluster) -> None:
+    host, port = cluster.addresses["node1"]
+    ours = {"timeout": 61, "hedge": True, "level": "DC_QUORUM", "cache": 5}
+    theirs = {"charset": "latin-1", "connection_class": redis.Connection}
+    for client in (
+        compat.Redis(host, port, **ours, **theirs),
+        compat.Redis.from_url(cluster.url, **ours, **theirs),
+        compat.Redis.from_url(f"redis://{host}:{port}", **ours, **theirs),
+    ):
+        with client, client.pubsub() as news:
+            news.subscribe("news")
+            assert {name: getattr(client._options, name) for name in ours} == ours
+            assert client.echo("é") == b"\xe9"
+
+
+def test_pool_for_plain_redis_py_refuses_to_read_compressed_values(cluster: FakeCluster) -> None:
+    pool = compat.ConnectionPool.from_url(f"{cluster.url}?compress=10&timeout=60")
+    with redis.Redis.from_pool(pool) as client:
+        assert client.incr("counted") == 1
+        with pytest.raises(redis.DataError, match="compress"):
+            client.get("k")
+
+
 def test_compressed_bytes_never_pass_for_a_value(cluster: FakeCluster) -> None:
     url = f"{cluster.url}?compress=10&level=DC_QUORUM&timeout=60"
     with compat.Redis.from_url(url) as client:
@@ -156,6 +179,6 @@ def test_compressed_bytes_never_pass_for_a_value(cluster: FakeCluster) -> None:
         with pytest.raises(redis.DataError, match="compress"):
             client.pipeline().select(0).get("k").execute()
         client.client_tracking_on()
-        for call in (lambda: client.get("k"), client.pipeline):
+        for call in (lambda: client.get("k"), client.pipeline().get("k").execute):
             with pytest.raises(redis.DataError, match="compress"):
                 call()

@@ -131,6 +131,13 @@ def test_urls_name_nodes(url: str, seeds: list[Address]) -> None:
     assert options.db == (3 if "3" in url.rpartition("/")[2] else 0)
 
 
+def test_arguments_win_over_the_url_except_over_its_database() -> None:
+    for url in ("dyno://db/3?timeout=9", "redis://db?db=3&socket_timeout=9"):
+        options = parse_url(url, {"db": 0, "timeout": 1})
+        assert (options.db, options.timeout) == (3, 1)
+        assert parse_url(url, {"timeout": 1}, url_wins=True).timeout == 9
+
+
 def test_urls_have_settings_and_say_what_is_wrong() -> None:
     options = parse_url("dynos://me:s%40fe@db/?rack=a&timeout=0.5&hedge=yes&level=dc_quorum", {"db": 2})
     assert (options.username, options.password, options.rack, options.timeout) == ("me", "s@fe", "a", 0.5)
