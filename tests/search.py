@@ -8,10 +8,14 @@ import os
 from typing import Any
 
 from hypothesis import HealthCheck, settings
-from hypothesis.internal.conjecture import engine
+from hypothesis.internal.conjecture import engine, providers
 
 TIMES = float(os.environ.get("TIMES_EXAMPLES", "0.5"))
 engine.MAX_SHRINKING_SECONDS = 100  # else a test's time is over before it tells what was found
+if TIMES <= 1:
+    # Hypothesis also draws the constants of all loaded modules. Examples would then change with every edit,
+    # and with the tests that a worker has run before.
+    providers._get_local_constants = lambda: providers._local_constants
 
 as_asked = settings.__init__
 
