@@ -10,6 +10,7 @@ A node with a command in front of its own, or with variables for the interpreter
 from __future__ import annotations
 
 import fcntl
+import gc
 import json
 import os
 import select
@@ -18,7 +19,8 @@ import socket
 import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
+from importlib import import_module
 from pathlib import Path
 
 from attrs import define
@@ -28,6 +30,10 @@ from trio_dynomite.testing import local
 PROGRAM = (sys.executable, "-m", "trio_dynomite")
 SETTINGS = "TRIO_DYNOMITE__"
 _MESSAGE_MAX = 1 << 20
+_IMPORTED = """streams cli.launch.command_line cli.launch.commands cli.launch.foreground node.lifecycle
+    node.reload node.storage_session coordinator.remote.fetching storage.snapshotter storage.rocksdb.backups
+    storage.rocksdb.store storage.redis.driver server.memcached.service network.seeds.asking admin.application
+    admin.metrics topology.describe native.core native.poll"""
 
 
 @define
@@ -159,11 +165,14 @@ def _become(variables: Mapping[str, str], received: Sequence[int], wanted: Seque
 
 
 def _main() -> int:
-    from trio_dynomite import __main__, streams
-    from trio_dynomite.cli.launch import command_line, commands, foreground
-    from trio_dynomite.node import lifecycle, reload
+    gc.disable()
+    from trio_dynomite import __main__
 
-    del streams, command_line, commands, foreground, lifecycle, reload
+    for name in _IMPORTED.split():
+        with suppress(ModuleNotFoundError):  # the core may not be compiled
+            import_module(f"trio_dynomite.{name}")
+    gc.freeze()  # else each node would copy all of these objects to look at them
+    gc.enable()
     tests = socket.socket(fileno=int(sys.argv[1]))
     sys.argv[1:] = serve(tests)
     tests.detach()

@@ -46,7 +46,6 @@ def seeds(first: int, count: int, last: int) -> range:
     return range(first, min(first + count, last))
 
 
-@pytest.mark.usefixtures("all_slots")
 @pytest.mark.parametrize("first", range(FIRST, FIRST + LONG_SEEDS, LONG_A_TEST))
 @pytest.mark.parametrize("kind", STORMS)
 def test_every_promise_is_kept(kind: str, first: int) -> None:
@@ -60,6 +59,12 @@ def test_every_promise_is_kept_in_short_storms(kind: str, first: int) -> None:
 
 
 @pytest.mark.usefixtures("all_slots")
+def test_every_promise_is_kept_with_all_slots() -> None:
+    broken = Storm(FIRST, LONG).run()
+
+    assert not broken, "\n".join([f"python -m trio_dynomite.testing {FIRST} 1 storm full", *broken[:10]])
+
+
 def test_a_seed_tells_the_same_story_twice() -> None:
     form = evolve(LONG, strike_s=(6.0,))
     first, second = Storm(7, form), Storm(7, form)

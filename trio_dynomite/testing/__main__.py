@@ -1,7 +1,8 @@
 """`python -m trio_dynomite.testing SEED [COUNT [KIND [FORM]]]`: run storms of random faults in a simulator.
 
-FORM is `long` or `short`. The first storm that breaks a guarantee is printed with its log. At the end stands
-how long the replicas took to converge after the last fault, in simulated seconds.
+FORM is `long`, `short`, or `full` for a long storm with all 16384 slots. The first storm that breaks a
+guarantee is printed with its log. At the end stands how long the replicas took to converge after the last
+fault, in simulated seconds.
 """
 
 import sys
@@ -17,7 +18,7 @@ def main(arguments: list[str]) -> int:
     """Run `COUNT` storms of a kind, starting with `SEED`. Returns 1 if a guarantee was broken."""
     first, count, kind, form = [*arguments, *["1", "storm", "long"][len(arguments) - 1 :]]
     seeds = range(int(first), int(first) + int(count))
-    with small_ring() if form == "short" else nullcontext():
+    with nullcontext() if form == "full" else small_ring():
         return run(seeds, STORMS[kind], SHORT if form == "short" else LONG)
 
 

@@ -25,6 +25,8 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
 from trio_dynomite.topology.partitioner import Partitioner
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 NAMES = (b"set", b"append", b"del", b"get", b"lpush")
 KEY = b"k"
 

@@ -4,6 +4,8 @@ import pytest
 
 from tests.unit.server.answers_subject import Client, Subject, make_subject
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 
 @pytest.fixture
 def subject() -> Subject:

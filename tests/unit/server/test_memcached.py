@@ -11,6 +11,8 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.memcached.words import spoken
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 KEY_MAX = 250
 
 

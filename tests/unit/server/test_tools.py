@@ -12,6 +12,8 @@ from trio_dynomite.server.modes import LOOKING
 from trio_dynomite.server.statistics.latency import Event
 from trio_dynomite.server.statistics.slowlog import SlowLog, cut
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 
 class TestSlowLog:
     def test_with_a_threshold_of_0_every_command_is_logged_in_order(

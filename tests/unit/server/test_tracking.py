@@ -5,6 +5,8 @@ import pytest
 from tests.unit.server.answers_subject import Client, Subject, heard, resp3
 from trio_dynomite.commands.table import lookup
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 PUSH = b">2\r\n$10\r\ninvalidate\r\n"
 FLUSH = PUSH + b"_\r\n"
 

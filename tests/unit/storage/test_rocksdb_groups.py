@@ -21,6 +21,8 @@ from trio_dynomite.storage.rocksdb.groups import DiskGroups
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 NAMES, CONSUMERS = [b"g", b"gg", b"", b"\xff"], [b"a", b"b", b"", b"h\0"]
 
 

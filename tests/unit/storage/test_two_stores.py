@@ -5,6 +5,7 @@ from random import Random
 from typing import Any
 
 import msgspec
+import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
@@ -16,6 +17,8 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.store import Store
+
+pytestmark = pytest.mark.usefixtures("few_slots")
 
 NOW, NODE = 1_700_000_000_000, 9
 SLOTS = 2

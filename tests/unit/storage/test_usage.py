@@ -20,6 +20,8 @@ from trio_dynomite.storage.sizes import size_of, weight
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.topology.partitioner import make
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 START_MS = 1_700_000_000_000
 SLOT_OF = make("slots", "{}").slot
 

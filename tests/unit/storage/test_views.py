@@ -14,6 +14,8 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.topology.partitioner import redis_slot
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 NOW = 1_700_000_000_000
 
 

@@ -1,4 +1,4 @@
-"""Use a ring with few slots in short storms, which would spend most of their time on 16384 slots.
+"""Use a ring with few slots in storms, which would spend most of their time on 16384 slots.
 
 Modules import the number of slots as a constant. Therefore it is patched in all of them while such
 simulations run. The code under test is otherwise unchanged.

@@ -11,6 +11,8 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader, Kind, encode
 from trio_dynomite.testing.layouts import layout
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 
 def test_two_nodes_of_one_cluster_find_each_other() -> None:
     pair = make_pair()

@@ -11,6 +11,8 @@ from trio_dynomite.data.effect import PUT
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Kind, encode, frame
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 
 def test_a_quorum_write_is_answered_when_the_replica_has_it() -> None:
     pair, _, _ = acquainted()

@@ -7,6 +7,8 @@ from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.data.record import digest
 from trio_dynomite.storage.contract import hash_of
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 BEFORE = [
     (b"SET", b"k", b"5"),
     (b"RPUSH", b"k", b"a", b"b"),

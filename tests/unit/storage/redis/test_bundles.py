@@ -11,6 +11,8 @@ from trio_dynomite.storage.redis.bundle import Bundle
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.listed import ListedStore
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 MADE = {
     "nothing": (),
     "a string": ((b"SET", b"k", b"old"),),

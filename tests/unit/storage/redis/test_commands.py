@@ -25,6 +25,8 @@ from trio_dynomite.data.record import ABSENT
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.remote.driver import head_of
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 BY_CHANCE = {
     b"SPOP",
     b"SRANDMEMBER",

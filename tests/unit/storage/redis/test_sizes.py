@@ -6,6 +6,8 @@ from tests.unit.storage.redis.looks import expected, seen
 from tests.unit.storage.redis.node import RemoteNode
 from tests.unit.storage.redis.sync_connection import SyncConnection
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 MANY = 5000
 BYTES_MAX = 1000
 

@@ -18,6 +18,8 @@ from trio_dynomite.storage.redis.library import load_step
 from trio_dynomite.storage.remote.driver import FullError
 from trio_dynomite.storage.remote.store import RemoteStore
 
+pytestmark = pytest.mark.usefixtures("few_slots")
+
 MAKE = {
     "string": (b"SET", b"k", b"5"),
     "hash": (b"HSET", b"k", b"f", b"v", b"g", b"w"),
