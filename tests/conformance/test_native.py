@@ -202,3 +202,17 @@ def test_key_that_is_written_just_after_its_expiry_has_its_event(write: str, is_
     assert asked(subject, wire, write) == b"+OK\r\n"
     assert heard(other).count(b"lock") == 1
     subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("command", ["GET b", "INCR b", "MGET a b", "MSET a 1 b 2", "DEL a b"])
+def test_core_leaves_lent_keys_to_python(command: str) -> None:
+    subject = NativeSubject(True)
+    wire = subject.connect()
+    subject.server.engine.store.watched.lent[b"b"] = 1
+    before = in_core(subject)
+
+    asked(subject, wire, "SET a 1", command)
+
+    assert in_core(subject) == before + 1
+    subject.close()

@@ -245,6 +245,8 @@ cdef class Core:
         """Run a command on one key. Its effects are added to the route's batch."""
         cdef Keyspace keyspace = self.keyspace
         cdef int is_done
+        if keyspace.is_lent(request.args[1], request.sizes[1]):
+            return 0
         if not command.writes:
             return command.run(keyspace, slot, request, out, resp)
         if keyspace.is_awaited(request.args[1], request.sizes[1]):
@@ -281,6 +283,8 @@ cdef class Core:
             if _need(<Route>self.routes[places[at].route], client, command):
                 return 0
             if entry != NULL and entry.form & IS_OBJECT:
+                return 0
+            if self.keyspace.is_lent(request.args[at], request.sizes[at]):
                 return 0
             if command.writes and (
                 self.keyspace.is_awaited(request.args[at], request.sizes[at])

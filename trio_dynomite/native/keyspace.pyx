@@ -111,9 +111,9 @@ cdef class Keyspace:
 
     cdef int look_at_watchers(self, object store) except -1:
         """Read which keys are watched. Only Python code changes that."""
-        self.written = store.written
+        watched = store.watched
+        self.written, self.lent = store.written, watched.lent
         if self.written is not None:
-            watched = store.watched
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
             self.is_followed = bool(watched.followers)
         return 0
@@ -121,6 +121,10 @@ cdef class Keyspace:
     cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1:
         """Whether a blocked command waits for a key."""
         return self.written is not None and len(self.awaited) and key[:size] in self.awaited
+
+    cdef bint is_lent(self, const uint8_t* key, size_t size) except -1:
+        """Whether no command may read or write a key here now, because it is on loan."""
+        return len(self.lent) and key[:size] in self.lent
 
     cdef bint is_due(self, int slot, const uint8_t* key, size_t size) noexcept:
         """Whether a key may have expired without its event so far."""

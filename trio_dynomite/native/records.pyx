@@ -186,7 +186,7 @@ cdef class Table:
         entry.value_size = <uint32_t>value_size
         memcpy(entry.data + _size_of_parts(form), key, size)
         hashed = <size_t>hash_of_bytes(key, size)
-        if size and key[0] == 0xFF and mark_size(key, size):
+        if size and key[0] == 0xFF and 0 < mark_size(key, size) < 15:  # hidden names have ten digits
             self.is_numbered = True
         if old != NULL:
             at = _look_up(places, key, size, hashed)

@@ -19,5 +19,8 @@ class Watched:
     """Has the keys in the caches of clients. They count in all databases."""
     prefixes: dict[bytes, Any] = field(factory=dict)
     """Has the prefixes of such keys."""
+    lent: dict[bytes, int] = field(factory=dict)
+    """Has the names that the core must leave to Python, for reads as well: they are on loan, or requests wait
+    for them (`coordinator/loans/`). This holds also while no written keys are listed."""
     followers: Set[object] = frozenset()
     """The peers that want all written keys."""
