@@ -7,6 +7,8 @@ import pytest
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
 from trio_dynomite.model import Level
 from trio_dynomite.testing.client import Client
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -28,6 +30,7 @@ def cluster() -> Iterator[Simulation]:
             assert not node.engine.blocking.room.queues
             assert not node.engine.blocking.blocked
             assert not node.engine.blocking._of_peers
+            assert not node.engine.blocking._reserved
 
 
 def wait(cluster: Simulation, name: str, *args: bytes, resp: int = 2) -> list[bytes]:
@@ -118,6 +121,102 @@ def test_keys_of_several_primaries_are_waited_for_together(cluster: Simulation) 
         assert replies == [b"*2\r\n$1\r\n" + key + b"\r\n$1\r\nx\r\n"]
     cluster.ask(NODES[0], QUORUM, b"RPUSH", b"c", b"there")
     assert b"there" in wait(cluster, NODES[1], b"BLPOP", *KEYS, b"0")[0]
+
+
+def by_turns(cluster: Simulation, count: int) -> list[bytes]:
+    """Keys whose primaries are the nodes, in turn."""
+    keys = (b"k%d" % number for number in range(1000))
+    return [next(key for key in keys if primary_of(cluster, key) == NODES[at % 3]) for at in range(count)]
+
+
+@pytest.mark.parametrize(
+    ("push", "pop"),
+    [
+        (b"RPUSH KEY x", b"BRPOP KEYS 0.001"),
+        (b"RPUSH KEY x", b"BLMPOP 0 7 KEYS LEFT COUNT 2"),
+        (b"ZADD KEY 1 x", b"BZPOPMIN KEYS 0"),
+        (b"ZADD KEY 1 x", b"BZMPOP 0 7 KEYS MAX"),
+    ],
+)
+def test_pops_keep_the_order_of_their_keys(cluster: Simulation, push: bytes, pop: bytes) -> None:
+    keys = by_turns(cluster, 7)
+    for key in keys[1:]:
+        cluster.ask(NODES[0], QUORUM, *push.replace(b"KEY", key).split())
+    request = pop.replace(b"KEYS", b" ".join(keys)).split()
+    assert [parsed(cluster.ask(NODES[at % 3], QUORUM, *request))[0] for at in range(6)] == keys[1:]
+
+
+@pytest.mark.parametrize("name", NODES[1:])
+def test_a_call_for_a_later_key_does_not_overtake_an_earlier_key(cluster: Simulation, name: str) -> None:
+    high, low = by_turns(cluster, 2)
+    first, second = [wait(cluster, name, b"BLPOP", high, low, b"0") for _ in range(2)]
+    cluster.network.distances[NODES[0], name] = 0.2
+    cluster.ask(NODES[0], QUORUM, b"RPUSH", high, b"x")
+    cluster.ask(NODES[1], QUORUM, b"RPUSH", low, b"x")
+    cluster.run_for(0.9)
+    assert [parsed(replies[0])[0] for replies in (first, second)] == [high, low]
+
+
+def test_later_keys_wait_for_the_failover_of_an_earlier_one(cluster: Simulation) -> None:
+    keys = by_turns(cluster, 2)
+    for key in keys:
+        cluster.ask(NODES[1], QUORUM, b"RPUSH", key, b"x")
+    cluster.run_for(0.05)
+    cluster.crash(NODES[0])
+    cluster.run_for(0.004)
+    assert parsed(cluster.ask(NODES[1], QUORUM, b"BLPOP", *keys, b"0"))[0] == keys[0]
+
+
+@pytest.mark.parametrize("resp", [2, 3])
+@pytest.mark.parametrize("level", [Level.DC_ONE, QUORUM])
+@pytest.mark.parametrize(
+    ("command", "after"),
+    [(b"XREAD BLOCK 0", b"0"), (b"XREADGROUP GROUP g c BLOCK 0", b">"), (b"XREADGROUP GROUP g c", b">")],
+)
+def test_streams_of_several_primaries_are_read_together(
+    cluster: Simulation, command: bytes, after: bytes, level: Level, resp: int
+) -> None:
+    keys, replies = by_turns(cluster, 5), []
+    for key in keys:
+        cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", key, b"g", b"$", b"MKSTREAM")
+    for key in keys[1:]:
+        cluster.ask(NODES[0], QUORUM, b"XADD", key, b"1-1", b"key", key)
+    connection = Connection.open(cluster.nodes[NODES[1]], level)
+    connection.session.resp = resp
+
+    connection.send([[*command.split(), b"STREAMS", *keys, *[after] * 5]], [replies.append])
+    cluster.run_for(0.2)
+
+    read = list(replies[0].items()) if resp == 3 else [tuple(pair) for pair in replies[0]]
+    assert read == [(key, [[b"1-1", [b"key", key]]]) for key in keys[1:]]
+
+
+@pytest.mark.parametrize(("command", "after"), [(b"XREAD", b"$"), (b"XREADGROUP GROUP g c", b">")])
+def test_any_of_several_streams_wakes_a_reader(cluster: Simulation, command: bytes, after: bytes) -> None:
+    keys = by_turns(cluster, 3)
+    for key in keys:
+        cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", key, b"g", b"$", b"MKSTREAM")
+    for key in keys:
+        replies = wait(cluster, NODES[1], *command.split(), b"BLOCK", b"0", b"STREAMS", *keys, *[after] * 3)
+        assert replies == []
+        cluster.ask(NODES[0], QUORUM, b"XADD", key, b"1-1", b"f", b"v")
+        cluster.run_for(0.1)
+        assert parsed(replies[0]) == [[key, [[b"1-1", [b"f", b"v"]]]]]
+
+
+def test_a_group_delivers_nothing_if_a_later_stream_is_refused(cluster: Simulation) -> None:
+    full, other = by_turns(cluster, 2)
+    cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", full, b"g", b"$", b"MKSTREAM")
+    cluster.ask(NODES[0], QUORUM, b"XADD", full, b"1-1", b"f", b"v")
+    read = [b"XREADGROUP", b"GROUP", b"g", b"c", b"STREAMS", full, other, b">"]
+
+    assert cluster.ask(NODES[2], QUORUM, *read, b">") == (
+        b"-NOGROUP No such key '%b' or consumer group 'g' in XREADGROUP with GROUP option\r\n" % other
+    )
+    cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", other, b"g", b"$", b"MKSTREAM")
+    assert cluster.ask(NODES[2], QUORUM, *read, b"$").startswith(b"-ERR The $ ID is meaningless")
+    assert b"1-1" in cluster.ask(NODES[2], QUORUM, *read, b">")
+    assert cluster.ask(NODES[2], QUORUM, *read, b">") == b"*-1\r\n"
 
 
 def test_other_types_and_commands_block_too(cluster: Simulation) -> None:

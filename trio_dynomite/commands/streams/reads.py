@@ -89,8 +89,8 @@ def xreadgroup(ks: Keyspace, args: list[bytes]) -> bytes:
     for key, text in zip(reading.keys, reading.ids, strict=True):
         body = ks.stream_at(key).body
         if body is None or group not in body.groups:
-            raise no_group(key, group, " in XREADGROUP with GROUP option")
-        after = _after_in_group(text)
+            raise no_group_to_read(key, group)
+        after = after_in_group(text)
         asked.append((key, after))
         is_served = is_served or after != ID_MAX or body.top_id > body.groups[group].last_id
     waits = not is_served and reading.block_ms is not None and ks.may_block
@@ -102,7 +102,12 @@ def xreadgroup(ks: Keyspace, args: list[bytes]) -> bytes:
     return _answer(ks, reading, found)
 
 
-def _after_in_group(text: bytes) -> int:
+def no_group_to_read(key: bytes, group: bytes) -> CommandError:
+    """Return the error of XREADGROUP for an absent key or group."""
+    return no_group(key, group, " in XREADGROUP with GROUP option")
+
+
+def after_in_group(text: bytes) -> int:
     """Return the id after which a consumer reads its own history; ID_MAX for `>`, the group's new entries."""
     if text == b">":
         return ID_MAX

@@ -2,8 +2,8 @@
 
 The command is tried at the primary of its keys. If there is nothing to take, it waits there (`wait_queue.py`)
 and is tried again when it is called. So it runs once, as if the client had sent it at that moment, and a
-client that has disconnected takes nothing. If the keys have several primaries, it waits at each of them
-(`Stake`).
+client that has disconnected takes nothing. If the keys have several routes, it is split (`split.py`), and
+each part waits at its primary (`Stake`). The parts are tried one after the other, in the order of the keys.
 
 Nodes exchange three messages. `block` tries a command, and queues it if there is nothing to take. `ready`
 calls a waiting command. `leave` removes it from its queues. A place in a queue is lost with the connection on
@@ -21,13 +21,15 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.keyspace import BLOCKED
-from trio_dynomite.commands.row import Gather as How
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.streams.reads import resolve_ids
 from trio_dynomite.commands.table import find, lookup
+from trio_dynomite.coordinator.blocking.split import MOVES, STREAMS, check_groups, joined, split
 from trio_dynomite.coordinator.blocking.undo import to_put_back
 from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, WaitingRoom
+from trio_dynomite.coordinator.forwarding.forward import may_wait
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
 from trio_dynomite.coordinator.multi_key.gather import Gather
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
@@ -52,12 +54,8 @@ if TYPE_CHECKING:
 
 _UNBLOCKED = error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
-_MOVES = frozenset(["blmove", "brpoplpush"])
-"""Commands that wait for the first of their keys only."""
 _TYPES = {"bl": "list", "br": "list", "bz": "zset", "xr": "stream"}
 """The type that commands with these first letters wait for."""
-_SPLIT = frozenset(["blpop", "brpop", "bzpopmin", "bzpopmax"])
-"""Commands with only keys and a timeout, so that each primary can be asked for its own keys."""
 
 
 @define(eq=False)
@@ -76,8 +74,14 @@ class Stake:
     """The node on which it waits or is tried, if that is another one."""
     is_asking: bool = False
     """Whether it is being tried on another node."""
-    is_called: bool = False
-    """Whether it was called while another stake was being tried."""
+    is_due: bool = True
+    """Whether it must be tried: it is new, was called, or has lost its place."""
+    is_parked: bool = False
+    """Whether it cannot be tried now, because its primary or its records are missing."""
+    awaited_until_s: float = 0.0
+    """Until when the stakes behind it wait while it is parked."""
+    reply: bytes | None = None
+    """What it has read from its streams."""
 
 
 @define(eq=False)
@@ -99,6 +103,14 @@ class Blocked(Request):
     """Whether it has run and waits for acknowledgements: only its own reply ends it now."""
     is_trying: bool = False
     """Whether it runs at this moment: its own writes must not call it."""
+    is_checking: bool = False
+    """Whether the groups of its streams are being checked."""
+    waits: bool = True
+    """False for XREADGROUP without BLOCK."""
+    is_expired: bool = False
+    """Whether its timeout has passed. Keys that were never tried still are."""
+    _running: Stake = field(init=False)
+    """The stake that ran here last."""
 
     @property
     def is_over(self) -> bool:
@@ -108,15 +120,23 @@ class Blocked(Request):
     @property
     def is_busy(self) -> bool:
         """Whether an attempt is under way. Later calls wait for its end."""
-        return self.is_trying or any(stake.is_asking for stake in self.stakes)
+        return self.is_trying or self.is_checking or any(stake.is_asking for stake in self.stakes)
 
     def start(self) -> bytes | None:
         """Try all stakes in the order of the keys. Return the reply, or None if it comes later."""
-        for stake in self.stakes:
-            self.attempt(stake)
+        if self.row.name == "xreadgroup" and len(self.stakes) > 1:
+            self.is_checking = True
+            check_groups(self.blocking.router, self.args, (self.read_level, self.write_level), self._checked)
+        self._go_on()
         if self.reply is None:
             self.place = self.owner.block()
         return self.reply
+
+    def _checked(self, refusal: bytes | None) -> None:
+        self.is_checking = False
+        if refusal is not None:
+            self.finish(refusal)
+        self._go_on()
 
     def wait(self, reading: Route | None = None) -> Waiter:
         """Wait for acknowledgements: the command has run here."""
@@ -126,82 +146,102 @@ class Blocked(Request):
 
     def done(self, reply: bytes) -> None:
         """Take the reply."""
-        self.finish(reply)
+        self.executed = False
+        self._replied(self._running, reply)
+        self._go_on()
 
-    def attempt(self, stake: Stake) -> None:
-        """Try a stake on its primary, or wait until there is one."""
-        self._expire_if_late()
-        if self.is_over or self.executed or not self._is_here(stake):
-            return
-        if self.is_busy:
-            stake.is_called = True
-            return
-        stake.is_called = False
-        if stake.route.is_retired:
-            self._stake_again()
-            return
+    def call(self, stake: Stake) -> None:
+        """Try a stake whose keys were written. A pop tries the keys before them first."""
+        if not self.is_expired and stake in self.stakes:
+            earlier = [] if self.row.name in STREAMS else self.stakes[: self.stakes.index(stake)]
+            for one in (*earlier, stake):
+                one.is_due = True
+        self._go_on()
+
+    def _go_on(self) -> None:
+        """Try the stakes that are due, one at a time."""
+        while not (self.is_over or self.executed or self.is_busy):
+            left = [stake for stake in self.stakes if stake.reply is None]
+            due = [stake for stake in left if stake.is_due]
+            stake = next((stake for stake in due if not stake.is_parked or self._is_awaited(stake)), None)
+            if self.ending is not None or self.until_ms <= self.blocking.turn.steady_ms:
+                # Take nothing for a client that has given up. After a pause, a write may precede the timeout.
+                late = self.null if self.waits else nothing_done("the deadline of this connection has passed")
+                self.finish(late if self.ending is None else self.ending)
+            elif any([stake.route.is_retired for stake in left]):
+                self._stake_again()
+            elif stake is not None and not stake.is_parked:
+                self._attempt(stake)
+            elif stake is None and due and not self.waits:
+                self.finish(nothing_done("no primary became ready in time"))
+            elif self.is_expired or (stake is None and len(left) < len(self.stakes)):
+                self.finish(self.null)
+            else:
+                return
+
+    def _is_awaited(self, stake: Stake) -> bool:
+        """Whether the keys behind a parked stake wait for it. They do during a failover, but not for long."""
+        return self.blocking.turn.mono_s < stake.awaited_until_s and may_wait(stake.route)
+
+    def _attempt(self, stake: Stake) -> None:
+        """Try a stake on its primary, or park it until there is one."""
         primary = stake.route.primary
-        if stake.entry is not None:
-            self._called_here(stake)
-        elif stake.route.may_block:
-            self._attempt_here(stake)
-        elif primary is not None and primary.is_open:
+        if stake.route.may_block:
+            if self.blocking.store.when_here(self.row.keys(stake.args), partial(self._unpark, stake)):
+                self._attempt_here(stake)
+            else:
+                self._note_parked(stake)
+        elif stake.entry is None and primary is not None and primary.is_open:
             self._attempt_there(stake, primary)
         else:
-            self.blocking.parking.call(lambda: self.again(stake))
+            self.park(stake)
 
-    def _is_here(self, stake: Stake) -> bool:
-        """Whether the keys are in memory. If not, they are fetched and the stake is tried again."""
-        if stake.entry is None and not stake.route.may_block:
-            return True
-        return self.blocking.store.when_here(self.row.keys(stake.args), lambda: self.attempt(stake))
+    def park(self, stake: Stake) -> None:
+        """Try a stake when something has changed."""
+        self._note_parked(stake)
+        self.blocking.parking.call(partial(self._unpark, stake))
 
-    def again(self, stake: Stake) -> None:
-        """Try again after a change, unless it already waits somewhere."""
-        if stake in self.stakes and stake.entry is None and stake.peer is None:
-            self.attempt(stake)
+    def _note_parked(self, stake: Stake) -> None:
+        until_s = self.blocking.turn.mono_s + self.blocking.groups.deadlines.patience_s
+        stake.is_due, stake.is_parked, stake.awaited_until_s = True, True, stake.awaited_until_s or until_s
+
+    def _unpark(self, stake: Stake) -> None:
+        stake.is_parked = False
+        self._go_on()
 
     def _attempt_here(self, stake: Stake) -> None:
         blocking = self.blocking
-        reply = self._run(stake)
-        if reply is BLOCKED:
+        stake.is_due, stake.awaited_until_s = False, 0.0
+        self._running, self.is_trying = stake, True
+        try:
+            reply = blocking.run(self.row, stake.args, stake.route, self)
+        finally:
+            self.is_trying = False
+        if reply is None:
+            return
+        if stake.entry is not None and is_nothing(blocking.router, self.row, stake.args, reply):
+            blocking.release(stake.entry)
+        elif reply is BLOCKED:
             stake.args = blocking.resolved(self.row, stake.args)
             stake.number = stake.number or blocking.room.next_number()
             keys = self.row.keys(stake.args)
             call = partial(self._called_here, stake)
             stake.entry = QueueEntry(stake.number, keys, call, self.row.name == "xreadgroup")
             blocking.enqueue(stake.entry)
-            self._answer_calls()
-        elif reply is not None:
-            self.finish(reply)
-
-    def _run(self, stake: Stake) -> bytes | None:
-        self.is_trying = True
-        try:
-            return self.blocking.run(self.row, stake.args, stake.route, self)
-        finally:
-            self.is_trying = False
+        else:
+            self._replied(stake, reply)
 
     def _called_here(self, stake: Stake) -> bool:
-        self._expire_if_late()
-        if self.is_over or self.executed:
-            return True
-        if not self._is_here(stake):
-            return False
-        if self.is_busy:
-            stake.is_called = True
-        if self.is_busy or not stake.route.may_block:
-            return False
-        reply = self._run(stake)
-        if reply is not None and is_nothing(self.blocking.router, self.row, stake.args, reply):
-            self._answer_calls()
-            return False
-        if reply is not None:
-            self.finish(reply)
-        return True
+        was_busy = self.is_busy
+        self.call(stake)
+        if stake.entry is not None and self.is_busy and not was_busy:
+            self.blocking.reserve(stake.entry)  # else all commands behind it would ask other nodes, too
+        return stake.entry is None
 
     def _attempt_there(self, stake: Stake, primary: Peer) -> None:
-        stake.peer, stake.is_asking = primary, True
+        if stake.peer is not primary:
+            self._leave(stake)
+        stake.peer, stake.is_asking, stake.is_due = primary, True, False
         call = Block(stake.token, stake.number, self.read_level, self.write_level, self.resp, stake.args)
         groups, link = self.blocking.groups, primary.link
 
@@ -209,12 +249,14 @@ class Blocked(Request):
             stake.is_asking = False
             if not isinstance(answer, Queued):
                 stake.peer = None
-                self.finish(answer)
+                self._replied(stake, answer)
             elif primary.link is link:
-                stake.number, stake.args = answer.number, answer.args
-                self._queued(stake)
+                stake.number, stake.args, stake.awaited_until_s = answer.number, answer.args, 0.0
+                if self.is_over:
+                    self._leave(stake)
             else:  # its place was lost with the link, while the answer waited for this node's copy
                 self._failed(stake, REFUSED)
+            self._go_on()
 
         group = Group(groups, stake.route, primary, answered, partial(self._failed, stake))
         groups.send_call(group, call, self.until_ms)
@@ -223,43 +265,28 @@ class Blocked(Request):
         """Try again later, unless the command may have taken something."""
         stake.peer, stake.is_asking = None, False
         self.ending = final_reply(failure, is_write=self.row.write) or self.ending
-        if self.ending is not None:
-            self.finish(self.ending)
-        else:
-            self.blocking.parking.call(lambda: self.again(stake))
-            self._answer_calls()
+        self.park(stake)
+        self._go_on()
 
-    def _queued(self, stake: Stake) -> None:
-        if self.is_over:
+    def _replied(self, stake: Stake, reply: bytes) -> None:
+        """Take the reply of a stake. That of streams is kept until the others were tried."""
+        if self.row.name in STREAMS and len(self.stakes) > 1 and not is_error(reply):
+            stake.reply = reply
             self._leave(stake)
-        elif self.ending is not None:
-            self.finish(self.ending)
-        elif stake.route.is_retired:
-            self.attempt(stake)
         else:
-            self._answer_calls()
-
-    def _answer_calls(self) -> None:
-        """Try the stakes that were called meanwhile."""
-        for stake in self.stakes:
-            if stake.is_called:
-                self.attempt(stake)
+            self.finish(reply)
 
     def expire(self) -> None:
         """End it: the timeout has passed."""
-        self.end_with(self.null)
-
-    def _expire_if_late(self) -> None:
-        """Take nothing for a client that has given up. After a pause, a write may come before the timeout."""
-        if self.until_ms <= self.blocking.turn.steady_ms:
-            self.expire()
+        self.is_expired = True
+        self._go_on()
 
     def end_with(self, reply: bytes) -> None:
         """End it with `reply`, unless an attempt that is under way gets something."""
-        if self.is_over or self.executed:
+        if self.is_over:
             return
         self.ending = reply
-        if not any(stake.is_asking for stake in self.stakes):
+        if not self.executed and not any(stake.is_asking for stake in self.stakes):
             self.finish(reply)
 
     @property
@@ -271,6 +298,10 @@ class Blocked(Request):
         """Answer, and leave all queues."""
         if self.is_over:
             return
+        read = [stake.reply for stake in self.stakes if stake.reply is not None]
+        # A group does not deliver entries twice, so they count more than a later error that is certain.
+        if read and (not is_error(reply) or (self.row.write and not reply.startswith(b"-UNKNOWN"))):
+            reply = joined(self.row.keys(self.args), read, self.resp) or reply
         self.reply = reply
         self._leave_all()
         self.blocking.forget(self)
@@ -287,6 +318,7 @@ class Blocked(Request):
         blocking = self.blocking
         if stake.entry is not None:
             blocking.room.leave(stake.entry)
+            blocking.release(stake.entry)
             stake.entry = None
         if stake.peer is not None and not stake.is_asking:
             blocking.leave(stake.peer, stake.token)
@@ -295,44 +327,36 @@ class Blocked(Request):
     def _stake_again(self) -> None:
         """Wait in the queues of the new primaries: the ring has changed."""
         self._leave_all()
-        waits = [stake.args for stake in self.stakes]
-        args = waits[0] if len(waits) == 1 else [waits[0][0], *_keys_of(self.row, waits), waits[0][-1]]
-        routes = routes_of(self.blocking.router, self.row, args)
-        if len(routes) > 1 and self.row.name not in _SPLIT:
+        old, self.stakes = self.stakes, []
+        for stake in old:
+            if stake.reply is None:
+                self.stake(stake.args)
+            else:
+                self.stakes.append(stake)
+        if len(self.stakes) > 1 and self.row.name in MOVES:
             self.finish(CROSS_SLOT)
-            return
-        self.stake(args, routes)
-        for stake in list(self.stakes):
-            self.attempt(stake)
 
-    def stake(self, args: list[bytes], routes: dict[Route, list[bytes]]) -> None:
-        """Wait for these keys, each at its route."""
-        self.stakes = []
-        for route, keys in routes.items():
-            part = [args[0], *keys, args[-1]] if len(routes) > 1 else args
-            self.stakes.append(Stake(route, part, self.blocking.next_token()))
+    def stake(self, args: list[bytes]) -> None:
+        """Wait for the keys of `args`, each at its route."""
+        parts = split(self.blocking.router, self.row, args)
+        self.stakes += [Stake(route, part, self.blocking.next_token()) for route, part in parts]
 
     def reroute(self) -> None:
         """Move to the queue of the current primary."""
-        if self.executed or self.is_over:
-            return
-        if any(stake.route.is_retired for stake in self.stakes) and not self.is_busy:
-            self._stake_again()
-            return
         for stake in self.stakes:
             moved_here = stake.entry is not None and not stake.route.is_ready
             moved_there = stake.peer is not None and stake.peer is not stake.route.primary
             if (moved_here or moved_there) and not stake.is_asking:
                 self._leave(stake)
-                stake.number = 0
-                self.attempt(stake)
+                stake.number, stake.is_due = 0, True
+        self._go_on()
 
 
 def is_nothing(router: Router, row: Row, args: list[bytes], reply: bytes) -> bool:
     """Whether the reply means that there is nothing to take. The key may have another type meanwhile."""
     if reply is BLOCKED or row.name == "xreadgroup" or not reply.startswith(b"-WRONGTYPE"):
         return reply is BLOCKED  # a reader of a group hears that its stream has gone, however it went
-    keys = row.keys(args)[:1] if row.name in _MOVES else row.keys(args)
+    keys = row.keys(args)[:1] if row.name in MOVES else row.keys(args)
     wanted = _TYPES[row.name[:2]]
     return any(router.keyspace.kind(key) not in (None, wanted) for key in keys)
 
@@ -343,10 +367,6 @@ def routes_of(router: Router, row: Row, args: list[bytes]) -> dict[Route, list[b
     for key in row.keys(args):
         routes.setdefault(router.table.of_key(key), []).append(key)
     return routes
-
-
-def _keys_of(row: Row, waits: list[list[bytes]]) -> list[bytes]:
-    return [key for args in waits for key in row.keys(args)]
 
 
 @define(eq=False)
@@ -370,6 +390,8 @@ class Blocking:
     _deadlines: list[tuple[float, int, Blocked]] = field(factory=list)
     _of_peers: dict[tuple[Acceptor, int], QueueEntry] = field(factory=dict)
     """The places of other nodes' commands, by connection and token."""
+    _reserved: dict[QueueEntry, None] = field(factory=dict)
+    """The places of this node's commands that were called, and try their earlier keys on other nodes."""
 
     def __attrs_post_init__(self) -> None:
         broadcasts = self.broadcasts
@@ -391,6 +413,18 @@ class Blocking:
         """Add a command to its queues. Writes are noticed from now on."""
         self.room.enqueue(entry)
         self.on_queued()
+
+    def reserve(self, entry: QueueEntry) -> None:
+        """Keep the keys for a command of this node that was called."""
+        entry.held_until_s = self.turn.mono_s + HOLD_S
+        self._reserved[entry] = None
+
+    def release(self, entry: QueueEntry) -> None:
+        """End its reservation, if it has one."""
+        if entry in self._reserved:
+            del self._reserved[entry]
+            entry.held_until_s = 0.0
+            self._call_next(entry)
 
     def run(self, row: Row, args: list[bytes], route: Route, caller: Caller) -> bytes | None:
         """Try a command; this node is the primary. Return BLOCKED if there is nothing to take."""
@@ -418,17 +452,20 @@ class Blocking:
         try:
             timeout_s = row.blocking(args)
         except CommandError:
-            timeout_s = -1  # the handler refuses it, unless something else is wrong first
-        if len(routes) > 1 and row.name not in _SPLIT:
-            waits = timeout_s >= 0 or row.gather is How.NO
-            return CROSS_SLOT if waits else Gather.start(self.router, row, args, caller)
-        if timeout_s < 0:
+            # The handler refuses it, unless something else is wrong first. It reads no key before.
             return self.router.submit_to(next(iter(routes)), row, args, caller)
+        if len(routes) > 1 and row.name in MOVES:
+            return CROSS_SLOT
+        if timeout_s < 0 and len(routes) == 1:
+            return self.router.submit_to(next(iter(routes)), row, args, caller)
+        if timeout_s < 0 and not row.write:
+            return Gather.start(self.router, row, args, caller)
         levels = (caller.read_level, caller.write_level)
         blocked = Blocked(row, args, *levels, caller.resp, NO_LANES, NOBODY, owner=caller, blocking=self)
-        if row.write and timeout_s and caller.lanes is not None:
+        blocked.waits, timeout_s = timeout_s >= 0, max(timeout_s, 0)
+        if row.write and (timeout_s or not blocked.waits) and caller.lanes is not None:
             blocked.until_ms = caller.lanes.until_ms + timeout_s * 1000
-        blocked.stake(args, routes)
+        blocked.stake(args)
         return self.start(blocked, timeout_s)
 
     def start(self, blocked: Blocked, timeout_s: float) -> bytes | None:
@@ -464,7 +501,8 @@ class Blocking:
     @property
     def due_s(self) -> float:
         """When the next timeout is due, or the next reservation of a key ends."""
-        held = [entry.held_until_s for entry in self._of_peers.values() if entry.held_until_s > 0]
+        entries = (*self._of_peers.values(), *self._reserved)
+        held = [entry.held_until_s for entry in entries if entry.held_until_s > 0]
         return min([entry[0] for entry in self._deadlines[:1]] + held, default=inf)
 
     def tick(self) -> None:
@@ -472,7 +510,7 @@ class Blocking:
         now = self.turn.mono_s
         while self._deadlines and self._deadlines[0][0] <= now:
             heapq.heappop(self._deadlines)[2].expire()
-        for entry in list(self._of_peers.values()):
+        for entry in (*self._of_peers.values(), *self._reserved):
             if 0 < entry.held_until_s <= now:
                 entry.held_until_s = 0.0  # it has its place still, and may come late
                 self._call_next(entry)
@@ -494,7 +532,7 @@ class Blocking:
         for blocked in list(self.blocked.values()):
             for stake in blocked.stakes:
                 if stake.token == call.waiter_id and stake.peer is peer:
-                    blocked.attempt(stake)
+                    blocked.call(stake)
                     return
         self.leave(peer, call.waiter_id)
 
@@ -580,7 +618,7 @@ class Blocking:
             for stake in blocked.stakes:
                 if stake.peer is peer and not stake.is_asking:
                     stake.peer = None
-                    self.parking.call(partial(blocked.again, stake))
+                    blocked.park(stake)
 
     def wake(self, keys: list[bytes], after: int = 0) -> None:
         """Call the commands that wait for these keys, behind the number `after`."""

@@ -1,0 +1,96 @@
+"""Split a blocking command by the routes of its keys, and join the replies of streams."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from itertools import groupby
+from typing import TYPE_CHECKING
+
+from trio_dynomite.commands.streams.read_options import parse
+from trio_dynomite.commands.streams.reads import after_in_group, no_group_to_read
+from trio_dynomite.coordinator.requests.internal_commands import AS
+from trio_dynomite.coordinator.requests.request import ReplyTo
+from trio_dynomite.coordinator.requests.router import ask
+from trio_dynomite.data.databases import key_of
+from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.arrays import elements
+from trio_dynomite.protocol.replies import NULL_ARRAY, array, bulk, error, is_error, mapping
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.requests.router import Router
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.model import Level
+
+MOVES = frozenset(["blmove", "brpoplpush"])
+"""Commands that wait for the first of their keys only, and cannot be split."""
+STREAMS = frozenset(["xread", "xreadgroup"])
+"""Commands that reply with all keys that have something. The others take from the first such key."""
+_COUNTED = frozenset(["blmpop", "bzmpop"])
+"""Commands with a timeout, the number of keys, the keys, and options."""
+
+
+def split(router: Router, row: Row, args: list[bytes]) -> list[tuple[Route, list[bytes]]]:
+    """Return the parts of a command, each with its route, in the order in which they must be tried."""
+    keys, of_key = row.keys(args), router.table.of_key
+    runs = [(route, list(run)) for route, run in groupby(keys, of_key)]
+    if len(runs) == 1 or row.name in MOVES:
+        return [(route, args) for route, _ in runs]
+    if row.name in _COUNTED:
+        options = args[3 + len(keys) :]
+        return [(route, [*args[:2], b"%d" % len(run), *run, *options]) for route, run in runs]
+    if row.name not in STREAMS:
+        return [(route, [args[0], *run, args[-1]]) for route, run in runs]
+    streams: dict[Route, dict[int, bytes]] = {}
+    for at, key in enumerate(keys):
+        streams.setdefault(of_key(key), {})[at] = key
+    options, ids = args[: -2 * len(keys)], args[-len(keys) :]
+    return [(route, [*options, *own.values(), *[ids[at] for at in own]]) for route, own in streams.items()]
+
+
+def joined(keys: list[bytes], replies: list[bytes], resp: int) -> bytes | None:
+    """Join the replies of the parts of XREAD or XREADGROUP in the order of the keys. None: all are null."""
+    found: list[tuple[bytes, bytes]] = []
+    for reply in replies:
+        if reply != NULL_ARRAY[resp]:
+            flat = elements(reply) if resp == 3 else [x for pair in elements(reply) for x in elements(pair)]
+            found += zip(flat[::2], flat[1::2], strict=True)
+    if not found:
+        return None
+    places: dict[bytes, list[int]] = {}
+    for at, key in reversed(list(enumerate(keys))):
+        places.setdefault(bulk(key_of(key)), []).append(at)
+    found.sort(key=lambda pair: places[pair[0]].pop())
+    return mapping(found, 3) if resp == 3 else array([array(list(pair)) for pair in found])
+
+
+def check_groups(
+    router: Router, args: list[bytes], levels: tuple[Level, Level], then: Callable[[bytes | None], None]
+) -> None:
+    """Call `then` with the error of XREADGROUP for any of its streams, or with None.
+
+    One part must not deliver entries if a later one fails. Primaries are asked, since a group may be new."""
+    reading = parse(args)
+    group = reading.group or b""
+    refusals: dict[int, bytes | None] = {}
+
+    def answered(at: int, reply: bytes) -> None:
+        refusals[at] = _refusal(group, reading.keys[at], reading.ids[at], reply)
+        if len(refusals) == len(reading.keys):
+            then(next((refusal for _, refusal in sorted(refusals.items()) if refusal), None))
+
+    for at, key in enumerate(reading.keys):
+        request = [AS.name.encode(), b"", b"XPENDING", key, group, b"-", b"+", b"0"]
+        ask(router, AS, request, levels, ReplyTo(partial(answered, at)))
+
+
+def _refusal(group: bytes, key: bytes, after: bytes, reply: bytes) -> bytes | None:
+    """Return the error of XREADGROUP for one stream, given the reply to XPENDING."""
+    if is_error(reply):
+        return error(str(no_group_to_read(key, group))) if reply.startswith(b"-NOGROUP") else reply
+    try:
+        after_in_group(after)
+    except CommandError as refusal:
+        return error(str(refusal))
+    return None
