@@ -32,7 +32,7 @@ _SHORT = """
 name = "demo"
 # The port for clients of node1; {peer} is for the other nodes, {admin} for HTTP. node2 begins at {second}.
 base_port = {port}
-
+{primaries}
 [consistency] # how many replicas must have a write, or agree on a read, before the client is answered
 read = "DC_ONE"
 write = "DC_ONE" # DC_QUORUM for both: acknowledged writes survive the loss of a node
@@ -51,6 +51,11 @@ secret = {secret} # nodes without this secret cannot join; never publish it
 # each node has its address, host = "10.0.0.1", every machine gets both files, and clients need a password:
 # [access]
 # requirepass = "a long one"
+"""
+_ONE_RACK = """\
+# One node is primary for all keys, so they work together at no extra cost. Change this to "spread" if that
+# node is too busy, or racks get more nodes. Nodes that differ here refuse each other: stop all to change it.
+primaries = "one rack"
 """
 _SECRET_BYTES = 32
 _SECRET_COMMENTED = '# secret = { file = "cluster.secret" }'
@@ -141,14 +146,18 @@ def text(
     more = "Leave out what you do not change." if is_full else "Every setting: trio-dynomite init --full FILE"
     head = _HEAD.format(nodes=many(nodes, "node"), start=start, more=more)
     given = f"{{ file = {json.dumps(secret)} }}"
+    is_small = nodes <= _COPIES
     if is_full:
         sections = _all_settings(port).replace(_SECRET_COMMENTED, f"secret = {given}")
+        if not is_small:
+            sections = sections.replace('\nprimaries = "one rack"', '\nprimaries = "spread"')
         if has_tls:
             sections = sections.replace('\ntls = "none"', '\ntls = "all"')
             sections = sections.replace("\nports = []", '\nports = ["client_port", "admin_port"]')
     else:
         ports = {"port": port, "peer": port + 1, "admin": port + 2, "second": port + 10}
-        sections = _SHORT.format(secret=given, tls=_TLS if has_tls else "", **ports)
+        primaries = _ONE_RACK if is_small else ""
+        sections = _SHORT.format(secret=given, tls=_TLS if has_tls else "", primaries=primaries, **ports)
     racks = min(nodes, _COPIES)
     tables = [f'\n[[nodes]]\nname = "node{at + 1}"\nrack = "rack{at % racks + 1}"\n' for at in range(nodes)]
     return head + sections + "".join(tables)

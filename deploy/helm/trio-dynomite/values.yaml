@@ -19,6 +19,10 @@ tlsSecret: ""
 
 # More of cluster.toml, by section. What a value is, is explained there.
 settings:
+  # With one node in each rack, this makes transactions on any keys cheapest: one node is primary for all keys.
+  # Choose it at the installation. Nodes that differ in it refuse each other, so pods cannot change it one by one.
+  # cluster:
+  #   primaries: one rack
   consistency:
     read: DC_QUORUM
     write: DC_QUORUM

@@ -44,7 +44,7 @@ def test_a_secret_that_exists_stays(typed: Typed, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("full", [[], ["--full"]])
-@pytest.mark.parametrize(("count", "racks"), [(1, 1), (2, 2), (7, 3)])
+@pytest.mark.parametrize(("count", "racks"), [(1, 1), (3, 3), (4, 3)])
 def test_a_new_file_is_a_right_configuration(typed: Typed, full: list[str], count: int, racks: int) -> None:
     code, told, _ = typed("init", "--port", "7300", "--nodes", str(count), *full)
 
@@ -53,6 +53,7 @@ def test_a_new_file_is_a_right_configuration(typed: Typed, full: list[str], coun
     assert told.startswith(f"cluster.toml has {count} node")
     assert [node.client_port for node in settings.nodes] == [7300 + 10 * at for at in range(count)]
     assert len({node.rack for node in settings.nodes}) == racks
+    assert settings.cluster.primaries == ("one rack" if count == racks else "spread")
     assert all(node.admin_port for node in settings.nodes)
 
 

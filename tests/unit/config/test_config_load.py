@@ -44,7 +44,8 @@ def test_the_shipped_file_shows_every_setting_with_its_default() -> None:
         assert set(given[section]) | remarks == {each.name for each in attrs.fields(type(table))}
         if section != "cluster":
             assert table == type(table)()
-    assert attrs.evolve(settings.cluster, name="trio-dynomite") == config.Cluster()
+    assert settings.cluster == config.Cluster(name="demo", primaries="one rack")
+    assert config.Cluster().primaries == "spread"
 
 
 def test_the_shipped_file_mentions_every_setting_of_a_node() -> None:
