@@ -1,4 +1,4 @@
-"""The keyspace that tests of commands run over: the real one, on a store in memory."""
+"""The keyspace that tests of commands run over: the real one, in memory, native where it can be."""
 
 from collections.abc import Callable
 from random import Random
@@ -7,7 +7,7 @@ from typing import Any
 from trio_dynomite.data.effect import FIELDS, PATCH
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.topology.partitioner import redis_slot
 
 NOW_MS = 1_000_000_000_000
@@ -22,7 +22,7 @@ def memory_keyspace(now_ms: int = NOW_MS, **options: Any) -> StoreKeyspace:
     clock = HybridClock(1)
     clock.advance(now_ms)
     return StoreKeyspace(
-        MemoryStore(redis_slot), clock, clock.next(), rng=Random(1), may_block=True, **options
+        memory_store(redis_slot), clock, clock.next(), rng=Random(1), may_block=True, **options
     )
 
 

@@ -25,8 +25,9 @@ from trio_dynomite.data.record import (
     made,
 )
 from trio_dynomite.data.stamp import HybridClock
+from trio_dynomite.native import why_missing
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.storms.soundness import plain
@@ -90,16 +91,19 @@ class Here:
         return True
 
 
+@define
 class MemoryEngine(Here):
     """Nothing outlives the process."""
 
+    make: Callable[[SlotOf], Store] = MemoryStore
+
     def open(self, slot_of: SlotOf) -> Store:
         """As in `Engine`."""
-        return MemoryStore(slot_of)
+        return self.make(slot_of)
 
     def restart(self, store: Store, *, is_crash: bool) -> Store:
         """As in `Engine`: it is empty again."""
-        return MemoryStore(store.slot_of)
+        return self.make(store.slot_of)
 
     def end(self) -> None:
         """As in `Engine`."""
@@ -145,6 +149,8 @@ class RocksEngine(Here):
 ON_REDIS = [f"redis {kind}" for kind in KINDS]
 ON_SERVERS = [*ON_REDIS, "memcached"]
 ENGINES: dict[str, Callable[[], Engine]] = {"memory": MemoryEngine, "rocksdb": RocksEngine}
+if not why_missing():
+    ENGINES["memory native"] = lambda: MemoryEngine(NativeStore)
 ENGINES |= {name: lambda kind=kind: RedisEngine(kind) for name, kind in zip(ON_REDIS, KINDS, strict=True)}
 ENGINES["memcached"] = MemcachedEngine
 
@@ -176,4 +182,5 @@ def sent(effects: Flat) -> Flat:
 
 def histories(name: str) -> settings:
     """So many, and the same each time."""
-    return settings_for({"memory": 150, "rocksdb": 50, "slow": 50, "crashes": 6}.get(name, 12), steps=30)
+    examples = {"memory": 75, "memory native": 75, "rocksdb": 50, "slow": 50, "crashes": 6}
+    return settings_for(examples.get(name, 12), steps=30)

@@ -23,6 +23,7 @@ from hypothesis.stateful import (
 from tests.conformance.contract_engines import ENGINES, Engine, capabilities, histories, known, node, sent
 from tests.conformance.store_model import Model
 from tests.writes import EVERYTHING, HASH, KEYS, MIXED, NOW, SET, SORTED_SET, STRINGS
+from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import Flat, record_effect, unpack_record
 from trio_dynomite.data.record import (
     DIGEST_MASK,
@@ -273,7 +274,8 @@ class Contract(RuleBasedStateMachine):
             slot, record = redis_slot(key), self.model.get(key)
             assert known(self.store.get(slot, key)) == known(record)
             assert (key in self.store.records[slot]) == (key in self.model.facts)
-            assert self.store.digest_here(slot, key) == (digest(record) if key in self.model.facts else 0)
+            expected = digest(record) if key in self.model.facts else 0
+            assert mixed(self.store.digest_here(slot, key)) == mixed(expected)
 
     @invariant()
     def every_slot_is_known_as_in_the_model(self) -> None:
@@ -289,7 +291,9 @@ class Contract(RuleBasedStateMachine):
             assert {key: known(record) for key, record in found} == {
                 key: known(record) for key, record in model.records(slot)
             }
-            assert dict(store.digests(slot)) == {key: digest(record) for key, record in model.records(slot)}
+            assert {key: mixed(total) for key, total in store.digests(slot)} == {
+                key: mixed(digest(record)) for key, record in model.records(slot)
+            }
             assert dict(store.living(slot, self.now_ms)) == {
                 key: kind(record) for key, record in model.records(slot) if is_live(record, self.now_ms)
             }
@@ -331,7 +335,7 @@ def test_an_engine_is_known_by_what_it_can_do(name: str) -> None:
     engine.end()
 
 
-@pytest.mark.parametrize("name", [name for name in ENGINES if name != "memory"])
+@pytest.mark.parametrize("name", [name for name in ENGINES if not name.startswith("memory")])
 def test_an_engine_keeps_whose_data_it_has_also_after_a_flush(name: str) -> None:
     engine = ENGINES[name]()
     try:

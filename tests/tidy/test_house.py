@@ -4,6 +4,7 @@ What breaks a rule today stands in a list with its reason. The lists are exact, 
 """
 
 import ast
+import re
 
 from tests.tidy.source import modules
 
@@ -61,6 +62,15 @@ def test_every_public_thing_says_what_it_means() -> None:
 def test_tasks_are_started_in_few_known_places() -> None:
     assert sorted(where for module in modules() for where in module.calls("trio.open_nursery")) == NURSERIES
     assert not [where for module in modules() for where in module.calls("trio.lowlevel.spawn_system_task")]
+
+
+def test_no_exact_type_is_compared_with_cells() -> None:
+    """It is a base class, so the comparison would silently be false."""
+    assert not [
+        module.name
+        for module in modules()
+        if re.search(r"\bis (not )?Cells\b", module.path.read_text("utf-8"))
+    ]
 
 
 def test_only_the_launcher_prints() -> None:

@@ -5,6 +5,8 @@ each a dictionary of the elements between two places; a bucket that grows too la
 is a place, so any replica can continue an iteration, and an element that stays is found once. Compared with a
 separate order, this costs nothing per element and a binary search per access. Most maps are small and have
 one dictionary. Most cells are compact (`compact_cells.py`).
+
+Cells without a value are in a second such map, so that reads do not pass them, however many there are.
 """
 
 from bisect import bisect_left, bisect_right
@@ -14,14 +16,19 @@ from itertools import chain
 import xxhash
 
 from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
-from trio_dynomite.data.record import Record
+from trio_dynomite.data.record import VALUE, Record
 
 PLACE_BITS = 48
 PLACE_MASK = (1 << PLACE_BITS) - 1
 BUCKET_MAX = 512
 _BUCKET_FILL = BUCKET_MAX // 2
 """The number of elements in each bucket when many are created together."""
+_BUCKET_MIN = BUCKET_MAX // 5
+"""A smaller bucket is joined with its neighbour."""
 _TRIES = 64
+
+Page = tuple[int, list[tuple[bytes, Record]]]
+"""The place to go on from (0: that was all), and elements with their cells."""
 
 
 def place(element: bytes) -> int:
@@ -29,8 +36,14 @@ def place(element: bytes) -> int:
     return xxhash.xxh3_64_intdigest(element) & PLACE_MASK
 
 
-class Buckets:
-    """Element → cell, in the order of places (`shelf.CellMap`)."""
+def joined_pages(one: Page, other: Page) -> Page:
+    """Join the pages of two maps from the same cursor on, as far as both reach."""
+    end = min(filter(None, (one[0], other[0])), default=0)
+    return end, [pair for pair in (*one[1], *other[1]) if not end or place(pair[0]) < end]
+
+
+class _Map:
+    """Element → cell, in the order of places."""
 
     __slots__ = ("_only", "_several")
 
@@ -68,8 +81,15 @@ class Buckets:
             buckets[(hashed & PLACE_MASK) >> shift][element] = cell
         self._only, self._several = None, ([at << shift for at in range(1 << bits)], buckets)
 
-    def __delitem__(self, element: bytes) -> None:
-        del (self._bucket_of(element) if self._only is None else self._only)[element]
+    def discard(self, element: bytes) -> bool:
+        """Remove the cell of `element`, and return whether there was one."""
+        only = self._only
+        bucket = self._bucket_of(element) if only is None else only
+        if bucket.pop(element, None) is None:
+            return False
+        if only is None and len(bucket) < _BUCKET_MIN:
+            self._join(max(1, bisect_right(self._several[0], place(element)) - 1))
+        return True
 
     def items(self) -> Iterator[tuple[bytes, Record]]:
         """Iterate over elements and cells, bucket by bucket."""
@@ -81,7 +101,7 @@ class Buckets:
         """Return the same in portions, with cells as they are stored."""
         return [bucket.items() for bucket in self._all()]
 
-    def beyond(self, other: "Buckets") -> Iterator[tuple[bytes, Record]]:
+    def beyond(self, other: "_Map") -> Iterator[tuple[bytes, Record]]:
         """Iterate over the elements whose cells `other` lacks or has differently."""
         if self._only is not None and other._only is None:  # a few, perhaps of a million
             for element, kept in self._only.items():
@@ -99,12 +119,12 @@ class Buckets:
         """Return the elements from place `start` up to `end`, and the others in their buckets."""
         return self._between(start, end).items()
 
-    def page(self, cursor: int, limit: int) -> tuple[int, list[tuple[bytes, Record]]]:
+    def page(self, cursor: int, limit: int) -> Page:
         """At least `limit` elements from `cursor` on, and the place to go on from; 0: that was all."""
         found: list[tuple[bytes, Record]] = []
-        first = max(0, bisect_right(self._several[0], cursor) - 1)
-        for bucket in self._all()[first:]:
-            before = -1
+        buckets = self._all()
+        for at in range(max(0, bisect_right(self._several[0], cursor) - 1), len(buckets)):
+            bucket, before = buckets[at], -1
             for where, element in _placed(bucket):
                 if where < cursor:
                     continue
@@ -160,6 +180,90 @@ class Buckets:
         at = bisect_right(bounds, placed[0][0]) - 1
         buckets[at : at + 1] = [lower, upper]
         bounds.insert(at + 1, middle)
+
+    def _join(self, at: int) -> None:
+        """Join a bucket with the one before it."""
+        bounds, buckets = self._several
+        joined = buckets[at - 1] = buckets[at - 1] | buckets[at]
+        del bounds[at], buckets[at]
+        if len(buckets) == 1:
+            self._only, self._several = joined, _NONE
+        if len(joined) > BUCKET_MAX:
+            self._cut(joined)
+
+
+class Buckets(_Map):
+    """Implements `shelf.CellMap`. It is the map of the live cells, and has another one for the dead."""
+
+    __slots__ = ("_dead",)
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._dead: _Map | None = None
+
+    def __len__(self) -> int:
+        return super().__len__() + (0 if self._dead is None else len(self._dead))
+
+    def get(self, element: bytes) -> Record | None:
+        """Return the cell of `element`."""
+        only = self._only
+        kept = (self._bucket_of(element) if only is None else only).get(element)
+        if kept is not None:
+            return full_cell(kept)
+        return None if self._dead is None else self._dead.get(element)
+
+    def __setitem__(self, element: bytes, cell: Record) -> None:
+        if cell[VALUE] is None:
+            if self._dead is None:
+                self._dead = _Map()
+            self._dead[element] = cell
+            self.discard(element)
+            return
+        _Map.__setitem__(self, element, cell)
+        if self._dead is not None:
+            self._dead.discard(element)
+
+    def __delitem__(self, element: bytes) -> None:
+        if not self.discard(element) and not (self._dead is not None and self._dead.discard(element)):
+            raise KeyError(element)
+
+    def load(self, cells: dict[bytes, CompactCell], hashes: Iterable[int]) -> None:
+        """Replace all cells by these; `hashes` are those of their elements."""
+        dead: dict[bytes, CompactCell] = {
+            element: cell for element, cell in cells.items() if type(cell) is tuple and cell[VALUE] is None
+        }
+        self._dead = None
+        if dead:
+            self._dead = _Map()
+            self._dead.load(dead, map(place, dead))
+            cells = {element: cell for element, cell in cells.items() if element not in dead}
+        super().load(cells, map(place, cells) if dead else hashes)
+
+    def items(self) -> Iterator[tuple[bytes, Record]]:
+        """Iterate over elements and cells."""
+        return super().items() if self._dead is None else chain(super().items(), self._dead.items())
+
+    def portions(self, *, living: bool = False) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
+        """Return the same in portions, with cells as they are stored."""
+        live = super().portions()
+        return live if living or self._dead is None else [*live, *self._dead.portions()]
+
+    def beyond(self, other: _Map) -> Iterator[tuple[bytes, Record]]:
+        """Iterate over the elements whose cells `other` lacks or has differently."""
+        assert isinstance(other, Buckets)
+        yield from super().beyond(other)
+        if self._dead is not None:
+            yield from self._dead.items() if other._dead is None else self._dead.beyond(other._dead)
+
+    def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
+        """Return the elements from place `start` up to `end`, and the others in their buckets."""
+        live = super().between(start, end)
+        return live if self._dead is None else [*live, *self._dead.between(start, end)]
+
+    def page(self, cursor: int, limit: int, *, living: bool = False) -> Page:
+        """At least `limit` elements from `cursor` on, and the place to go on from; 0: that was all."""
+        live = super().page(cursor, limit)
+        return live if living or self._dead is None else joined_pages(live, self._dead.page(cursor, limit))
 
 
 _NONE: tuple[list[int], list[dict[bytes, CompactCell]]] = ([], [])

@@ -5,12 +5,13 @@ scored member. A cell without a value is a **tombstone**, or what is left of an 
 newest timestamp of a change to the elements; with it the body claims the record's type (`merge.py`).
 
 The digest is a sum over the cells, updated by differences, so it costs a few integer operations per write.
-The orders by score and by expiry time are built on first use.
+`ShelvedCells` builds the orders by score and by expiry time on first use.
 """
 
+from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
-from itertools import chain
-from typing import Any
+from itertools import chain, takewhile
+from typing import TYPE_CHECKING, Any
 
 import xxhash
 from attrs import define, field
@@ -57,27 +58,188 @@ Draw = Callable[[int], int]
 Element = tuple[bytes, Record]
 
 
-@define(eq=False, weakref_slot=False)
 class Cells:
-    """The elements of one record."""
+    """The elements of one record: what `ShelvedCells` and the native core's bodies have in common.
+
+    Check for it with `isinstance`. It is no `ABC`, which would make that check slow."""
+
+    if not TYPE_CHECKING:  # mypy would refuse to assign the fields
+        __slots__ = ()
+
+    kind: str
+    shelf: Shelf
+    made: int
+    """The newest timestamp of an element's cell."""
+    live: int
+    """Elements that have a value."""
+    due_ms: int
+    """The earliest expiry time of a field; 0: no field expires."""
+    sum: int
+    """The sum of hash(element) * digest(cell). Compare modulo 2**192."""
+    dead: int
+    """Cells without a value."""
+    cells: CellMap
+    """All cells, for reading."""
+    parts: list[int] | None
+    """`sum` divided by the elements' places, to find where two replicas differ (`ranges.py`)."""
+
+    @property
+    @abstractmethod
+    def digest(self) -> int:
+        """Return the contribution to the record's digest."""
+
+    @abstractmethod
+    def __len__(self) -> int: ...
+
+    @abstractmethod
+    def get(self, element: bytes) -> Record | None:
+        """Return the cell of `element` if it has a value."""
+
+    @abstractmethod
+    def put(self, element: bytes, cell: Record) -> None:
+        """Set the cell of `element`; the caller sets `made`."""
+
+    @abstractmethod
+    def replace(self, element: bytes, old: Record | None, cell: Record) -> None:
+        """Set the cell of `element` like `put`, if the caller knows the `old` one."""
+
+    @abstractmethod
+    def forget(self, element: bytes, cell: Record) -> None:
+        """Remove the `cell` of `element` without a tombstone."""
+
+    @abstractmethod
+    def merge(self, other: "Cells", reset: int) -> None:
+        """Merge another replica's cells, except those older than `reset`."""
+
+    @abstractmethod
+    def items(self) -> Iterator[Element]:
+        """Iterate over the elements that have a value."""
+
+    @abstractmethod
+    def elements(self) -> list[bytes]:
+        """Return them without their cells."""
+
+    @abstractmethod
+    def texts(self) -> Iterator[list[bytes]]:
+        """Return the fields of a hash, each before its value, in portions."""
+
+    @abstractmethod
+    def scores(self) -> Order:
+        """Return (score, member) of the members, in order."""
+
+    @abstractmethod
+    def deadlines(self) -> Iterable[tuple[int, bytes]]:
+        """Return (expiry time, field) of the live fields that expire, in order."""
+
+    @abstractmethod
+    def terms(self, start: int, end: int) -> list[tuple[bytes, int, int]]:
+        """Return the element, its place, and its term of `sum` for the cells of `CellMap.between`."""
+
+    @abstractmethod
+    def verify(self) -> bool:
+        """Recompute the sum of the cells, and return whether it was right."""
+
+    @abstractmethod
+    def pack(self, only: Iterable[bytes] | None = None) -> list[Any]:
+        """Encode the body, or `only` these elements, as values for a frame."""
+
+    def sweep(self, now_ms: int) -> list[bytes]:
+        """Remove the values of expired fields, and return those fields."""
+        if not 0 < self.due_ms <= now_ms:
+            return []
+        late = [field for _, field in takewhile(lambda due: due[0] <= now_ms, self.deadlines())]
+        for element in late:
+            cell = self.get(element)
+            assert cell is not None
+            self.put(element, shell(cell))
+        return late
+
+    def cut(self, reset: int) -> None:
+        """Remove what is older than `reset`."""
+        for element, cell in list(self.cells.items()):
+            left = _under(cell, reset)
+            if left is None:
+                self.forget(element, cell)
+            elif left is not cell:
+                self.put(element, left)
+
+    def _merge_cell(self, element: bytes, cell: Record, reset: int) -> None:
+        theirs = _under(cell, reset)
+        if theirs is not None:
+            mine = self.cells.get(element)
+            joined = theirs if mine is None else merge_cells(mine, theirs)
+            if joined != mine:
+                self.replace(element, mine, joined)
+
+    def random(self, count: int, draw: Draw, *, distinct: bool) -> list[Element]:
+        """Return random elements: at most all of them if `distinct`, otherwise each drawn independently."""
+        if not self.live:
+            return []
+        if distinct and count >= self.live:
+            return self._listed()
+        if self.live <= _SMALL or (distinct and count * 2 > self.live):
+            return _drawn(self._listed(), count, draw, distinct)
+        if not distinct:
+            return [self._any(draw) for _ in range(count)]
+        chosen: dict[bytes, Record] = {}
+        while len(chosen) < count:
+            element, cell = self._any(draw)
+            chosen[element] = cell
+        return list(chosen.items())
+
+    def _any(self, draw: Draw) -> Element:
+        for _ in range(_TRIES):
+            element, cell = self.cells.sample(draw)
+            if cell[VALUE] is not None:
+                return element, cell
+        return _drawn(list(self.items()), 1, draw, distinct=False)[0]
+
+    def scan(self, cursor: int, count: int) -> tuple[int, list[Element]]:
+        """Return about `count` elements from `cursor` on, and the next cursor; a small body is returned
+        whole."""
+        if not cursor and self.live <= _SMALL:
+            return 0, self._listed()
+        found: list[Element] = []
+        most = _CELLS_AN_ELEMENT * count
+        while True:
+            cursor, page = self.cells.page(cursor, count - len(found), living=True)
+            found += [(element, cell) for element, cell in page if cell[VALUE] is not None]
+            most -= len(page)
+            if not cursor or len(found) >= count or most <= 0:
+                return cursor, found
+
+    def on(self, shelf: Shelf) -> "ShelvedCells":
+        """Copy the cells to another shelf."""
+        body = ShelvedCells(self.kind, shelf)
+        for element, cell in self.cells.items():
+            body.put(element, cell)
+        body.made = self.made
+        return body
+
+    def _listed(self) -> list[Element]:
+        """Return the live elements; those of a sorted set by score, as Redis lists a small one."""
+        listed = list(self.items())
+        if self.kind == SORTED_SET and self.live <= _SMALL:
+            listed.sort(key=lambda pair: (score_of(pair[1]), pair[0]))
+        return listed
+
+
+@define(eq=False, weakref_slot=False)
+class ShelvedCells(Cells):
+    """The elements of one record, in the containers of a shelf."""
 
     kind: str
     shelf: Shelf = MEMORY
     made: int = 0
-    """The newest timestamp of an element's cell."""
     live: int = 0
-    """Elements that have a value."""
     due_ms: int = 0
-    """The earliest expiry time of a field; 0: no field expires."""
     sum: int = 0
-    """The sum of hash(element) * digest(cell). Engines store all of its bits."""
+    """Engines store all of its bits."""
     dead: int = 0
-    """Cells without a value."""
     cells: CellMap = field(init=False)
     _scores: Order | None = None
     _expiry_index: Order | None = None
     parts: list[int] | None = field(default=None, init=False)
-    """`sum` divided by the elements' places, to find where two replicas differ (`ranges.py`)."""
 
     def __attrs_post_init__(self) -> None:
         self.cells = self.shelf.cells()
@@ -86,18 +248,18 @@ class Cells:
 
     @property
     def digest(self) -> int:
-        """Return the contribution to the record's digest."""
+        """As in `Cells`."""
         return self.sum + self.made * _MADE_WEIGHT
 
     def __len__(self) -> int:
         return self.live
 
     def put(self, element: bytes, cell: Record) -> None:
-        """Set the cell of `element`; the caller sets `made`."""
+        """As in `Cells`."""
         self.replace(element, self.cells.get(element), cell)
 
     def replace(self, element: bytes, old: Record | None, cell: Record) -> None:
-        """Set the cell of `element` like `put`, if the caller knows the `old` one."""
+        """As in `Cells`."""
         if old is None and self.live < _SMALL and self.kind == HASH:
             element = shared(element)
         self.cells[element] = cell
@@ -149,14 +311,14 @@ class Cells:
             parts[(hashed & PLACE_MASK) >> _PART_SHIFT] += term
 
     def terms(self, start: int, end: int) -> list[tuple[bytes, int, int]]:
-        """Return the element, its place, and its term of `sum` for the cells of `CellMap.between`."""
+        """As in `Cells`."""
         return [
             (element, (hashed := _hash(element)) & PLACE_MASK, hashed * _digest(cell))
             for element, cell in self.cells.between(start, end)
         ]
 
     def verify(self) -> bool:
-        """Recompute the sum of the cells, and return whether it was right."""
+        """As in `Cells`."""
         before, self.sum = self.sum, self._counted()
         self.parts = None  # the next write makes them again
         return before == self.sum
@@ -165,7 +327,7 @@ class Cells:
         return sum([_hash(element) * _digest(cell) for element, cell in self._kept()])
 
     def forget(self, element: bytes, cell: Record) -> None:
-        """Remove the dead `cell` of `element`."""
+        """As in `Cells`."""
         self.put(element, (0, None, 0, 0, None))
         del self.cells[element]
         self.dead -= 1
@@ -192,7 +354,7 @@ class Cells:
         self.due_ms = order[0][0] if len(order) else 0
 
     def scores(self) -> Order:
-        """(score, member) of the members, in order."""
+        """As in `Cells`."""
         if self._scores is None:
             self._scores = self.shelf.order(
                 "scores", [(score_of(cell), member) for member, cell in self.items()]
@@ -200,18 +362,19 @@ class Cells:
         return self._scores
 
     def items(self) -> Iterator[Element]:
-        """Iterate over the elements that have a value."""
-        for element, cell in self.cells.items():
-            if cell[VALUE] is not None:
-                yield element, cell
+        """As in `Cells`."""
+        for element, cell in self._kept(living=True):
+            if type(cell) is bytes or cell[VALUE] is not None:
+                yield element, full_cell(cell)
 
     def elements(self) -> list[bytes]:
-        """Iterate over them without their cells."""
-        return [element for element, cell in self._kept() if type(cell) is bytes or cell[VALUE] is not None]
+        """As in `Cells`."""
+        kept = self._kept(living=True)
+        return [element for element, cell in kept if type(cell) is bytes or cell[VALUE] is not None]
 
     def texts(self) -> Iterator[list[bytes]]:
-        """Return the fields of a hash, each before its value, in portions."""
-        for portion in self.cells.portions():
+        """As in `Cells`."""
+        for portion in self.cells.portions(living=True):
             texts: list[bytes] = []  # one of pairs would be something to the garbage collector
             for element, cell in portion:
                 if type(cell) is bytes:
@@ -221,90 +384,30 @@ class Cells:
             yield texts
 
     def get(self, element: bytes) -> Record | None:
-        """Return the cell of `element` if it has a value."""
+        """As in `Cells`."""
         cell = self.cells.get(element)
         return None if cell is None or cell[VALUE] is None else cell
 
-    def sweep(self, now_ms: int) -> list[bytes]:
-        """Remove the values of expired fields, and return those fields."""
-        late: list[bytes] = []
-        while 0 < self.due_ms <= now_ms:
-            assert self._expiry_index is not None
-            element = self._expiry_index[0][1]
-            cell = self.cells.get(element)
-            assert cell is not None
-            self.put(element, shell(cell))
-            late.append(element)
-        return late
+    def deadlines(self) -> Iterable[tuple[int, bytes]]:
+        """As in `Cells`."""
+        return self._expiry_index or ()
 
-    def cut(self, reset: int) -> None:
-        """Remove what is older than `reset`."""
-        for element, cell in list(self.cells.items()):
-            left = _under(cell, reset)
-            if left is None:
-                self.forget(element, cell)
-            elif left is not cell:
-                self.put(element, left)
-
-    def merge(self, other: "Cells", reset: int) -> None:
-        """Merge another replica's cells, except those older than `reset`."""
-        for element, cell in other._beyond(self):
-            theirs = _under(cell, reset)
-            if theirs is None:
-                continue
-            mine = self.cells.get(element)
-            joined = theirs if mine is None else merge_cells(mine, theirs)
-            if joined != mine:
-                self.replace(element, mine, joined)
+    def merge(self, other: Cells, reset: int) -> None:
+        """As in `Cells`."""
+        for element, cell in self._news_in(other):
+            self._merge_cell(element, cell, reset)
         self.made = max(self.made, other.made)
 
-    def _kept(self) -> Iterator[tuple[bytes, CompactCell]]:
-        return chain.from_iterable(self.cells.portions())
+    def _kept(self, *, living: bool = False) -> Iterator[tuple[bytes, CompactCell]]:
+        return chain.from_iterable(self.cells.portions(living=living))
 
-    def _beyond(self, other: "Cells") -> Iterator[Element]:
-        """Iterate at least over the elements whose cells `other` lacks or has differently."""
+    def _news_in(self, other: Cells) -> Iterator[Element]:
+        """Iterate at least over the elements of `other` whose cells this body lacks or has differently."""
         mine, theirs = self.cells, other.cells
-        is_few = (self.live + self.dead) * _SMALL < other.live + other.dead
+        is_few = (other.live + other.dead) * _SMALL < self.live + self.dead
         if isinstance(mine, Buckets) and isinstance(theirs, Buckets) and not is_few:
-            return mine.beyond(theirs)
-        return mine.items()
-
-    def random(self, count: int, draw: Draw, *, distinct: bool) -> list[Element]:
-        """Return random elements: at most all of them if `distinct`, otherwise each drawn independently."""
-        if not self.live:
-            return []
-        if distinct and count >= self.live:
-            return list(self.items())
-        if self.live <= _SMALL or (distinct and count * 2 > self.live):
-            return _drawn(list(self.items()), count, draw, distinct)
-        if not distinct:
-            return [self._any(draw) for _ in range(count)]
-        chosen: dict[bytes, Record] = {}
-        while len(chosen) < count:
-            element, cell = self._any(draw)
-            chosen[element] = cell
-        return list(chosen.items())
-
-    def _any(self, draw: Draw) -> Element:
-        for _ in range(_TRIES):
-            element, cell = self.cells.sample(draw)
-            if cell[VALUE] is not None:
-                return element, cell
-        return _drawn(list(self.items()), 1, draw, distinct=False)[0]
-
-    def scan(self, cursor: int, count: int) -> tuple[int, list[Element]]:
-        """Return about `count` elements from `cursor` on, and the next cursor; a small body is returned
-        whole."""
-        if not cursor and self.live <= _SMALL:
-            return 0, list(self.items())
-        found: list[Element] = []
-        most = _CELLS_AN_ELEMENT * count
-        while True:
-            cursor, page = self.cells.page(cursor, count - len(found))
-            found += [(element, cell) for element, cell in page if cell[VALUE] is not None]
-            most -= len(page)
-            if not cursor or len(found) >= count or most <= 0:
-                return cursor, found
+            return theirs.beyond(mine)
+        return theirs.items()
 
     def _known_of(self, elements: Iterable[bytes]) -> Iterator[tuple[bytes, CompactCell]]:
         """Iterate over the stored cells of some elements."""
@@ -312,28 +415,25 @@ class Cells:
             if (cell := self.cells.get(element)) is not None:
                 yield element, compact(cell)
 
-    def on(self, shelf: Shelf) -> "Cells":
-        """Copy the cells to another shelf."""
-        body = Cells(self.kind, shelf)
-        for element, cell in self.cells.items():
-            body.put(element, cell)
-        body.made = self.made
-        return body
-
     def pack(self, only: Iterable[bytes] | None = None) -> list[Any]:
-        """Encode the body, or `only` these elements, as values for a frame."""
+        """As in `Cells`."""
         flat: list[Any] = []
         for element, cell in self._kept() if only is None else self._known_of(only):
             if type(cell) is bytes:
                 flat += (element, *parts(cell), None)
                 continue
-            stamp, value, expiry, expires_ms, counts = full_cell(cell)
-            more = None
-            if expiry or counts is not None:
-                totals = None if counts is None else [[pack(of), seq, total] for of, seq, total in counts]
-                more = [pack(expiry), expires_ms, totals]
-            flat += (element, pack(stamp), value, more)
+            full = full_cell(cell)
+            flat += (element, pack(full[STAMP]), full[VALUE], packed_extras(full))
         return [self.kind, pack(self.made), flat]
+
+
+def packed_extras(cell: Record) -> list[Any] | None:
+    """Encode the expiry time and the counts of a cell, if it has any."""
+    _, _, expiry, expires_ms, counts = cell
+    if not expiry and counts is None:
+        return None
+    totals = None if counts is None else [[pack(of), seq, total] for of, seq, total in counts]
+    return [pack(expiry), expires_ms, totals]
 
 
 def _digest(cell: CompactCell) -> int:
@@ -354,10 +454,10 @@ def _under(cell: Record, reset: int) -> Record | None:
     return (reset, None, expiry, expires_ms, None) if expiry >= reset > 0 else None
 
 
-def unpack_cells(packed: Any) -> Cells:
+def unpack_cells(packed: Any) -> ShelvedCells:
     """Decode a body from a frame's values."""
     kind, made, flat = packed
-    body = Cells(kind)
+    body = ShelvedCells(kind)
     fields = iter(flat)
     cells = {
         element: (unpack(stamp), value, unpack(more[0]), more[1], _counts(more[2]))

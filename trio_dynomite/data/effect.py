@@ -217,7 +217,7 @@ def pack_record(record: Record, only: Iterable[bytes] | None = None) -> list[Any
     elif type(extra) is int:
         packed = pack(extra)
     elif extra is not None:
-        packed = pack_body(extra) if only is None or type(extra) is not Cells else extra.pack(only)
+        packed = pack_body(extra) if only is None or not isinstance(extra, Cells) else extra.pack(only)
     return [pack(stamp), value, pack(expiry), expires_ms, packed]
 
 

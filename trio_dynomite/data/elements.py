@@ -6,7 +6,7 @@ of another type is replaced. A newer one stays, and its reset rises to the times
 
 from typing import Any
 
-from trio_dynomite.data.cells import SET, SORTED_SET, Cells
+from trio_dynomite.data.cells import SET, SORTED_SET, Cells, ShelvedCells
 from trio_dynomite.data.merge import merge, refresh_value
 from trio_dynomite.data.record import (
     COUNTS,
@@ -41,10 +41,10 @@ def apply(
     if record[VALUE] is None and 0 < record[EXPIRES] <= milliseconds(stamp):
         return None  # the writer did not know of what has expired here, and starts a new collection
     body, type_ = record[COUNTS], payload[0]
-    if type(body) is not Cells or body.kind != type_:
+    if not isinstance(body, Cells) or body.kind != type_:
         if type(body) is int:
             return None  # it expired, and its body, which might live on, is gone
-        claim = Cells(type_)
+        claim = ShelvedCells(type_)
         claim.made = stamp
         record = _claimed(record, claim)
         body = record[COUNTS]
@@ -61,7 +61,7 @@ def missing_base(record: Record, kind: int, stamp: int, payload: Any, cutoff: in
     """As `effect.missing_base`."""
     if record[VALUE] is None and 0 < record[EXPIRES] <= milliseconds(stamp):
         return 0
-    body = record[COUNTS] if type(record[COUNTS]) is Cells else Cells(payload[0])
+    body = record[COUNTS] if isinstance(record[COUNTS], Cells) else ShelvedCells(payload[0])
     if kind == DATES:
         return 0 if any(_is_gap(body, field, stamp) for field in payload[1:]) else None
     if kind != TALLY:
@@ -85,7 +85,7 @@ def grow(record: Record, stamp: int, payload: Any) -> int | None:
     If the record has no elements of that type, or is newer, do nothing and return None.
     """
     body = record[COUNTS]
-    if type(body) is not Cells or not body.live or body.kind != payload[0] or stamp < record[STAMP]:
+    if not isinstance(body, Cells) or not body.live or body.kind != payload[0] or stamp < record[STAMP]:
         return None
     before = body.digest
     _merge_elements(body, record[STAMP], CELLS, stamp, payload, 0)

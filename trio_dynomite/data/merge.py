@@ -150,4 +150,4 @@ def fingerprint_of(record: Record) -> tuple[int, int]:
     An expired field may return with its value from a node with a slower clock, under the same digest.
     """
     body = record[COUNTS]
-    return digest(record), body.live if type(body) is Cells else 0
+    return digest(record), body.live if isinstance(body, Cells) else 0

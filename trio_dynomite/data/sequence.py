@@ -6,7 +6,7 @@ for anything.
 """
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from typing import Any, ClassVar
 
 from attrs import define, field
 
@@ -16,16 +16,17 @@ from trio_dynomite.errors import ProtocolError
 LIST = "list"
 
 
-@define(eq=False)
+@define(eq=False, weakref_slot=False)
 class ListBody:
     """The elements of one list, in a `deque` or an object that behaves like one."""
 
+    kind: ClassVar[str] = LIST
+    made: ClassVar[int] = 0
+    digest: ClassVar[int] = 0
+    """Always 0: the record's timestamp identifies the list."""
+
     shelf: Shelf = MEMORY
     items: Any = field(init=False)
-    kind: str = LIST
-    made: int = 0
-    digest: int = 0
-    """Always 0: the record's timestamp identifies the list."""
 
     def __attrs_post_init__(self) -> None:
         self.items = self.shelf.sequence()

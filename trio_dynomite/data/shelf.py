@@ -2,7 +2,8 @@
 
 The bodies of hashes, sets, sorted sets, lists and streams use four kinds of containers, and every storage
 engine has its own. In memory they are a dictionary split by hash (`buckets.Buckets`), a `SortedList`, a
-`deque` and a `SortedDict`. An engine on disk has objects with the methods below.
+`deque` and a `SortedDict`. An engine on disk has objects with the methods below, and so has the native core
+(`storage/native_bodies.py`).
 """
 
 from collections import deque
@@ -12,7 +13,7 @@ from typing import Any, Protocol
 
 from sortedcontainers import SortedDict, SortedList
 
-from trio_dynomite.data.buckets import Buckets
+from trio_dynomite.data.buckets import Buckets, Page
 from trio_dynomite.data.compact_cells import CompactCell
 from trio_dynomite.data.record import Record
 
@@ -35,17 +36,19 @@ class CellMap(Protocol):
     def items(self) -> Iterator[tuple[bytes, Record]]:
         """Iterate over elements and cells."""
 
-    def portions(self) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
-        """Return the same in portions, with cells as they are stored in memory."""
+    def portions(self, *, living: bool = False) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
+        """Return the same in portions, with cells as they are stored in memory.
+
+        `living`: the caller wants only cells with a value, so the others may be left out."""
 
     def between(self, start: int, end: int) -> Iterable[tuple[bytes, CompactCell]]:
         """Return the same for the places from `start` up to `end`, possibly with a few more elements."""
 
-    def page(self, cursor: int, limit: int) -> tuple[int, list[tuple[bytes, Record]]]:
+    def page(self, cursor: int, limit: int, *, living: bool = False) -> Page:
         """At least `limit` elements from place `cursor` on, and the place to go on from; 0: that was all."""
 
     def sample(self, draw: Callable[[int], int]) -> tuple[bytes, Record]:
-        """Return a random element; `draw(n)` returns a number below n. The map is not empty."""
+        """Return a random element, which may be dead; `draw(n)` returns a number below n. One is live."""
 
 
 class Order(Protocol):

@@ -2,7 +2,7 @@
 
 from typing import Any
 
-from trio_dynomite.data.cells import Cells, score_of
+from trio_dynomite.data.cells import Cells, ShelvedCells, score_of
 from trio_dynomite.data.merge import pack_body, unpack_body
 from trio_dynomite.data.record import COUNTS, EXPIRES, Record, text, with_body, written
 
@@ -15,7 +15,7 @@ def copied(record: Record, stamp: int) -> Record:
 
 
 def _copied_cells(body: Cells, stamp: int) -> Cells:
-    new = Cells(body.kind)
+    new = ShelvedCells(body.kind)
     for element, old in body.items():
         new.put(element, written(stamp, _value(body, old), old[EXPIRES]))
     new.made = stamp

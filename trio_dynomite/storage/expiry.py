@@ -22,7 +22,7 @@ def expire_key(store: Store, key: bytes, now_ms: int) -> None:
     slot = store.slot_of(key)
     record = store.records[slot].get(key, ABSENT)
     is_empty = record[VALUE] is None
-    if is_empty and type(record[COUNTS]) is not Cells:
+    if is_empty and not isinstance(record[COUNTS], Cells):
         return
     if 0 < record[EXPIRES] <= now_ms:
         store.set(slot, key, shell(record))  # an empty one, too: others may have had it full
@@ -31,7 +31,7 @@ def expire_key(store: Store, key: bytes, now_ms: int) -> None:
         return
     if record[EXPIRES]:
         store.expiry_index.plan(key, record[EXPIRES])
-    if type(record[COUNTS]) is Cells and record[COUNTS].due_ms:
+    if isinstance(record[COUNTS], Cells) and record[COUNTS].due_ms:
         sweep(store, slot, key, record, now_ms)
 
 

@@ -30,7 +30,7 @@ class Replaced:
 
     def before_cells(self, body: Any, elements: Iterable[bytes]) -> None:
         """Note the cells of some elements, which are written next."""
-        if type(body) is Cells and self._has(body):
+        if isinstance(body, Cells) and self._has(body):
             self.inverses.append(_of_cells(body, elements))
 
     def before_operation(self, body: Any, operation: Sequence[Any]) -> None:

@@ -192,7 +192,7 @@ class StoreKeyspace(Reads):
         record = self.store.get(slot, key)
         if not is_live(record, self.clock.now_ms):
             return None
-        if type(record[COUNTS]) is Cells and 0 < record[COUNTS].due_ms <= self.clock.now_ms:
+        if isinstance(record[COUNTS], Cells) and 0 < record[COUNTS].due_ms <= self.clock.now_ms:
             record = sweep(self.store, slot, key, record, self.clock.now_ms)
         return None if record[VALUE] is None else record
 

@@ -16,6 +16,7 @@ from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.listing import Tally
+from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Store
 
 if TYPE_CHECKING:
@@ -57,6 +58,7 @@ class NativeStore(MemoryStore):
     strings: "Keyspace" = field(init=False)
     """The native core's view of the store."""
     _table: "Table" = field(init=False)
+    _bodies: NativeBodies = field(factory=NativeBodies, init=False)
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
@@ -81,6 +83,14 @@ class NativeStore(MemoryStore):
     def is_numbered(self) -> bool:
         """Whether a numbered database was ever used."""
         return self._table.is_numbered
+
+    def set(self, slot: int, key: bytes, new: Record, before: int | None = None) -> None:
+        """As in `Store`. A new body is copied into the core's containers."""
+        super().set(slot, key, self._bodies.adopted(new), before)
+
+    def commit(self) -> None:
+        """Free a part of the large bodies that were deleted."""
+        self._bodies.free_garbage()
 
     def count_as(self, origin: int) -> None:
         """As in `Store`."""

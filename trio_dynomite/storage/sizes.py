@@ -1,7 +1,8 @@
 """Estimate how much memory a key takes, for MEMORY USAGE and `maxmemory`.
 
 The sizes are those of Python's objects, with their share of the dictionaries around them. For a large
-collection, a few elements are measured and the rest is estimated.
+collection, a few elements are measured and the rest is estimated. The native core's containers know their
+size.
 """
 
 from collections.abc import Iterable
@@ -14,6 +15,7 @@ from trio_dynomite.data.compact_cells import compact
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, VALUE, Record, has_body
 from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.storage.native_bodies import NativeBodies
 
 LARGE_BYTES = 16 << 10
 """A value of this size in memory costs more to exchange than another request."""
@@ -21,7 +23,11 @@ _RECORD = 80 + 40
 """The tuple and its timestamp."""
 _ENTRY = 104
 """An entry of a dictionary that is two thirds full, with its part of the index."""
+_NATIVE_RECORD = 80 + 80
+"""The tuple, and its entry in the core's table."""
 _BODY = 500
+_LIST = 48 + 48
+"""A `ListBody`, and the timestamp of its record."""
 _POINTER = 8
 _BYTES = 33
 """The overhead of a bytes object."""
@@ -43,6 +49,8 @@ def size_of(key: bytes, record: Record, samples: int) -> int:
     body = record[COUNTS]
     if not has_body(record):
         return size + getsizeof(record[VALUE])
+    if native := native_size(body):
+        return _NATIVE_RECORD + len(key) + native
     if isinstance(body, Cells):
         cells = [getsizeof(element) + _cell_size(cell) for element, cell in _some(body.items(), samples)]
         return size + _BODY + _scaled(cells, body.live, _PLACE + _ranked(body))
@@ -52,6 +60,16 @@ def size_of(key: bytes, record: Record, samples: int) -> int:
         return size + _BODY + len(body)
     fields = [sum(map(getsizeof, entry)) for entry in _some(body.entries.values(), samples)]
     return size + _BODY + _scaled(fields, len(body), _ENTRY + _RECORD)
+
+
+def native_size(body: Any) -> int:
+    """Return the bytes of a body in the native core, without tombstones; 0 for any other body."""
+    if isinstance(body, Cells):
+        return getattr(body, "size", 0)
+    if isinstance(body, OpaqueBody) or type(body.shelf) is not NativeBodies:
+        return 0
+    size: int = _LIST + body.items.size if type(body) is ListBody else _BODY + body.entries.size
+    return size
 
 
 def _some(values: Iterable[Any], samples: int) -> Iterable[Any]:
@@ -78,6 +96,8 @@ def weight(key: bytes, record: Record) -> int:
     body = record[COUNTS]
     if body is None or type(body) is tuple:
         return _STRING + len(key) + len(record[VALUE])
+    if native := native_size(body):
+        return _NATIVE_RECORD + len(key) + native
     size = _STRING + _BODY + len(key)
     if isinstance(body, Cells):
         cells = [len(name) + _length(cell[VALUE]) for name, cell in islice(body.cells.items(), _LOOKED_AT)]

@@ -238,7 +238,7 @@ class Store(Listing):
         old = records.get(key, ABSENT)
         if before is None:
             before = digest(old)
-        has_cells = type(new[COUNTS]) is Cells
+        has_cells = isinstance(new[COUNTS], Cells)
         if new[EXPIRES] and (has_cells or new[VALUE] is not None):
             self.expiry_index.plan(key, new[EXPIRES])
         if has_cells and new[VALUE] is not None:
@@ -296,7 +296,7 @@ class Store(Listing):
             self.put(slot, key, stamp, value, 0)  # most of what an empty node learns
             return True
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
-        if type(value) is str and type(extra) is not Cells:
+        if type(value) is str and not isinstance(extra, Cells):
             self.on_versions(key, old[STAMP], stamp)
         if cutoff_there < cutoff:
             drop_collected(record, old, cutoff)
@@ -396,7 +396,7 @@ class Store(Listing):
         new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff)
         if new is None:
             return False
-        if (new is not old or type(old[COUNTS]) is Cells) and newest(new) >= self.floors[slot]:
+        if (new is not old or isinstance(old[COUNTS], Cells)) and newest(new) >= self.floors[slot]:
             self.set(slot, key, new, before)
             if kind == PATCH and new is not old and has_body(new):
                 self.patches.add(key, old[STAMP], new, payload[1:])

@@ -88,7 +88,9 @@ class Undo:
         before = store.digest_here(slot, key)
         for inverse in reversed(replaced.inverses):
             inverse()
-        store.restore(slot, key, refresh_value(record) if type(record[COUNTS]) is Cells else record, before)
+        store.restore(
+            slot, key, refresh_value(record) if isinstance(record[COUNTS], Cells) else record, before
+        )
 
     def _end(self) -> None:
         keyspace, store = self.keyspace, self.keyspace.store

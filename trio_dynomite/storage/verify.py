@@ -40,4 +40,4 @@ def complete_sums(store: Store, records_max: int) -> None:
 def _is_sound(record: Record) -> bool:
     """Whether the digest sum of a small collection is right; it is corrected if not."""
     body = record[COUNTS]
-    return type(body) is not Cells or len(body.cells) > _ELEMENTS_MAX or body.verify()
+    return not isinstance(body, Cells) or len(body.cells) > _ELEMENTS_MAX or body.verify()

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from trio_dynomite.commands.keyspace import Pair, Scored
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
 from trio_dynomite.data import elements
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, score_of
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells, score_of
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
 from trio_dynomite.data.record import (
@@ -35,7 +35,7 @@ from trio_dynomite.errors import CommandError
 if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
-_EMPTY = Cells("")
+_EMPTY = ShelvedCells("")
 _EXACT = 1 << 53
 """Whole numbers up to this are exact as floats, so their sums do not depend on the order."""
 OVERFLOW = "ERR increment or decrement would overflow"

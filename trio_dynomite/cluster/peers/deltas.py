@@ -146,7 +146,7 @@ class CatchUp:
         self.cost += sum(map(len, patches))
         own = self._own()
         self.is_new |= own[STAMP] > before
-        if has_body(own) and type(own[COUNTS]) is not Cells and own[STAMP] >= head[STAMP]:
+        if has_body(own) and not isinstance(own[COUNTS], Cells) and own[STAMP] >= head[STAMP]:
             self._merge(head)  # for its expiry time
             return True
         self._wants_whole = not patches or own[STAMP] <= before

@@ -17,7 +17,7 @@ from typing import Any
 
 from attrs import frozen
 
-from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.cells import ShelvedCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.record import (
     COUNTS,
@@ -50,7 +50,7 @@ STREAM = "stream"
 MODULE = b"m"
 _DEAD, _MODULE = DEAD[0], MODULE[0]
 _AT = 1 + STAMP_BYTES
-_MADE_WEIGHT = Cells("", made=1).digest
+_MADE_WEIGHT = ShelvedCells("", made=1).digest
 
 
 @frozen

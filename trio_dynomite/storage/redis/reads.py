@@ -9,7 +9,7 @@ the server lacks that module, the payload is stored beside the key.
 from collections.abc import Iterable
 from typing import Any
 
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells
 from trio_dynomite.data.entry_id import SEQUENCE_BITS
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
@@ -111,7 +111,7 @@ def _id_in(text: bytes) -> int:
 def _cells(key: bytes, summary: BodyHead, native: list[bytes], listed: list[bytes]) -> Cells:
     """Return the cells with their native values, and the sums of those that were found."""
     kind = summary.kind
-    body = Cells(kind)
+    body = ShelvedCells(kind)
     values = dict(_elements(kind, native))
     for element, data in zip(listed[::2], listed[1::2], strict=True):
         cell = decode_cell(kind, data, values.pop(element, None))

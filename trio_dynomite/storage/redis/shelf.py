@@ -47,7 +47,7 @@ class NotedCells(Buckets):
     def over(cls, cells: Buckets) -> "NotedCells":
         """Take over the cells of `cells`, which must not be used any more."""
         noted = cls()
-        noted._only, noted._several = cells._only, cells._several
+        noted._only, noted._several, noted._dead = cells._only, cells._several, cells._dead
         return noted
 
     def __setitem__(self, element: bytes, cell: Record) -> None:

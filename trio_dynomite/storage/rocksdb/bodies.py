@@ -8,7 +8,7 @@ module's value is in the header itself. Changes to the groups of a stream are wr
 
 from typing import Any
 
-from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.cells import ShelvedCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
@@ -53,7 +53,7 @@ def body_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
         disk, slot, number, owner, sizes, dict(zip(("scores", "deadlines"), rest[7:], strict=False))
     )
     dates = shelf.order("deadlines", ()) if deadlines else None
-    return Cells(
+    return ShelvedCells(
         kind, shelf, signed_in(made), live, due_ms, signed_in(sum_), cells - live, expiry_index=dates
     )
 

@@ -28,7 +28,7 @@ def due(record: Record) -> int:
     if record[VALUE] is None:
         return 0
     expires_ms, body = record[EXPIRES], record[COUNTS]
-    if type(body) is Cells and body.due_ms and not 0 < expires_ms <= body.due_ms:
+    if isinstance(body, Cells) and body.due_ms and not 0 < expires_ms <= body.due_ms:
         return body.due_ms
     return expires_ms
 

@@ -8,7 +8,7 @@ cells stay decoded, since a command reads a cell, merges it, and reads it again 
 
 from collections.abc import Callable, Iterable, Iterator
 
-from trio_dynomite.data.buckets import PLACE_MASK, place
+from trio_dynomite.data.buckets import PLACE_MASK, Page, place
 from trio_dynomite.data.compact_cells import CompactCell, compact
 from trio_dynomite.data.record import Record
 from trio_dynomite.storage.codec import decode_record, encode_record
@@ -74,7 +74,7 @@ class DiskCells:
         for key, data in self._area.walk():
             yield key[at:], decode_record(data)
 
-    def portions(self) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
+    def portions(self, *, living: bool = False) -> Iterable[Iterable[tuple[bytes, CompactCell]]]:
         """Like `items`, with cells in the form that is kept in memory."""
         return [((element, compact(cell)) for element, cell in self.items())]
 
@@ -83,7 +83,7 @@ class DiskCells:
         at, pairs = len(self._prefix) + _PLACE_BYTES, self._area.walk(self._edge(start), self._edge(end))
         return [(key[at:], decode_record(data)) for key, data in pairs]
 
-    def page(self, cursor: int, limit: int) -> tuple[int, list[tuple[bytes, Record]]]:
+    def page(self, cursor: int, limit: int, *, living: bool = False) -> Page:
         """Return at least `limit` elements from `cursor` on, and the next cursor; 0: the end."""
         head = len(self._prefix)
         at = head + _PLACE_BYTES

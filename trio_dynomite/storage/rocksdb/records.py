@@ -268,7 +268,7 @@ class Slot:
         """Update the journal for `record`, which replaces `old`."""
         journal, slot, body = self._journal, self._slot, record[COUNTS]
         journal.touched.add(slot)
-        has_dead_cells = type(body) is Cells and body.dead
+        has_dead_cells = isinstance(body, Cells) and body.dead
         if has_dead_cells or old is None or (old[VALUE] is None) is not (record[VALUE] is None):
             journal.recounted.add(slot)
         stamp = newest(record) if record[EXPIRY] or body is not None else record[STAMP]

@@ -38,7 +38,7 @@ class _Tally:
         self.newest = max(self.newest, newest(record))
         self.dead += record[VALUE] is None
         self.volatile += due(record) > 0
-        self.has_dead_cells |= type(record[COUNTS]) is Cells and record[COUNTS].dead > 0
+        self.has_dead_cells |= isinstance(record[COUNTS], Cells) and record[COUNTS].dead > 0
 
     def row(self) -> bytes:
         stamp = (self.newest >> 32, self.newest & 0xFFFFFFFF)

@@ -53,7 +53,7 @@ def _unsound_body(record: Record) -> Iterator[str]:
     if not isinstance(body, Cells):
         return
     again = body.on(MEMORY)
-    if (body.sum, body.live, body.due_ms) != (again.sum, again.live, again.due_ms):
+    if (body.sum - again.sum) & SUM_MASK or (body.live, body.due_ms) != (again.live, again.due_ms):
         yield "the body's digest, size or first expiry time has drifted"
     if (record[VALUE] is not None) != (body.live > 0):
         yield "a value without elements, or elements without a value"
@@ -67,7 +67,7 @@ def _unsound_orders(body: Cells) -> Iterator[str]:
     if body.kind == "zset" and list(body.scores()) != sorted([(score_of(c), member) for member, c in living]):
         yield "the order of scores has drifted"
     dated = sorted([(cell[EXPIRES], field) for field, cell in living if cell[EXPIRES]])
-    if list(body._expiry_index or ()) != dated:
+    if list(body.deadlines()) != dated:
         yield "the order of expiry times has drifted"
 
 

@@ -131,4 +131,4 @@ def test_answers_end_after_a_page(pair: Pair, monkeypatch: pytest.MonkeyPatch) -
 @pytest.mark.parametrize("range_", [(-4, 0), (3, 0), (48, 0), (4, 16), (4, -1)])
 def test_a_range_that_does_not_exist_is_refused(range_: tuple[int, int]) -> None:
     with pytest.raises(ProtocolError, match="no range"):
-        ranges.RangeReader(cells.Cells("set")).digests(range_)
+        ranges.RangeReader(cells.ShelvedCells("set")).digests(range_)

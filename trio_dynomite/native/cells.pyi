@@ -1,0 +1,9 @@
+"""The class of `cells.pyx` that Python code uses."""
+
+from trio_dynomite.data.cells import ShelvedCells
+
+class NativeCells(ShelvedCells):  # only a `Cells`, with all its abstract methods
+    size: int
+    """About the bytes that it takes, without its tombstones."""
+
+    def __init__(self, kind: str) -> None: ...

@@ -1,0 +1,393 @@
+"""A native body (`body.pyx`) as Python code sees it: the `Cells` of `data/cells.py`, whose merge, repair and
+snapshots it shares.
+
+The garbage collector does not track it, so its record is not tracked either.
+"""
+
+cimport cython
+from libc.stdint cimport uint8_t, uint64_t
+
+from trio_dynomite.data.buckets import joined_pages
+from trio_dynomite.data.cells import Cells, packed_extras
+from trio_dynomite.data.record import text
+
+from trio_dynomite.native.body cimport (
+    PART_BITS, PLACE_BITS, Body, Spot, Walk, base_of, count_below, dead_count, due_ms, find_live, forget,
+    is_large, live_count, locate, next_cell, place_of, recount, replace, size_of, walk_from,
+)
+from trio_dynomite.native.cell cimport (
+    NOTHING, Cell, as_tuple, decode, digest_of, from_python, is_before, is_dated, is_same, packed_stamp,
+    plain_value, score_at, value_of,
+)
+from trio_dynomite.native.keys cimport weight_of
+from trio_dynomite.native.records cimport Stamp, Sum, plus, stamp_as_int, stamp_from_int, sum_of_stamp, times
+from trio_dynomite.native.tree cimport Cursor, Item, Tree, cursor_at, next_item, rank_of
+from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of
+
+cdef enum:
+    PORTION_MAX = 512
+
+cdef enum:  # what is read of each cell
+    CELLS, DEAD_CELLS, SCORES, DATES
+
+cdef tuple KINDS = ("hash", "set", "zset")
+cdef object _from_bytes = int.from_bytes
+
+
+cdef object _sum_as_int(Sum total):
+    return _from_bytes((<char*>&total)[:sizeof(Sum)], "little")
+
+
+cdef Sum body_digest(Body body) noexcept:
+    """Return the contribution to the record's digest."""
+    return plus(body.total, times(sum_of_stamp(body.made_clock, body.made_node), 0x9E3779B97F4A7C15ULL))
+
+
+cdef Body new_body(int type_):
+    cdef Body body = NativeCells.__new__(NativeCells)
+    body.type = type_
+    return body
+
+
+cdef bint is_native(object body) noexcept:
+    return type(body) is NativeCells
+
+
+cdef object text_in(Body body, const uint8_t* data):
+    """Return the value of a hash's live field."""
+    cdef Text value
+    return bytes_of(value) if plain_value(data, &value) else text(_tuple_at(body, data))
+
+
+cdef list texts_from(Body body, size_t rank, size_t count):
+    """Return some fields of a hash, each before its value."""
+    cdef Walk walk = walk_from(body, rank, False)
+    cdef list texts = []
+    cdef uint8_t* data = next_cell(&walk)
+    while data != NULL and count:
+        texts.append(bytes_of(text_at(data)))
+        texts.append(text_in(body, data))
+        data, count = next_cell(&walk), count - 1
+    return texts
+
+
+cdef list elements_of(Body body):
+    cdef Walk walk = walk_from(body, 0, False)
+    cdef size_t _
+    return [bytes_of(text_at(next_cell(&walk))) for _ in range(live_count(body))]
+
+
+cdef tuple _tuple_at(Body body, const uint8_t* data):
+    cdef Cell cell
+    decode(data, &cell, base_of(body))
+    return as_tuple(&cell)
+
+
+cdef tuple _pair_at(Body body, const uint8_t* data):
+    return bytes_of(text_at(data)), _tuple_at(body, data)
+
+
+cdef Walk _walk(Body body, int what, size_t rank) noexcept:
+    if what == CELLS or what == SCORES:
+        return walk_from(body, rank, what == SCORES)
+    if body.trees == NULL:
+        return Walk(NULL, NULL, cursor_at(NULL, 0))
+    return Walk(NULL, NULL, cursor_at(&body.trees.dates if what == DATES else &body.trees.dead, rank))
+
+
+cdef list _read(Body body, int what, size_t rank, size_t count):
+    cdef Walk walk = _walk(body, what, rank)
+    cdef list found = []
+    cdef uint8_t* data = next_cell(&walk)
+    cdef Cell cell
+    while data != NULL and count:
+        if what == SCORES:
+            found.append((score_at(data), bytes_of(text_at(data))))
+        elif what == DATES:
+            decode(data, &cell, base_of(body))
+            found.append((cell.expires_ms, bytes_of(cell.element)))
+        else:
+            found.append(_pair_at(body, data))
+        data, count = next_cell(&walk), count - 1
+    return found
+
+
+def _each(Body body, int what):
+    """Iterate in growing portions, because many callers want only the first few."""
+    cdef size_t rank = 0, count = 8
+    cdef list portion = _read(body, what, 0, count)
+    while portion:
+        yield from portion
+        rank, count = rank + count, min(4 * count, <size_t>PORTION_MAX)
+        portion = _read(body, what, rank, count)
+
+
+cdef list _between(Body body, uint64_t start, uint64_t end):
+    """Return the addresses of the cells from place `start` up to `end`, and of all packed ones."""
+    cdef Walk walk = walk_from(body, 0, False)
+    cdef size_t _
+    cdef list found = [<size_t>next_cell(&walk) for _ in range(body.packed_count)]
+    if body.trees != NULL:
+        _add_between(&body.trees.live, start, end, found)
+        _add_between(&body.trees.dead, start, end, found)
+    return found
+
+
+cdef int _add_between(Tree* tree, uint64_t start, uint64_t end, list found) except -1:
+    cdef Cursor cursor = cursor_at(tree, rank_of(tree, start, Text(b"", 0)))
+    cdef Item* item = next_item(&cursor)
+    while item != NULL and item.key < end:
+        found.append(<size_t>item.data)
+        item = next_item(&cursor)
+    return 0
+
+
+cdef tuple _page(Body body, Tree* tree, uint64_t start, Py_ssize_t limit):
+    cdef Cursor cursor = cursor_at(tree, rank_of(tree, start, Text(b"", 0)))
+    cdef Item* item = next_item(&cursor)
+    cdef list found = []
+    while item != NULL and (len(found) < limit or item.key == start):
+        found.append(_pair_at(body, item.data))
+        start, item = item.key, next_item(&cursor)
+    return 0 if item == NULL else item.key, found
+
+
+cdef tuple _packed_page(Body body, uint64_t start, Py_ssize_t limit):
+    cdef Walk walk = walk_from(body, 0, False)
+    cdef list placed = [], found = []
+    cdef uint64_t place
+    cdef uint8_t* data
+    cdef size_t _
+    for _ in range(body.packed_count):
+        data = next_cell(&walk)
+        place = place_of(weight_of(text_at(data).data, text_at(data).size))
+        if place >= start:
+            placed.append((place, bytes_of(text_at(data)), <size_t>data))
+    for place, element, address in sorted(placed):
+        if len(found) >= limit and place != start:
+            return place, found
+        start = place
+        found.append((element, _tuple_at(body, <uint8_t*><size_t>address)))
+    return 0, found
+
+
+cdef int _pack_cell(Body body, const uint8_t* data, list flat) except -1:
+    cdef Cell cell
+    decode(data, &cell, base_of(body))
+    flat.append(bytes_of(cell.element))
+    flat.append(packed_stamp(cell.stamp))
+    flat.append(value_of(&cell))
+    flat.append(packed_extras(as_tuple(&cell)) if is_dated(&cell) or cell.tallies != NULL else None)
+    return 0
+
+
+@cython.final
+cdef class NativeCells(Body, Cells):
+    """The elements of one record."""
+
+    shelf = None
+
+    def __init__(self, kind) -> None:
+        self.type = KINDS.index(kind)
+
+    @property
+    def kind(self) -> str:
+        return KINDS[self.type]
+
+    @property
+    def made(self) -> int:
+        return stamp_as_int(self.made_clock, self.made_node)
+
+    @made.setter
+    def made(self, stamp) -> None:
+        cdef Stamp made = stamp_from_int(stamp)
+        self.made_clock, self.made_node = made.clock, made.node
+
+    @property
+    def live(self) -> int:
+        return live_count(self)
+
+    @property
+    def dead(self) -> int:
+        return dead_count(self)
+
+    @property
+    def due_ms(self) -> int:
+        return due_ms(self)
+
+    @property
+    def sum(self) -> int:
+        return _sum_as_int(self.total)
+
+    @property
+    def digest(self) -> int:
+        return _sum_as_int(body_digest(self))
+
+    @property
+    def parts(self) -> list[int] | None:
+        cdef int at
+        if self.trees == NULL or self.trees.parts == NULL:
+            return None
+        return [_sum_as_int(self.trees.parts[at]) for at in range(1 << PART_BITS)]
+
+    @property
+    def size(self) -> int:
+        return size_of(self)
+
+    @property
+    def cells(self):
+        cdef AllCells cells = AllCells.__new__(AllCells)
+        cells.body = self
+        return cells
+
+    def __len__(self) -> int:
+        return live_count(self)
+
+    def get(self, element):
+        cdef uint8_t* data = find_live(self, text_of(element))
+        return None if data == NULL else _tuple_at(self, data)
+
+    def put(self, element, kept) -> None:
+        cdef Cell cell
+        owner = from_python(&cell, element, kept)
+        replace(self, locate(self, cell.element), &cell)
+
+    def replace(self, element, old, cell) -> None:
+        self.put(element, cell)
+
+    def forget(self, element, cell) -> None:
+        cdef Spot spot = locate(self, text_of(element))
+        if spot.data == NULL:
+            raise KeyError(element)
+        forget(self, spot)
+
+    def verify(self) -> bool:
+        return recount(self)
+
+    def items(self):
+        return _each(self, CELLS)
+
+    def elements(self) -> list[bytes]:
+        return elements_of(self)
+
+    def texts(self):
+        cdef size_t rank
+        for rank in range(0, live_count(self), PORTION_MAX):
+            yield texts_from(self, rank, PORTION_MAX)
+
+    def scores(self):
+        cdef Scores scores = Scores.__new__(Scores)
+        scores.body = self
+        return scores
+
+    def deadlines(self):
+        if is_large(self) or not due_ms(self):
+            return _each(self, DATES)
+        return sorted([(cell[3], field) for field, cell in self.items() if cell[3]])
+
+    def terms(self, uint64_t start, uint64_t end) -> list[tuple[bytes, int, int]]:
+        cdef list terms = []
+        cdef Cell cell
+        cdef uint64_t hashed
+        cdef size_t address
+        for address in _between(self, start, end):
+            decode(<uint8_t*>address, &cell, base_of(self))
+            hashed = weight_of(cell.element.data, cell.element.size)
+            terms.append((bytes_of(cell.element), place_of(hashed), _sum_as_int(times(digest_of(&cell), hashed))))
+        return terms
+
+    def merge(self, other, reset) -> None:
+        """Leave to Python only the cells that are different here, or older than `reset`."""
+        cdef Stamp least = stamp_from_int(reset)
+        cdef Cell theirs, mine
+        cdef Spot spot
+        for portion in other.cells.portions():
+            for element, kept in portion:
+                owner = from_python(&theirs, element, kept)
+                spot = locate(self, theirs.element)
+                if spot.data == NULL and not is_before(theirs.stamp, least):
+                    replace(self, spot, &theirs)
+                    continue
+                if spot.data != NULL and not is_before(theirs.stamp, least):
+                    decode(spot.data, &mine, base_of(self))
+                    if is_same(mine.stamp, theirs.stamp) and not is_dated(&theirs) and theirs.tallies == NULL:
+                        if mine.type != NOTHING or theirs.type == NOTHING:
+                            continue
+                self._merge_cell(element, as_tuple(&theirs), reset)
+        self.made = max(self.made, other.made)
+
+    def pack(self, only=None) -> list:
+        cdef list flat = []
+        cdef Walk walk
+        cdef uint8_t* data
+        cdef int what
+        for element in () if only is None else only:
+            data = locate(self, text_of(element)).data
+            if data != NULL:
+                _pack_cell(self, data, flat)
+        for what in (CELLS, DEAD_CELLS) if only is None else ():
+            walk = _walk(self, what, 0)
+            data = next_cell(&walk)
+            while data != NULL:
+                _pack_cell(self, data, flat)
+                data = next_cell(&walk)
+        return [KINDS[self.type], packed_stamp(Stamp(self.made_clock, self.made_node)), flat]
+
+
+@cython.final
+@cython.no_gc
+cdef class AllCells:
+    """The reading part of `shelf.CellMap`."""
+
+    cdef Body body
+
+    def __len__(self) -> int:
+        return live_count(self.body) + dead_count(self.body)
+
+    def get(self, element):
+        cdef uint8_t* data = locate(self.body, text_of(element)).data
+        return None if data == NULL else _tuple_at(self.body, data)
+
+    def items(self):
+        yield from _each(self.body, CELLS)
+        yield from _each(self.body, DEAD_CELLS)
+
+    def portions(self, *, bint living=False) -> list:
+        return [_each(self.body, CELLS) if living else self.items()]
+
+    def page(self, cursor, limit, *, bint living=False) -> tuple:
+        cdef Body body = self.body
+        cdef uint64_t start = min(cursor, 1 << <object>PLACE_BITS)
+        cdef Py_ssize_t most = min(limit, len(self))
+        page = _page(body, &body.trees.live, start, most) if is_large(body) else _packed_page(body, start, most)
+        if living or not dead_count(body):
+            return page
+        return joined_pages(page, _page(body, &body.trees.dead, start, most))
+
+    def sample(self, draw) -> tuple:
+        return _read(self.body, CELLS, draw(live_count(self.body)), 1)[0]
+
+
+@cython.final
+@cython.no_gc
+cdef class Scores:
+    """The reading part of `shelf.Order`, for (score, member)."""
+
+    cdef Body body
+
+    def __len__(self) -> int:
+        return live_count(self.body)
+
+    def __iter__(self):
+        return _each(self.body, SCORES)
+
+    def __getitem__(self, Py_ssize_t index) -> tuple:
+        return _read(self.body, SCORES, index + len(self) if index < 0 else index, 1)[0]
+
+    def bisect_left(self, pair) -> int:
+        score, member = pair
+        return count_below(self.body, score, text_of(member))
+
+    def islice(self, size_t start, size_t stop, bint reverse=False):
+        cdef list found = _read(self.body, SCORES, start, max(start, stop) - start)
+        return reversed(found) if reverse else iter(found)

@@ -1,0 +1,3 @@
+"""The function of `tree.pyx` that Python code uses."""
+
+def free_garbage() -> bool: ...

@@ -1,0 +1,50 @@
+"""Move the bodies of collections into the native core's containers.
+
+Frames, snapshots and commands make bodies on the `MemoryShelf`. A store with the core converts each one when
+it becomes a record's body, as an engine on disk does.
+"""
+
+from typing import Any
+
+from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.record import COUNTS, Record
+from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.data.shelf import MemoryShelf
+from trio_dynomite.data.stream import StreamBody
+
+
+class NativeBodies(MemoryShelf):
+    """The shelf of lists and streams in the core. Its bodies of cells need none."""
+
+    def __init__(self) -> None:
+        from trio_dynomite.native.cells import NativeCells  # compiled, or not
+        from trio_dynomite.native.entries import Entries  # compiled, or not
+        from trio_dynomite.native.sequence import Sequence  # compiled, or not
+        from trio_dynomite.native.tree import free_garbage  # compiled, or not
+
+        self._cells, self._sequence, self._entries = NativeCells, Sequence, Entries
+        self.free_garbage = free_garbage
+
+    def sequence(self) -> Any:
+        """Make an empty sequence."""
+        return self._sequence()
+
+    def slice(self, sequence: Any, start: int, stop: int) -> list[bytes]:
+        """Return a slice of a sequence."""
+        elements: list[bytes] = sequence.slice(start, stop)
+        return elements
+
+    def entries(self) -> Any:
+        """Make empty entries."""
+        return self._entries()
+
+    def adopted(self, record: Record) -> Record:
+        """Return `record` with a native body, if it has a collection. The old body is not changed."""
+        body = record[COUNTS]
+        if type(body) is ShelvedCells:
+            cells = self._cells(body.kind)
+            cells.merge(body, 0)
+            return (*record[:COUNTS], cells)
+        if (type(body) is ListBody or type(body) is StreamBody) and body.shelf is not self:
+            return (*record[:COUNTS], body.on(self))
+        return record
