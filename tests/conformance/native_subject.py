@@ -20,6 +20,7 @@ from trio_dynomite.node.raw import assemble
 from trio_dynomite.node.sockets import make_hub, open_client
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
+from trio_dynomite.testing.storms.soundness import plain
 
 NOW_MS = 1_700_000_000_123
 
@@ -102,7 +103,7 @@ class NativeSubject:
 
     def records(self) -> dict[bytes, Any]:
         """Every key and its record."""
-        return {key: record for slot in self.server.engine.store.records for key, record in slot.items()}
+        return {key: plain(one) for slot in self.server.engine.store.records for key, one in slot.items()}
 
     def numbers(self) -> list[tuple[int, int]]:
         """The digest sum of each slot that has one, and its dead."""
@@ -155,3 +156,8 @@ def heard(wire: socket.socket) -> bytes:
 def asked(subject: NativeSubject, wire: socket.socket, *requests: str) -> bytes:
     """The replies to requests of words, each in its own piece."""
     return replies(subject, wire, [encoded(tuple(request.encode().split())) for request in requests])
+
+
+def together(subject: NativeSubject, wire: socket.socket, *requests: str) -> bytes:
+    """The replies to requests of words that arrive in one piece."""
+    return replies(subject, wire, [b"".join([encoded(tuple(one.encode().split())) for one in requests])])

@@ -9,14 +9,15 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.conformance.conversations import GENERIC, KEYS, SET_OPTIONS, STRINGS, request, some
-from tests.conformance.native_subject import NativeSubject, asked, encoded, heard, replies
+from tests.conformance.families import FAMILIES
+from tests.conformance.native_subject import NativeSubject, asked, encoded, heard, replies, together
 from tests.search import settings_for
 from trio_dynomite.config.settings import Limits
 from trio_dynomite.native import why_missing
 
 pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
 
-BY_CHANCE = (b"OBJECT", b"RANDOMKEY")
+BY_CHANCE = (b"OBJECT", b"RANDOMKEY", b"HRANDFIELD", b"SRANDMEMBER", b"ZRANDMEMBER", b"SPOP")
 """Their replies may differ between two stores."""
 
 FEW_VALUES = st.sampled_from([b"", b"7", b"-12", b"9223372036854775807", b"hello", b"x" * 300])
@@ -37,12 +38,27 @@ USUAL = [
     *[request(name, some(KEYS, 1)) for name in (b"MGET", b"DEL", b"EXISTS")],
     request(b"MSET", KEYS, FEW_VALUES, KEYS, FEW_VALUES),
 ]
-"""What the core runs itself, as long as nothing stands in the way."""
-REQUESTS = st.lists(
-    st.sampled_from([*USUAL * 12, *STRINGS, *GENERIC]).flatmap(lambda drawn: drawn),
-    min_size=1,
-    max_size=20,
-).map(lambda drawn: [request for request in drawn if request[0].upper() not in BY_CHANCE])
+"""What has a native function."""
+OF_STRINGS = st.lists(
+    st.sampled_from([*USUAL * 12, *STRINGS, *GENERIC]).flatmap(lambda drawn: drawn), min_size=1, max_size=20
+)
+CALL = b"return redis.pcall(unpack(ARGV))"
+
+
+@st.composite
+def conversations(draw: st.DrawFn) -> list[tuple[bytes, ...]]:
+    """Requests of one family, some of them in transactions or scripts."""
+    drawn = draw(st.one_of(OF_STRINGS, st.sampled_from(FAMILIES).flatmap(lambda one: one.conversations)))
+    requests = [request for request in drawn if request[0].upper() not in BY_CHANCE]
+    for far, length in draw(st.lists(st.tuples(st.floats(0, 1), st.integers(0, 3)), max_size=3)):
+        at = int(far * len(requests))
+        if length:
+            requests[at : at + length] = [(b"MULTI",), *requests[at : at + length], (b"exec",)]
+        elif at < len(requests) and len(requests[at]) > 1:
+            requests[at] = (b"EVAL", CALL, b"1", requests[at][1], *requests[at])
+    return requests
+
+
 CUTS = st.lists(st.tuples(st.floats(0, 1), st.booleans()), max_size=4)
 """How far through the bytes; and between two requests, or anywhere."""
 
@@ -87,9 +103,9 @@ def outcome(
 
 
 @pytest.mark.usefixtures("few_slots")
-@settings_for(300)
+@settings_for(250)
 @given(
-    requests=REQUESTS,
+    requests=conversations(),
     cuts=CUTS,
     resp=st.sampled_from([2, 3]),
     database=st.sampled_from([0, 0, 7]),
@@ -130,10 +146,11 @@ def test_features_leave_other_keys_to_the_core(feature: str, partitioner: str) -
     asked(subject, wire, *FEATURES[feature][1])
     before = in_core(subject)
 
-    said = asked(subject, wire, "SET app:1 5", "INCR app:1", "GET app:1", "DEL app:1 app:2")
+    said = asked(subject, wire, "SET app:1 5", "INCR app:1", "GET app:1", "DEL app:1 app:2", "HSET app:1 f 1")
+    said += together(subject, wire, "MULTI", "HINCRBY app:1 f 2", "EXPIRE app:1 9", "EXEC")
 
-    assert said == b"+OK\r\n:6\r\n$1\r\n6\r\n:1\r\n"
-    assert in_core(subject) == before + 4
+    assert said == b"+OK\r\n:6\r\n$1\r\n6\r\n:1\r\n:1\r\n+OK\r\n+QUEUED\r\n+QUEUED\r\n*2\r\n:3\r\n:1\r\n"
+    assert in_core(subject) == before + 9
     subject.close()
 
 
@@ -164,9 +181,7 @@ def test_client_without_login_gets_nothing_from_the_core() -> None:
 def test_slow_request_is_logged_without_the_bytes_behind_it() -> None:
     subject = NativeSubject(True)
     wire = subject.connect()
-    asked(subject, wire, "PING")
-    subject.server.statistics.tallies.slow_s, subject.server.statistics.slowlog.threshold_usec = 1e-9, 0
-    subject.server.catch_up()
+    asked(subject, wire, "CONFIG SET slowlog-log-slower-than 0")
 
     said = replies(subject, wire, [encoded((b"APPEND", b"k", b"x")) + b"*x\r\n"])
 
@@ -215,4 +230,48 @@ def test_core_leaves_lent_keys_to_python(command: str) -> None:
     asked(subject, wire, "SET a 1", command)
 
     assert in_core(subject) == before + 1
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_low_threshold_logs_each_request_of_the_core_in_order() -> None:
+    subject = NativeSubject(True)
+    wire = subject.connect()
+    asked(subject, wire, "CONFIG SET slowlog-log-slower-than 0")
+    before = in_core(subject)
+    subject.server.statistics.slowlog.entries.clear()
+
+    together(subject, wire, "SET a 1", "GET a", "MULTI", "SADD b 1", "EXEC", "XGROUP DESTROY c g", "PING")
+
+    logged = [entry.args[0] for entry in reversed(subject.server.statistics.slowlog.entries)]
+    assert logged == [b"SET", b"GET", b"MULTI", b"SADD", b"XGROUP", b"PING"]
+    assert in_core(subject) == before + 6
+    assert subject.server.statistics.tallies.of("xgroup|destroy").failed == 1
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("push", [["RPUSH jobs 1"], ["MULTI", "RPUSH jobs 1", "EXEC"], ["EVAL {} 1 jobs"]])
+def test_blocked_client_is_served_before_the_next_request_of_the_core(push: list[str]) -> None:
+    subject = NativeSubject(True)
+    worker, wire = subject.connect(), subject.connect()
+    asked(subject, worker, "BLPOP jobs 0")
+    before = in_core(subject)
+
+    said = together(subject, wire, *[one.format("redis.call('RPUSH','jobs',1)") for one in push], "LLEN jobs")
+
+    assert said.endswith(b":0\r\n")
+    assert heard(worker) == b"*2\r\n$4\r\njobs\r\n$1\r\n1\r\n"
+    assert in_core(subject) == before + len(push) + 1
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("name", [b"\0as", b"\0in", b"\0transaction", b"xgroup|destroy"])
+def test_commands_between_nodes_are_unknown_to_clients(name: bytes) -> None:
+    subject = NativeSubject(True)
+
+    said = replies(subject, subject.connect(), [encoded((name, b"0", b"SET", b"k", b"v"))])
+
+    assert said.startswith(b"-ERR unknown command")
     subject.close()

@@ -112,7 +112,7 @@ def miss_the_batch(patch: pytest.MonkeyPatch) -> None:
     [
         (overtake_the_core, 1),
         (delete_a_key_before_the_command_is_repeated, 2),
-        (append_without_a_limit, 3),
+        (append_without_a_limit, 2),
         (add_a_pause_twice, 0),
         (miss_the_batch, 11),
     ],

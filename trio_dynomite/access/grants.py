@@ -1,4 +1,4 @@
-"""What a user may do with a simple command, in a form that the native core can check."""
+"""What a user may do with a command, in a form that the native core can check."""
 
 import re
 from collections.abc import Callable, Iterator
@@ -22,19 +22,13 @@ class Grant(NamedTuple):
 
 
 def grants(user: User, row: Row, database: int) -> Iterator[Grant]:
-    """Return the grants for a command whose keys all need the same access and that names no database.
+    """Return the grants for a command that names no database and no patterns of keys.
 
     A request that one grant covers is allowed. Others may be allowed, too: `User.denial` decides."""
-    needs = _most_needs(row)
+    needs = touched.most_needs(row)
     for selector in user.selectors:
         if row.name in selector.allowed and selector.lets_select(database):
             yield _grant(selector, needs)
-
-
-def _most_needs(row: Row) -> int:
-    # Among these commands only SET needs more with an option.
-    sample = [row.name.encode(), b"key", b"value", b"GET"]
-    return touched.keys(row, sample)[0].needs
 
 
 def _grant(selector: Selector, needs: int) -> Grant:

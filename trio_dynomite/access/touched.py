@@ -84,6 +84,14 @@ def _needs_of_the_only_key(name: str) -> int | None:
     return _needs(specs[0]["flags"])
 
 
+def most_needs(row: Row) -> int:
+    """Return the access that suffices for every key of a row, with any options."""
+    found = 0
+    for spec in key_specs(row.name) or [{"flags": []}]:
+        found |= READ | WRITE if "variable_flags" in spec["flags"] else _needs(spec["flags"])
+    return found
+
+
 def _needs(flags: list[str]) -> int:
     if not flags:
         return READ | WRITE

@@ -1,5 +1,5 @@
 """Execute commands on this node's copy. Every command in Python runs here, also within scripts and
-transactions.
+transactions. Only `native/running.pyx` has a shortcut, for commands with one key.
 
 A command's function gets only the keyspace and the arguments. So this is the one place that tells the
 keyspace on which terms the command runs: protocol, user, whether it may block, and where its effects go.
@@ -69,7 +69,7 @@ class Executor:
                     keyspace.expire_if_due(key)
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
-            return self._failed(row, error)
+            return self.failed(row, error)
 
     def collect(self, route: Route, batch: Batch) -> None:
         """Add the effects of the next changes to `batch`, which is sent at the end of the turn."""
@@ -103,7 +103,7 @@ class Executor:
         finally:
             self.keyspace.may_block = False
 
-    def _failed(self, row: Row, error: Exception) -> bytes:
+    def failed(self, row: Row, error: Exception) -> bytes:
         """Return the error reply for a refused command, or for an exception in our code."""
         if isinstance(error, CommandError):
             if not self._is_nested:

@@ -1,9 +1,8 @@
-"""The native core runs frequent, simple commands in compiled code. The package also works without it, only
-slower.
+"""The native core runs requests in compiled code. The package also works without it, only slower.
 
-The core runs commands on strings completely, from the bytes of the client's socket to the bytes of the reply.
-It has its own representation of records, which Python code reads and writes like any other. The Python code
-does everything else (`docs/architecture.md`).
+The core takes commands on keys from the bytes of the client's socket to the bytes of the reply. It has native
+functions for strings, and calls the Python function of every other command. It has its own representation of
+records, which Python code reads and writes like any other (`docs/code.md`).
 """
 
 import os

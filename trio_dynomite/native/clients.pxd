@@ -3,19 +3,23 @@
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint64_t
 
-from trio_dynomite.native.buffers cimport Buffer
+from trio_dynomite.native.buffers cimport Buffer, Packed
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.packed cimport PackedList
 from trio_dynomite.native.requests cimport Request
+from trio_dynomite.native.table cimport Command, Commands
 
 cdef enum:
     LEVELS = 4
     PARTS_MAX = 64
+    SPLIT = 255  # in the order of a division: the next replies belong to one request
     LONG_BYTES = 1 << 20  # with more replies, a client's next requests wait, so that others are served
 
 cdef class Route:
     cdef bint is_away
     cdef bint is_alone
+    cdef bint takes_all
+    cdef bint has_reader
     cdef int[LEVELS] asks
     cdef int[LEVELS] acks
     cdef object owner
@@ -28,7 +32,9 @@ cdef class Route:
 
 cdef enum Wait:  # the reasons for which a part waits; a number above 0 is that of the missing acknowledgements
     AWAY = -1  # another node executes the requests
-    ASKED = -2  # the requests were executed here, and other replicas are asked for their digests
+    ASKED = -2  # the reads are executed here, and other replicas are asked for their digests
+    FETCHED = -3  # another node executes the reads, since this one has no copy
+    OF_READS = 1 << 8  # added to the number of acknowledgements, if the requests are reads
 
 cdef struct Part:
     PyObject* route  # kept alive by the core's list of routes; NULL: executed without waiting
@@ -46,23 +52,29 @@ cdef class Division:
     cdef int missing  # the number of parts that wait
     cdef int find(self, PyObject* route, int need) noexcept
     cdef int part(self, PyObject* route, int need) except -2
-    cdef int write(self, Buffer* out) except -1
+    cdef int write(self, Buffer* out, failure_of) except -1
+    cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of) except 0
 
 cdef class Bundle:
     cdef object core
     cdef readonly object route
-    cdef readonly int need
+    cdef int need
     cdef int read_level, write_level, resp  # those of its clients
     cdef readonly double until_ms  # the same, if another node executes the requests
     cdef readonly PackedList requests
+    cdef PackedList keys  # those of requests that ran here while their batch had no effects
+    cdef object batch  # the one for whose acknowledgements it waits
     cdef list clients
     cdef Buffer portions
     cdef bint takes(self, Route route, int need, Client client) noexcept
     cdef int add(self, Client client, int part) except -1
 
 cdef class Rights:
-    cdef list grants
-    cdef bint allow(self, int command, Request* request, int last, int step) except -1
+    cdef object grants_of
+    cdef list known  # by the number of a command: its grants, or None
+    cdef list _grants(self, Command command)
+    cdef bint allow(self, Command command, Request* request) except -1
+    cdef bint allow_transactions(self, Commands commands) except -1
 
 cdef class Client:
     cdef readonly object session
@@ -83,7 +95,7 @@ cdef class Client:
     cdef int64_t asked_ns  # when its last requests were read, and the number of those without a reply
     cdef int asked
     cdef uint64_t requests
-    cdef int last
+    cdef Command last
     cpdef bint has_work(self) noexcept
     cpdef keep(self, bytes data)
     cpdef hand_over(self)

@@ -1,29 +1,40 @@
 """The classes of `clients.pyx` that Python code uses."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable
 
+from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.routing import routes
 from trio_dynomite.native.packed import PackedList
 from trio_dynomite.server.session import Session
 
 class Route:
     def __init__(self, owner: routes.Route) -> None: ...
-    def set(self, is_alone: bool, is_away: bool, asks: list[int], acks: list[int]) -> None: ...
+    def set(
+        self,
+        is_alone: bool,
+        is_away: bool,
+        takes_all: bool,
+        has_reader: bool,
+        asks: list[int],
+        acks: list[int],
+    ) -> None: ...
     def sent(self) -> None: ...
 
 class Bundle:
     until_ms: float
     route: routes.Route
-    need: int
     terms: tuple[int, int, int]
     requests: PackedList
     is_away: bool
     is_asked: bool
+    is_fetched: bool
 
+    def done(self, reply: bytes) -> None: ...
+    def withdraw(self) -> list[bytes] | None: ...
     def each(self) -> list[tuple[Client, int, list[list[bytes]]]]: ...
 
 class Rights:
-    def __init__(self, grants: Sequence[Sequence[object]]) -> None: ...
+    def __init__(self, grants_of: Callable[[Row], Iterable[object]]) -> None: ...
 
 class Client:
     session: Session

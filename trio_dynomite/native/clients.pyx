@@ -9,12 +9,18 @@ at the end of the turn (`coordinator/forwarding/bundles.py`).
 cimport cython
 from cpython.object cimport PyObject
 from libc.math cimport INFINITY
-from libc.stdint cimport uint8_t
-from libc.string cimport memcmp
+from libc.stdint cimport int64_t, uint8_t
+from libc.string cimport memchr, memcmp
 
-from trio_dynomite.native.buffers cimport Buffer, Packed, add, as_bytes, read_bytes, release
+from trio_dynomite.native.buffers cimport (
+    Buffer, Packed, add, add_array, add_integer, as_bytes, read_bytes, release,
+)
+from trio_dynomite.native.commands cimport ALL, SUM
 from trio_dynomite.native.packed cimport PackedList
 from trio_dynomite.native.requests cimport Request
+from trio_dynomite.native.table cimport Command, Commands
+
+cdef bytes _NO_QUORUM = b"-TIMEOUT DC_QUORUM: not enough replicas answered in time\r\n"
 
 
 @cython.final
@@ -24,16 +30,17 @@ cdef class Route:
 
     def __init__(self, owner) -> None:
         self.owner, self.bundles = owner, []
-        self.set(False, False, [-1] * LEVELS, [-1] * LEVELS)
+        self.set(False, False, False, False, [-1] * LEVELS, [-1] * LEVELS)
 
-    def set(self, bint is_alone, bint is_away, list asks, list acks) -> None:
+    def set(self, bint is_alone, bint is_away, bint takes_all, bint has_reader, list asks, list acks) -> None:
         """Update the fields.
 
         `is_alone`: no other node has a replica. `is_away`: another node is primary, and accepts groups of
-        requests. For each level, `asks` has the number of replicas that a read asks, and `acks` the number of
-        acknowledgements for which a write waits. A negative number leaves the request to Python."""
+        requests; with `takes_all`, of any commands. `has_reader`: this node has no copy, and a replica accepts
+        groups of reads. For each level, `asks` has the number of replicas that a read asks, and `acks` the
+        number of acknowledgements for which a write waits; -1 if this node cannot serve it."""
         cdef int level
-        self.is_alone, self.is_away = is_alone, is_away
+        self.is_alone, self.is_away, self.takes_all, self.has_reader = is_alone, is_away, takes_all, has_reader
         for level in range(LEVELS):
             self.asks[level], self.acks[level] = asks[level], acks[level]
 
@@ -48,7 +55,7 @@ cdef class Route:
 
     cdef int guard(self, Py_ssize_t first) except -1:
         """As `Batch.guard`."""
-        if self.effects.count == first:
+        if self.effects is None or self.effects.count == first:
             return 0
         if self.guarded is None:
             self.guarded = self.owner.batch.guarded
@@ -86,21 +93,84 @@ cdef class Division:
             self.lists.append(PackedList())
         return at
 
-    cdef int write(self, Buffer* out) except -1:
+    cdef int write(self, Buffer* out, failure_of) except -1:
         """Write all replies in their order. Raises ValueError if a part has too few."""
         cdef Packed[PARTS_MAX] data
         cdef PackedList replies
         cdef const uint8_t* reply = NULL
-        cdef size_t size = 0, at
+        cdef size_t size = 0, at = 0
         cdef int part
         for part in range(len(self.lists)):
             replies = <PackedList>self.lists[part]
             data[part] = Packed(replies.buffer.data, replies.buffer.data + replies.buffer.size)
-        for at in range(self.order.size):
+        while at < self.order.size:
+            if self.order.data[at] == SPLIT:
+                at = self._join(at + 1, data, out, failure_of)
+                continue
             if not read_bytes(&data[self.order.data[at]], &reply, &size):
                 raise ValueError(f"reply {at} of {self.order.size} is missing")
             add(out, reply, size)
+            at += 1
         return 0
+
+    cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of) except 0:
+        """Write the reply to a request that was split into pieces. Return where the order goes on.
+
+        From `at` on, the order has: how to join, whether it writes, the number of pieces, the number of values
+        in an array in two bytes, the piece of each value, and the part of each piece."""
+        cdef const uint8_t* order = self.order.data + at
+        cdef int count = order[2], keys = order[3] << 8 | order[4], piece, key
+        cdef Packed[PARTS_MAX] pieces
+        cdef Packed* one
+        cdef const uint8_t* start = NULL
+        cdef size_t size = 0
+        cdef int64_t total = 0, length
+        for piece in range(count):
+            if not read_bytes(&data[order[5 + keys + piece]], &start, &size) or not size:
+                raise ValueError("the reply to a piece of a request is missing")
+            pieces[piece] = Packed(start, start + size)
+        at += 5 + keys + count
+        for piece in range(count):
+            if pieces[piece].at[0] == c"-":
+                replies = [pieces[key].at[:pieces[key].end - pieces[key].at] for key in range(count)]
+                failure = <bytes>failure_of(replies, order[1] != 0)
+                add(out, <const char*>failure, len(failure))
+                return at
+        if order[0] == ALL:
+            add(out, b"+OK\r\n", 5)
+            return at
+        for piece in range(count):
+            total += _read_head(&pieces[piece])
+        if order[0] == SUM:
+            add_integer(out, total)
+            return at
+        add_array(out, keys)
+        for key in range(keys):
+            one = &pieces[order[5 + key]]
+            start = one.at
+            length = _read_head(one)
+            if length >= 0:
+                if length + 2 > one.end - one.at:
+                    raise ValueError("a value in the reply to a piece of a request ends early")
+                one.at += length + 2
+            add(out, start, one.at - start)
+        return at
+
+
+cdef int64_t _read_head(Packed* reply) except -2:
+    """Read a line of RESP that has a type and a number. Return the number; -1 for a null."""
+    cdef const uint8_t* digit = reply.at + 1
+    cdef const uint8_t* end = <const uint8_t*>memchr(reply.at, c"\n", reply.end - reply.at)
+    cdef int64_t number = 0
+    if end == NULL or not 2 <= end - reply.at <= 14:
+        raise ValueError("the reply to a piece of a request is malformed")
+    reply.at = end + 1
+    if not c"0" <= digit[0] <= c"9":
+        return -1
+    while c"0" <= digit[0] <= c"9":
+        number = 10 * number + (digit[0] - c"0")
+        digit += 1
+    return number
 
 
 @cython.final
@@ -142,8 +212,17 @@ cdef class Bundle:
         return 0
 
     def done(self, reply) -> None:
-        """Answer the writes that ran here: their batch is acknowledged, or `reply` is the error."""
-        self.core.answer(self, reply)
+        """Answer the requests that ran here: their batch is acknowledged, or `reply` is the error."""
+        self.core.answer(self, _NO_QUORUM if reply and self.need & OF_READS else reply)
+
+    def withdraw(self) -> list[bytes] | None:
+        """Stop waiting for a batch that has no effects, and so is never sent. Return the keys of the requests;
+        None if the batch has effects."""
+        if self.batch is not self.route.batch or self.batch.effects:
+            return None
+        self.batch.waiting[:] = [entry for entry in self.batch.waiting if entry[1] is not self]
+        (<Route>self.route.native).bundles.remove(self)
+        return list(self.keys)
 
     @property
     def terms(self) -> tuple[int, int, int]:
@@ -152,8 +231,13 @@ cdef class Bundle:
 
     @property
     def is_away(self) -> bool:
-        """Whether another node executes the requests."""
+        """Whether the primary executes the requests, on another node."""
         return self.need == AWAY
+
+    @property
+    def is_fetched(self) -> bool:
+        """Whether these are reads that any other replica executes."""
+        return self.need == FETCHED
 
     @property
     def is_asked(self) -> bool:
@@ -176,21 +260,32 @@ cdef class Bundle:
 cdef class Rights:
     """The requests for the core that a user may make in one database (`access/grants.py`)."""
 
-    def __init__(self, list grants not None) -> None:
-        """`grants` has a list for each of the core's commands."""
-        self.grants = [[(tuple(one.prefixes), one.lets_touch) for one in some] for some in grants]
+    def __init__(self, grants_of) -> None:
+        """`grants_of` returns the grants for a row."""
+        self.grants_of, self.known = grants_of, []
 
-    cdef bint allow(self, int command, Request* request, int last, int step) except -1:
-        """Whether one grant covers all keys of a request: each `step`th argument, from the first to `last`."""
+    cdef list _grants(self, Command command):
+        while len(self.known) <= command.number:
+            self.known.append(None)
+        if self.known[command.number] is None:
+            self.known[command.number] = [(tuple(one.prefixes), one.lets_touch) for one in self.grants_of(command.row)]
+        return <list>self.known[command.number]
+
+    cdef bint allow(self, Command command, Request* request) except -1:
+        """Whether one grant covers all keys of a request."""
         cdef tuple grant
         cdef int at
-        for grant in <list>self.grants[command]:
-            at = 1
-            while at <= last and _covers(grant, request.args[at], request.sizes[at]):
-                at += step
-            if at > last:
+        for grant in self._grants(command):
+            at = request.first
+            while at <= request.last and _covers(grant, request.args[at], request.sizes[at]):
+                at += request.step
+            if at > request.last:
                 return True
         return False
+
+    cdef bint allow_transactions(self, Commands commands) except -1:
+        """Whether MULTI and EXEC are allowed."""
+        return bool(self._grants(commands.multi)) and bool(self._grants(commands.exec))
 
 
 cdef bint _covers(tuple grant, const uint8_t* key, size_t size) except -1:
@@ -207,7 +302,7 @@ cdef class Client:
 
     def __init__(self, session, list resumed not None) -> None:
         """`resumed` is the core's list of clients with which Python has to go on."""
-        self.session, self.resumed, self.fd, self.last = session, resumed, -1, -1
+        self.session, self.resumed, self.fd = session, resumed, -1
         self.until_ms = INFINITY
 
     def __dealloc__(self) -> None:

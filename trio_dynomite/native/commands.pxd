@@ -1,4 +1,4 @@
-"""The commands that the core can run."""
+"""The native functions of commands."""
 
 from libc.stdint cimport uint8_t
 
@@ -8,22 +8,15 @@ from trio_dynomite.native.requests cimport Request
 
 ctypedef int (*Handler)(Keyspace keyspace, int slot, Request* request, Buffer* out, int resp) except -1
 
-cdef enum Many:
-    NEVER  # the command has one key
+cdef enum Many:  # how the replies for several keys are joined
+    NEVER  # the command is never split
     SUM
     ARRAY
     ALL  # a single OK
 
-cdef struct Command:
+cdef struct Native:
     const char* name  # in lower case
-    int least  # the smallest number of arguments, including the name
-    int most
-    bint writes
+    int most  # the largest number of arguments that it handles, including the name
     Handler run  # runs the command for one key
-    Many many  # how the replies for several keys are combined
 
-cdef enum:
-    COMMANDS = 27
-
-cdef Command[27] commands
-cdef int command_of(const uint8_t* name, size_t size) noexcept nogil
+cdef Native* native_of(bytes name) noexcept

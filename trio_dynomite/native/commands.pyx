@@ -1,6 +1,6 @@
-"""The commands that the core can run. Each function writes its reply to `out` and returns 1. If it cannot
-handle the request, it changes nothing and returns 0. A command with several keys runs for each of them, and must
-not return 0 for a key that is absent or a string if it writes.
+"""The native functions of commands. Each writes its reply to `out` and returns 1. If it cannot handle the
+request, it changes nothing and returns 0, and the command's Python function runs. A command with several keys runs
+for each of them, and must not return 0 for a key that is absent or a string if it writes.
 
 They implement the frequent cases of `commands/strings/`, `commands/keys/` and related modules. To add a
 command, write its function and add a row to the table below. `tests/conformance/test_native.py` compares it
@@ -412,46 +412,42 @@ cdef int persist(Keyspace ks, int slot, Request* request, Buffer* out, int resp)
     return 1
 
 
-commands[:] = [
-    Command(b"get", 2, 2, False, get, NEVER),
-    Command(b"set", 3, 64, True, set_, NEVER),
-    Command(b"mget", 2, ARGUMENTS_MAX, False, get, ARRAY),
-    Command(b"mset", 3, ARGUMENTS_MAX, True, set_, ALL),
-    Command(b"incr", 2, 2, True, incr, NEVER),
-    Command(b"del", 2, ARGUMENTS_MAX, True, delete, SUM),
-    Command(b"exists", 2, ARGUMENTS_MAX, False, exists, SUM),
-    Command(b"expire", 3, 3, True, expire, NEVER),
-    Command(b"ttl", 2, 2, False, ttl, NEVER),
-    Command(b"decr", 2, 2, True, decr, NEVER),
-    Command(b"incrby", 3, 3, True, incrby, NEVER),
-    Command(b"decrby", 3, 3, True, decrby, NEVER),
-    Command(b"setex", 4, 4, True, setex, NEVER),
-    Command(b"setnx", 3, 3, True, setnx, NEVER),
-    Command(b"psetex", 4, 4, True, psetex, NEVER),
-    Command(b"getset", 3, 3, True, getset, NEVER),
-    Command(b"getdel", 2, 2, True, getdel, NEVER),
-    Command(b"getex", 2, 4, True, getex, NEVER),
-    Command(b"unlink", 2, ARGUMENTS_MAX, True, delete, SUM),
-    Command(b"append", 3, 3, True, append, NEVER),
-    Command(b"strlen", 2, 2, False, strlen, NEVER),
-    Command(b"type", 2, 2, False, type_, NEVER),
-    Command(b"pttl", 2, 2, False, pttl, NEVER),
-    Command(b"pexpire", 3, 3, True, pexpire, NEVER),
-    Command(b"expireat", 3, 3, True, expireat, NEVER),
-    Command(b"pexpireat", 3, 3, True, pexpireat, NEVER),
-    Command(b"persist", 2, 2, True, persist, NEVER),
+cdef Native[27] _natives
+_natives[:] = [
+    Native(b"get", 2, get),
+    Native(b"set", 64, set_),
+    Native(b"mget", ARGUMENTS_MAX, get),
+    Native(b"mset", ARGUMENTS_MAX, set_),
+    Native(b"incr", 2, incr),
+    Native(b"del", ARGUMENTS_MAX, delete),
+    Native(b"exists", ARGUMENTS_MAX, exists),
+    Native(b"expire", 3, expire),
+    Native(b"ttl", 2, ttl),
+    Native(b"decr", 2, decr),
+    Native(b"incrby", 3, incrby),
+    Native(b"decrby", 3, decrby),
+    Native(b"setex", 4, setex),
+    Native(b"setnx", 3, setnx),
+    Native(b"psetex", 4, psetex),
+    Native(b"getset", 3, getset),
+    Native(b"getdel", 2, getdel),
+    Native(b"getex", 4, getex),
+    Native(b"unlink", ARGUMENTS_MAX, delete),
+    Native(b"append", 3, append),
+    Native(b"strlen", 2, strlen),
+    Native(b"type", 2, type_),
+    Native(b"pttl", 2, pttl),
+    Native(b"pexpire", 3, pexpire),
+    Native(b"expireat", 3, expireat),
+    Native(b"pexpireat", 3, pexpireat),
+    Native(b"persist", 2, persist),
 ]
 
 
-cdef int command_of(const uint8_t* name, size_t size) noexcept nogil:
-    """Return the index of a command in `commands`, or -1."""
-    cdef int at
-    for at in range(COMMANDS):
-        if _is(name, size, commands[at].name):
-            return at
-    return -1
-
-
-def names() -> list[bytes]:
-    """Return the names of the commands, in the order of their indexes."""
-    return [commands[at].name for at in range(COMMANDS)]
+cdef Native* native_of(bytes name) noexcept:
+    """Return the native function of a command, or NULL."""
+    cdef size_t at
+    for at in range(sizeof(_natives) // sizeof(Native)):
+        if _is(name, len(name), _natives[at].name):
+            return &_natives[at]
+    return NULL

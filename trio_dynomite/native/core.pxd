@@ -1,55 +1,61 @@
 """The core: requests go in as bytes, and replies come out."""
 
-from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t
 
 from trio_dynomite.native.buffers cimport Buffer
-from trio_dynomite.native.clients cimport Bundle, Client, Route
-from trio_dynomite.native.commands cimport Command
+from trio_dynomite.native.clients cimport PARTS_MAX, Bundle, Client, Part, Route
 from trio_dynomite.native.keyspace cimport Keyspace
-from trio_dynomite.native.requests cimport Request
-from trio_dynomite.native.ring cimport Ring
+from trio_dynomite.native.placing cimport Placer
+from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
+from trio_dynomite.native.running cimport Runner
 from trio_dynomite.native.tallies cimport Tallies
 
 cdef class Core:
     cdef readonly Keyspace keyspace
     cdef readonly Tallies tallies
+    cdef readonly Placer placer
+    cdef Runner runner
     cdef public bint is_on  # whether it may run the requests of clients
     cdef public bint pauses_writes  # CLIENT PAUSE WRITE
     cdef public object show  # for MONITOR: called with a session and the requests that the core has taken; or None
     cdef list unshown  # the arguments for those calls
-    cdef object host  # the keyspace of the Python code
-    cdef object turn, sender
-    cdef object event_letters  # those from which the keyspace has its classes of events
-    cdef size_t bulk_max
-    cdef int multibulk_max
-    cdef Ring ring
-    cdef list routes
+    cdef public double read_chance  # `repair.read_chance`
+    cdef readonly list sampled  # the keys of each read that chance has chosen
+    cdef object turn, on_slow, failure_of
     cdef list answered  # clients with unsent replies
-    cdef readonly list resumed  # clients with requests that have to go on in Python
+    cdef readonly list resumed  # clients with requests that have to go on
     cdef list bundles
-    cdef bint has_effects  # whether the sender has learned of new writes since `enter`
-    cdef Buffer names  # the names of the running request's keys, if its client is in a numbered database
     cdef int64_t turn_ms, turn_ns  # the wall clock and the monotonic one when Python's turn began
     cdef double steady_ms  # the clock of deadlines at that time
     cdef int64_t offset_ms, lead_ms  # from the wall clock to the keyspace's time, and on to that of timestamps
     cdef int64_t now_ns
-    cdef uint64_t least_clock  # that a new timestamp has at this time
+    cdef const uint8_t* end  # of the bytes that are being served
+    cdef const uint8_t* last_write  # where the last write among them ends; NULL if unknown
+    cdef Buffer reply  # of the last request, unless it went straight to its client
+    cdef int pieces  # the number of routes of the last request that had several
+    cdef Part[PARTS_MAX] piece_routes
+    cdef uint8_t[ARGUMENTS_MAX] piece_of  # for each of its keys
 
     cdef int enter(self) except -1
     cdef int leave(self) except -1
-    cdef bint advance(self, int64_t now_ms, int64_t now_ns) noexcept
+    cdef bint advance(self, int64_t now_ms, int64_t now_ns) except -1
     cdef bint needs_python(self) noexcept
     cpdef bint may_serve(self, Client client) noexcept
-    cdef Py_ssize_t run(self, Client client, const uint8_t* data, size_t size) except -1
-    cdef int _run_request(self, Client client, Command* command, Request* request) except -1
-    cdef bint _is_within_limits(self, Request* request) noexcept
-    cdef int _name_keys(self, Client client, Command* command, Request* request) except -1
-    cdef int _run_on(
-        self, Route route, Command* command, int slot, Request* request, Buffer* out, int resp
-    ) except -1
-    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1
-    cdef int _run_for_many(self, Client client, Command* command, Request* request) except -1
-    cdef int _divide(self, Client client, Command* command, Route route, int slot, Request* request) except -1
+    cdef int run(self, Client client, const uint8_t* data, size_t size) except -1
+    cdef int _queue(self, Client client) except -1
+    cdef int _need(self, Client client, Route route, Request* request) except? -100
+    cdef int _need_on(self, Client client, Route route, Request* request) except? -100
+    cdef int _need_of_write(self, Client client, Route route) noexcept
+    cdef int _need_of_read(self, Client client, Route route, Request* request) except? -100
+    cdef bint _writes_after(self, Request* request) except -1
+    cdef int _take(self, Client client, Route route, int need, Request* request) except -1
+    cdef int _reply_to(self, Route route, Request* request, int resp) except -1
+    cdef int _say(self, Client client, const uint8_t* reply, size_t size) except -1
+    cdef size_t _size_of(self, Request* request) except? 0
+    cdef int _sample(self, Request* request) except -1
+    cdef int _need_of_pieces(self, Client client, Request* request) except? -100
+    cdef int _split(self, Client client, Request* request) except -1
     cdef Bundle _bundle(self, Route route, int need, Client client, int part)
+    cdef int _read(self, Route route, Request* request, int resp, Client client) except -1
     cdef int _one_less(self, Client client) except -1
     cdef int _complete(self, Client client) except -1

@@ -6,30 +6,39 @@ from typing import Any
 from trio_dynomite.native.clients import Bundle, Client, Route
 from trio_dynomite.native.keyspace import Keyspace
 from trio_dynomite.native.packed import PackedList
-from trio_dynomite.native.ring import Ring
+from trio_dynomite.native.placing import Placer
+from trio_dynomite.native.running import Runner
 from trio_dynomite.native.tallies import Tallies
-from trio_dynomite.protocol.requests import Limits
 from trio_dynomite.turn import Turn
 
 class Core:
     keyspace: Keyspace
     tallies: Tallies
+    placer: Placer
     is_on: bool
     pauses_writes: bool
     show: Callable[[Any, bytes], None] | None
+    read_chance: float
+    sampled: list[list[bytes]]
     resumed: list[Client]
 
     def __init__(
-        self, keyspace: Keyspace, host: object, turn: Turn, sender: object, limits: Limits
+        self,
+        runner: Runner,
+        tallies: Tallies,
+        turn: Turn,
+        on_slow: Callable[[Any, bytes | list[bytes], float], None],
+        failure_of: Callable[[list[bytes], bool], bytes | None],
     ) -> None: ...
-    def set_ring(self, ring: Ring, routes: list[Route]) -> None: ...
     def may_serve(self, client: Client) -> bool: ...
-    def serve(
-        self, client: Client, data: bytes, now_ms: int, mono_s: float, timer: Callable[[], int]
-    ) -> bool: ...
+    def serve(self, client: Client, data: bytes, now_ms: int, mono_s: float) -> bool: ...
     def deliver(self) -> None: ...
     def take_bundles(self) -> list[Bundle]: ...
-    def read(self, bundle: Bundle) -> tuple[PackedList, list[PackedList], list[int]] | None: ...
+    def read(
+        self, route: Route, requests: PackedList, resp: int, bundle: Bundle | None
+    ) -> tuple[PackedList, list[PackedList], list[int]] | None: ...
     def answer(self, bundle: Bundle, replies: PackedList | list[bytes] | bytes) -> None: ...
     def have(self, client: Client, part: int, replies: list[bytes]) -> None: ...
-    def run_group(self, route: Route, requests: PackedList, replies: PackedList, resp: int) -> int: ...
+    def run_group(
+        self, route: Route, requests: PackedList, replies: PackedList, resp: int, need: int
+    ) -> None: ...

@@ -1,32 +1,42 @@
-"""The core: it runs the frequent requests in a client's bytes, and writes their replies.
+"""The core: it runs the requests in a client's bytes, and writes their replies.
 
 It has no socket and no clock. The loop (`poll.pyx`) or a session (`server/native.py`) passes it bytes and the
-time. If the core cannot execute a request, it keeps that request and all later bytes of the client for Python,
-which goes on when all earlier replies are there. So a client's requests run in order, and only one of the two
-has requests of a client at a time.
+time. Each request is placed (`placing.pyx`). Then it runs here (`running.pyx`), or joins a bundle that waits for
+other nodes (`clients.pyx`). If the core cannot take a request, it keeps that request and all later bytes of the
+client for Python, which goes on when all earlier replies are there. So a client's requests run in order, and only
+one of the two has requests of a client at a time.
 
 The core works on copies of the node's clock and of a few settings: `enter` reads them, and `leave` writes them
-back. Python code must not run requests in between.
+back. Only the core may start Python code that runs requests in between.
 """
 
 cimport cython
 from cpython.object cimport PyObject
-from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
-from libc.string cimport memcpy
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from trio_dynomite.native.buffers cimport (
-    Buffer, Packed, add, add_array, add_integer, extend, pack_array, pack_bytes, read_array, read_bytes, release,
-    skip,
+from trio_dynomite.native.buffers cimport Packed, add, pack_bytes, release, skip
+from trio_dynomite.native.clients cimport (
+    ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, Route,
 )
-from trio_dynomite.native.clients cimport ASKED, AWAY, LONG_BYTES, Bundle, Client, Division, Portion, Route
-from trio_dynomite.native.commands cimport ALL, ARRAY, SUM, Command, command_of, commands
-from trio_dynomite.native.keys cimport mark_size
-from trio_dynomite.native.keyspace cimport EXPIRED, GENERIC, NEW, STRING, Keyspace
+from trio_dynomite.native.commands cimport ARRAY
+from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.packed cimport PackedList
-from trio_dynomite.native.records cimport IS_OBJECT, Entry, Stamp, stamp_as_int, stamp_from_int
-from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request, read_request
-from trio_dynomite.native.ring cimport Place, Ring
+from trio_dynomite.native.placing cimport Placer
+from trio_dynomite.native.records cimport IS_OBJECT, Entry
+from trio_dynomite.native.requests cimport Request, pack_request, read_packed, read_request
+from trio_dynomite.native.ring cimport Place
+from trio_dynomite.native.running cimport Runner
+from trio_dynomite.native.table cimport MULTI, Command
 from trio_dynomite.native.tallies cimport Tallies
+
+cdef enum:  # beside `clients.Wait`
+    DECLINED = -4  # Python takes the request
+    LATER = -5  # the core takes it when the client's earlier requests have their replies
+
+cdef enum:
+    DC_QUORUM = 1
+    UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
+    GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
 
 cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
@@ -38,96 +48,71 @@ cdef int64_t _DRIFT_MS = 2
 cdef class Core:
     """The core of one node."""
 
-    def __init__(self, Keyspace keyspace not None, host, turn, sender, limits) -> None:
-        """`host` is the Python code's keyspace on the same store. `sender` sends the batches of routes."""
-        self.keyspace, self.tallies = keyspace, Tallies()
-        self.host, self.turn, self.sender = host, turn, sender
-        self.bulk_max, self.multibulk_max = limits.bulk, min(limits.multibulk, ARGUMENTS_MAX)
-        self.routes, self.answered, self.resumed, self.bundles, self.unshown = [], [], [], [], []
+    def __init__(self, Runner runner not None, Tallies tallies not None, turn, on_slow, failure_of) -> None:
+        """`on_slow` takes a session, a slow request or transaction as bytes or as arguments, and its seconds.
+        `failure_of` is `multi_key.scatter.failure_of`."""
+        self.runner, self.placer, self.keyspace = runner, runner.placer, runner.keyspace
+        self.tallies, self.turn, self.on_slow, self.failure_of = tallies, turn, on_slow, failure_of
+        self.answered, self.resumed, self.bundles, self.unshown, self.sampled = [], [], [], [], []
 
     def __dealloc__(self) -> None:
-        release(&self.names)
-
-    def set_ring(self, Ring ring not None, list routes not None) -> None:
-        """Use a new ring, whose indexes refer to these routes."""
-        self.ring, self.routes = ring, routes
+        release(&self.reply)
 
     # Turns
 
     cdef int enter(self) except -1:
         """Read what Python code may have changed."""
-        cdef Keyspace keyspace = self.keyspace
-        host = self.host
-        clock = host.clock
-        cdef Stamp last = stamp_from_int(clock.last)
-        keyspace.clock, keyspace.node = last.clock, last.node
-        keyspace.now_ms, self.lead_ms, self.least_clock = clock.now_ms, clock.lead_ms, 0
+        self.runner.enter()
         self.turn_ms, self.steady_ms = self.turn.now_ms, self.turn.steady_ms
         self.now_ns = self.turn_ns = <int64_t>(<double>self.turn.mono_s * 1e9)
-        self.offset_ms = keyspace.now_ms - self.turn_ms
-        keyspace.string_max = host.string_max
-        keyspace.look_at_watchers(host.store)
-        letters = host.event_classes
-        if letters is not self.event_letters:
-            self.event_letters = letters
-            keyspace.event_classes = (
-                GENERIC * ("g" in letters) | STRING * ("$" in letters) | NEW * ("n" in letters)
-                | EXPIRED * ("x" in letters)
-            )
-        self.has_effects = False
+        self.offset_ms, self.lead_ms = self.keyspace.now_ms - self.turn_ms, self.runner.clock.lead_ms
         return 0
 
     cdef int leave(self) except -1:
-        """Write the last timestamp back to Python's clock, and publish the requests and their events."""
-        cdef Keyspace keyspace = self.keyspace
-        cdef list events = keyspace.events
-        cdef Py_ssize_t at
-        self.host.clock.last = stamp_as_int(keyspace.clock, keyspace.node)
+        """Give the clock back to Python, and publish the requests and their events."""
         if self.unshown:
             unshown, self.unshown = self.unshown, []
             for session, data in unshown:
                 self.show(session, data)
-        if events:
-            keyspace.events = []
-            for at in range(0, len(events), 2):
-                self.host.event(events[at], events[at + 1])
+        self.runner.leave()
+        if self.tallies.slow:
+            slow, self.tallies.slow = self.tallies.slow, []
+            for session, requests, seconds in slow:
+                self.on_slow(session, requests, seconds)
         return 0
 
-    cdef bint advance(self, int64_t now_ms, int64_t now_ns) noexcept:
+    cdef bint advance(self, int64_t now_ms, int64_t now_ns) except -1:
         """Move on to a time after the beginning of Python's turn. Return False if Python must check it."""
         cdef int64_t passed_ns = now_ns - self.turn_ns
         if passed_ns > _AHEAD_NS or abs(now_ms - self.turn_ms - passed_ns // 1_000_000) > _DRIFT_MS:
             return False
         self.now_ns = now_ns
-        if now_ms > self.turn_ms:
+        if now_ms > self.turn_ms and now_ms + self.offset_ms != self.keyspace.now_ms:
+            self.runner.to_core()
             self.keyspace.now_ms = now_ms + self.offset_ms
-            self.least_clock = <uint64_t>(self.keyspace.now_ms + self.lead_ms) << 16
+            self.runner.least_clock = <uint64_t>(self.keyspace.now_ms + self.lead_ms) << 16
         return True
 
     cdef bint needs_python(self) noexcept:
         """Whether the turn has left work for Python, which is to be done before the replies leave."""
         cdef Keyspace keyspace = self.keyspace
         return (
-            self.has_effects or self.bundles or self.resumed or self.unshown or keyspace.written or keyspace.events
+            self.runner.has_news or self.bundles or self.resumed or self.unshown or self.sampled
+            or keyspace.written or keyspace.events
         )
 
     cpdef bint may_serve(self, Client client) noexcept:
         """Whether a client's next bytes may be served before Python's turn begins."""
         return self.is_on and client.is_free and not client.has_work()
 
-    def serve(self, Client client not None, bytes data not None, int64_t now_ms, double mono_s, timer) -> bool:
+    def serve(self, Client client not None, bytes data not None, int64_t now_ms, double mono_s) -> bool:
         """Do for bytes from any connection what the loop does for those of a socket. Return False if nothing
-        was done, because a turn must begin first. `timer` returns nanoseconds, for the statistics."""
-        cdef int64_t started_ns
-        cdef size_t size
+        was done, because a turn must begin first."""
         self.enter()
         try:
             if not self.advance(now_ms, <int64_t>(mono_s * 1e9)):
                 return False
-            started_ns = timer()
-            size = self.run(client, data, len(data))
-            if self.tallies.number:
-                self.tallies.ran(client, timer() - started_ns, data, size)
+            self.run(client, data, len(data))
             return True
         finally:
             self.leave()
@@ -143,235 +128,254 @@ cdef class Core:
 
     # Requests of clients
 
-    cdef Py_ssize_t run(self, Client client, const uint8_t* data, size_t size) except -1:
-        """Execute requests one after the other, and keep the rest for Python. The client must have no work
-        left. Return the size of the requests that were taken, for `tallies.ran`."""
-        cdef Keyspace keyspace = self.keyspace
+    cdef int run(self, Client client, const uint8_t* data, size_t size) except -1:
+        """Take requests one after the other, and keep the rest. The client must have no work left."""
+        cdef Tallies tallies = self.tallies
         cdef const uint8_t* at = data
-        cdef const uint8_t* end = data + size
+        cdef const uint8_t* lap = data
         cdef Request request
-        cdef Command* command
-        cdef size_t before
-        cdef uint64_t hits, misses
-        client.asked_ns = self.now_ns
-        while at < end and _reply_bytes(client) <= LONG_BYTES and read_request(at, end, &request):
-            command = _command_of(&request)
-            if command == NULL or (command.writes and self.pauses_writes):
+        cdef Route route
+        cdef Command asked
+        cdef int need = DECLINED
+        cdef bint is_alone
+        self.end, self.last_write = data + size, NULL
+        client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
+        while at < self.end and _reply_bytes(client) <= LONG_BYTES and read_request(at, self.end, &request):
+            route = self.placer.place(client, &request)
+            asked = self.placer.asked
+            if asked is not None and asked.form == MULTI:
+                route = self.placer.place_transaction(client, &request, self.end)
+            need = DECLINED if route is None else self._need(client, route, &request)
+            if need == DECLINED or need == LATER:
                 break
-            before, hits, misses = client.out.size, keyspace.hits, keyspace.misses
-            if not self._run_request(client, command, &request):
-                client.out.size, keyspace.hits, keyspace.misses = before, hits, misses
-                break
-            client.last = <int>(command - commands)
-            self.tallies.counts[client.last] += 1
-            self.tallies.number += 1
+            is_alone = asked.native == NULL or tallies.times_each
+            if is_alone and tallies.number:
+                tallies.lap(client, lap if tallies.number == 1 else NULL, at - lap)
+                lap = at
+            tallies.count(asked)
+            client.last = asked
+            if asked.form == MULTI:
+                self._queue(client)
+            if need == SPLIT:
+                self._split(client, &request)
+            else:
+                self._take(client, route, need, &request)
             at = request.end
+            if is_alone:
+                tallies.lap(client, lap, at - lap)
+                lap = at
+        if tallies.number:
+            tallies.lap(client, lap if tallies.number == 1 else NULL, at - lap)
         if self.show is not None and at > data:
             self.unshown.append((client.session, data[:at - data]))
         if client.out.size:
             self.answered.append(client)
         if client.division is not None and not client.division.missing:
             self._complete(client)
-        if at < end:
-            client.keep(at[:end - at])
+        if at < self.end:
+            client.keep(at[:self.end - at])
             client.is_held = False
-            client.is_declined = client.division is None or _reply_bytes(client) <= LONG_BYTES
-        return at - data
+            client.is_declined = client.division is None or (need != LATER and _reply_bytes(client) <= LONG_BYTES)
+        return 0
 
-    cdef int _run_request(self, Client client, Command* command, Request* request) except -1:
-        """Execute a request, or let it wait for other nodes. Return 0 if Python must do it; then no record
-        has changed."""
-        cdef Place place
-        cdef Route route
-        if not self._is_within_limits(request):
-            return 0
-        if command.writes and self.steady_ms + (self.now_ns - self.turn_ns) * 1e-6 >= client.until_ms:
-            return 0  # Python refuses it
-        if client.rights is not None and not client.rights.allow(
-            <int>(command - commands), request, _last_key(command, request), _step(command)
-        ):
-            return 0  # Python words the refusal, and logs it
-        if not self._name_keys(client, command, request):
-            return 0
-        if _has_many(command, request):
-            return client.division is None and self._run_for_many(client, command, request)
-        self.ring.locate(request.args[1], request.sizes[1], &place)
-        route = <Route>self.routes[place.route]
-        if client.division is None and not _need(route, client, command):
-            return self._run_on(route, command, place.slot, request, &client.out, client.resp)
-        return self._divide(client, command, route, place.slot, request)
+    cdef int _queue(self, Client client) except -1:
+        """Answer MULTI and the commands of the transaction that was placed, and count them."""
+        cdef Command command
+        self._say(client, b"+OK\r\n", 5)
+        for command in self.placer.queued:
+            self._say(client, b"+QUEUED\r\n", 9)
+            self.tallies.count(command)
+        client.last = self.placer.commands.exec
+        return self.tallies.count(client.last)
 
-    cdef bint _is_within_limits(self, Request* request) noexcept:
-        """Whether Python's parser would accept a request, too."""
-        cdef int at
-        if <size_t>(request.end - request.args[0]) > self.bulk_max:
-            for at in range(request.count):
-                if request.sizes[at] > self.bulk_max:
-                    return False
-        return request.count <= self.multibulk_max
+    cdef int _need(self, Client client, Route route, Request* request) except? -100:
+        """Return for what a placed request waits: the number of acknowledgements, a `Wait`, or SPLIT if it
+        is taken in pieces. DECLINED or LATER if the core cannot take it."""
+        cdef Command command = <Command>request.command
+        if command.writes:
+            if self.pauses_writes or self.steady_ms + (self.now_ns - self.turn_ns) * 1e-6 >= client.until_ms:
+                return DECLINED
+        elif self.pauses_writes and command.native == NULL:
+            return DECLINED  # a pause holds PFCOUNT, too
+        if client.division is not None and len(client.division.lists) > PARTS_MAX - 2:
+            return LATER
+        if route is self.placer.several:
+            return self._need_of_pieces(client, request) if command.many else DECLINED
+        return self._need_on(client, route, request)
 
-    cdef int _name_keys(self, Client client, Command* command, Request* request) except -1:
-        """Replace keys by their names in the client's database (`data/databases.py`). Return 0 if a key of
-        database 0 looks like such a name, because Python must handle that."""
-        cdef int step = _step(command), last = _last_key(command, request), at = 1
-        cdef size_t marked, size = 0
-        cdef uint8_t* name
-        # Not `range`: with a variable step, Cython makes Python objects for each request.
-        if client.prefix is None:
-            while at <= last:
-                if request.args[at][0] == 0xFF and mark_size(request.args[at], request.sizes[at]):
-                    return 0
-                at += step
-            return 1
-        marked = len(client.prefix)
-        while at <= last:
-            size += marked + request.sizes[at]
-            at += step
-        self.names.size = 0
-        name = extend(&self.names, size)
-        at = 1
-        while at <= last:
-            memcpy(name, <const uint8_t*>client.prefix, marked)
-            memcpy(name + marked, request.args[at], request.sizes[at])
-            request.args[at] = name
-            request.sizes[at] += marked
-            name += request.sizes[at]
-            at += step
-        return 1
+    cdef int _need_on(self, Client client, Route route, Request* request) except? -100:
+        cdef Command command = <Command>request.command
+        cdef int need = (
+            self._need_of_write(client, route) if command.writes else self._need_of_read(client, route, request)
+        )
+        if need == AWAY and not route.takes_all and not (command.is_quick and request.last < 1 + request.step):
+            return DECLINED
+        return need
 
-    cdef int _run_on(
-        self, Route route, Command* command, int slot, Request* request, Buffer* out, int resp
-    ) except -1:
-        """Run a command on one key. Its effects are added to the route's batch."""
-        cdef Keyspace keyspace = self.keyspace
-        cdef int is_done
-        if keyspace.is_lent(request.args[1], request.sizes[1]):
-            return 0
-        if not command.writes:
-            return command.run(keyspace, slot, request, out, resp)
-        if keyspace.is_awaited(request.args[1], request.sizes[1]):
-            return 0  # the blocked command must run before the next request does
-        if self._has_expiry_event(slot, request.args[1], request.sizes[1]):
-            return 0  # Python lets it expire first, with its event
-        if route.effects is None and not route.is_alone:
-            route.effects = route.owner.batch.effects
-        keyspace.effects, keyspace.clock = route.effects, max(keyspace.clock, self.least_clock)
-        is_done = command.run(keyspace, slot, request, out, resp)
-        keyspace.effects = None
-        if not route.is_dirty and route.effects is not None and route.effects.count:
-            route.is_dirty = self.has_effects = True
-            self.sender.dirty.append(route.owner)
-        return is_done
-
-    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1:
-        """Whether a key has expired unnoticed, and somebody wants to hear of that."""
-        return self.keyspace.event_classes & (EXPIRED | NEW) and self.keyspace.is_due(slot, key, size)
-
-    cdef int _run_for_many(self, Client client, Command* command, Request* request) except -1:
-        """Run a command for each of its keys. Return 0 if that is not possible for all of them."""
-        cdef int step = _step(command), at = 1, total = 0
-        cdef Place[ARGUMENTS_MAX] places
-        cdef Entry* entry
-        cdef Request one
-        cdef size_t before
-        if (request.count - 1) % step:
-            return 0
-        # Everything that could stop a write is checked first: Python would repeat it for all keys.
-        while at < request.count:
-            self.ring.locate(request.args[at], request.sizes[at], &places[at])
-            entry = self.keyspace.table.find(places[at].slot, request.args[at], request.sizes[at])
-            if _need(<Route>self.routes[places[at].route], client, command):
-                return 0
-            if entry != NULL and entry.form & IS_OBJECT:
-                return 0
-            if self.keyspace.is_lent(request.args[at], request.sizes[at]):
-                return 0
-            if command.writes and (
-                self.keyspace.is_awaited(request.args[at], request.sizes[at])
-                or self._has_expiry_event(places[at].slot, request.args[at], request.sizes[at])
-            ):
-                return 0
-            at += step
-        if command.many == ARRAY:
-            add_array(&client.out, request.count - 1)
-        before = client.out.size
-        one.count = 1 + step
-        at = 1
-        while at < request.count:
-            one.args[1], one.sizes[1] = request.args[at], request.sizes[at]
-            if step == 2:
-                one.args[2], one.sizes[2] = request.args[at + 1], request.sizes[at + 1]
-            if not self._run_on(
-                <Route>self.routes[places[at].route], command, places[at].slot, &one, &client.out, client.resp
-            ):
-                assert not command.writes
-                return 0
-            if command.many == SUM:
-                total += client.out.data[before + 1] == c"1"  # the reply was :0 or :1
-                client.out.size = before
-            elif command.many == ALL:
-                client.out.size = before
-            at += step
-        if command.many == SUM:
-            add_integer(&client.out, total)
-        elif command.many == ALL:
-            add(&client.out, b"+OK\r\n", 5)
-        return 1
-
-    # Requests that wait for other nodes, or come from them
-
-    cdef int _divide(self, Client client, Command* command, Route route, int slot, Request* request) except -1:
-        """Process a request that must wait for other nodes, or for earlier requests. Return 0 if Python must
-        do it.
-
-        If another node executes a request, it also gets all later ones on the same route, so that they stay
-        in order."""
-        cdef int part
-        cdef Py_ssize_t first
+    cdef int _need_of_write(self, Client client, Route route) noexcept:
         cdef Division division = client.division
-        cdef PackedList values
-        cdef Entry* entry
-        cdef size_t before = client.out.size
-        cdef int need = _need(route, client, command)
-        if division is not None and division.find(<PyObject*>route, AWAY) >= 0:
-            if not command.writes and client.read_level:
-                return 0  # the read must see the writes that are on their way to that node
-            need = AWAY
-        elif command.writes and route.is_away:
-            need = AWAY
-        elif not command.writes and need > 0:
-            need = ASKED
-        elif need < 0:
-            return 0
-        if division is None:
-            division = client.division = Division()
-        elif command.writes and division.find(<PyObject*>route, ASKED) >= 0:
-            return 0  # a read that finds differences is repeated, and must not see this write
-        part = division.part(<PyObject*>route if need else NULL, need)
-        if part < 0:
-            return 0
-        if need == ASKED:  # it runs later, and its reply has about this size
-            entry = self.keyspace.table.find(slot, request.args[1], request.sizes[1])
-            division.size += 0 if entry == NULL else entry.value_size
+        if division is not None:
+            if division.find(<PyObject*>route, ASKED) >= 0 or division.find(<PyObject*>route, FETCHED) >= 0:
+                return LATER  # a read may be repeated, and must not see this write
+            if division.find(<PyObject*>route, AWAY) >= 0:
+                return AWAY
+        if route.is_away:
+            return AWAY
+        return route.acks[client.write_level] if route.acks[client.write_level] >= 0 else DECLINED
+
+    cdef int _need_of_read(self, Client client, Route route, Request* request) except? -100:
+        cdef int asks = route.asks[client.read_level], acks = route.acks[client.write_level]
+        if client.division is not None and client.division.find(<PyObject*>route, AWAY) >= 0:
+            return LATER if client.read_level else AWAY  # it must see the writes that are on their way
+        if asks <= 0:
+            return 0 if not asks else FETCHED if route.has_reader else DECLINED
+        # The primary need not hold the client's next write until the read has been compared. The replicas
+        # confirm both together, as they do for a transaction.
+        if acks > 0 and client.read_level == client.write_level == DC_QUORUM and self._writes_after(request):
+            if route.owner.is_in_step:
+                return acks + OF_READS
+        return ASKED
+
+    cdef bint _writes_after(self, Request* request) except -1:
+        """Whether a write follows a request in the client's bytes."""
+        cdef Request later
+        cdef Command command
+        if self.last_write == NULL:
+            self.last_write = later.end = request.end
+            while read_request(later.end, self.end, &later):
+                command = self.placer.commands.find(&later)
+                if command is not None and command.writes:
+                    self.last_write = later.end
+        return request.end < self.last_write
+
+    cdef int _take(self, Client client, Route route, int need, Request* request) except -1:
+        """Run a request, or add it to the bundle that it needs."""
+        cdef Command command = <Command>request.command
+        cdef Bundle bundle
+        cdef Py_ssize_t first
+        cdef int part
+        if not need:
+            if client.division is None:
+                self.runner.run(route, request, &client.out, client.resp)
+            else:
+                self._reply_to(route, request, client.resp)
+                self._say(client, self.reply.data, self.reply.size)
+            if command.writes:
+                return self.runner.wake()
+            return self._sample(request) if self.read_chance else 0
+        if client.division is None:
+            client.division = Division()
+        part = client.division.part(<PyObject*>route, need)
+        bundle = self._bundle(route, need, client, part)
         if need < 0:
-            _pack_request(self._bundle(route, need, client, part).requests, request)
-            return 1
-        first = route.batch_size() if need else 0
-        if not self._run_on(route, command, slot, request, &client.out, client.resp):
+            pack_request(&bundle.requests.buffer, request)
+            bundle.requests.count += 1
+            if need == ASKED:
+                client.division.size += self._size_of(request)
             return 0
-        if need and not (route.effects is not None and route.effects.count):
-            return 0  # nothing has changed here, so Python must find out whether other replicas agree
-        if need:
+        first = route.batch_size()
+        self._reply_to(route, request, client.resp)
+        _add_reply(client.division, part, self.reply.data, self.reply.size)
+        if route.batch_size():
             route.guard(first)
-            self._bundle(route, need, client, part)
         else:
-            add(&division.order, &part, 1)
-        values = <PackedList>division.lists[part]
-        pack_bytes(&values.buffer, client.out.data + before, client.out.size - before)
-        values.count += 1
-        division.size += client.out.size - before
-        client.out.size = before
-        return 1
+            _add_keys(bundle.keys, request)
+        return self.runner.wake()
+
+    cdef int _reply_to(self, Route route, Request* request, int resp) except -1:
+        """Run a request, and leave its reply in `reply`."""
+        if self.reply.room > LONG_BYTES:
+            release(&self.reply)
+        self.reply.size = 0
+        return self.runner.run(route, request, &self.reply, resp)
+
+    cdef int _say(self, Client client, const uint8_t* reply, size_t size) except -1:
+        """Add a reply that waits only for the earlier ones."""
+        cdef uint8_t part
+        if client.division is None:
+            return add(&client.out, reply, size)
+        part = client.division.part(NULL, 0)
+        add(&client.division.order, &part, 1)
+        return _add_reply(client.division, part, reply, size)
+
+    cdef size_t _size_of(self, Request* request) except? 0:
+        """Estimate the size of the reply to a read."""
+        cdef int at = request.first
+        cdef size_t size = 0
+        cdef Place place = Place(request.slot, 0)
+        cdef Entry* entry
+        while at <= request.last:
+            if request.last > request.first:
+                self.placer.ring.locate(request.args[at], request.sizes[at], &place)
+            entry = self.keyspace.table.find(place.slot, request.args[at], request.sizes[at])
+            if entry != NULL:
+                size += UNKNOWN_BYTES if entry.form & IS_OBJECT else entry.value_size
+            at += request.step
+        return size
+
+    cdef int _sample(self, Request* request) except -1:
+        """Note the keys of a read at DC_ONE for read repair, if chance says so."""
+        cdef PackedList keys
+        if <double>self.runner.host.rng.random() < self.read_chance:
+            keys = PackedList()
+            _add_keys(keys, request)
+            self.sampled.append(list(keys))
+        return 0
+
+    # Requests on several routes
+
+    cdef int _need_of_pieces(self, Client client, Request* request) except? -100:
+        """Group the keys of a request by route. Return 0 for a read that this node can answer for all of them
+        now."""
+        cdef bint writes = (<Command>request.command).writes
+        cdef Route route
+        cdef int at = 1, piece, its, need = SPLIT if writes else 0
+        cdef int room = PARTS_MAX - 1 - (0 if client.division is None else len(client.division.lists))
+        self.pieces = 0
+        while at < request.count:
+            route = self.placer.route_of(request.args[at], request.sizes[at])
+            piece = 0
+            while piece < self.pieces and self.piece_routes[piece].route != <PyObject*>route:
+                piece += 1
+            if piece == self.pieces:
+                its = self._need_on(client, route, request)
+                if its == DECLINED or its == LATER:
+                    return its
+                if piece == room or (writes and route.owner.write_shortfall[client.write_level] is not None):
+                    return DECLINED  # Python refuses all of it before anything is written
+                self.piece_routes[piece] = Part(<PyObject*>route, its)
+                self.pieces += 1
+                if its:
+                    need = SPLIT
+            self.piece_of[at] = piece
+            at += request.step
+        return need
+
+    cdef int _split(self, Client client, Request* request) except -1:
+        """Take a request for each route of the keys that were grouped. The division joins their replies."""
+        cdef Command command = <Command>request.command
+        cdef int keys = request.count - 1 if command.many == ARRAY else 0, piece, at, word
+        cdef uint8_t[6] head = [SPLIT, command.many, command.writes, self.pieces, keys >> 8, keys & 0xFF]
+        cdef Request one
+        cdef Place place
+        if client.division is None:
+            client.division = Division()
+        add(&client.division.order, head, sizeof(head))
+        add(&client.division.order, &self.piece_of[1], keys)
+        one.command, one.args[0], one.sizes[0] = request.command, request.args[0], request.sizes[0]
+        for piece in range(self.pieces):
+            one.count = at = 1
+            while at < request.count:
+                for word in range(at, at + request.step if self.piece_of[at] == piece else at):
+                    one.args[one.count], one.sizes[one.count] = request.args[word], request.sizes[word]
+                    one.count += 1
+                at += request.step
+            self.placer.ring.locate(one.args[1], one.sizes[1], &place)
+            one.first, one.last, one.step, one.slot = 1, one.count - 1, request.step, place.slot
+            self._take(client, <Route>self.piece_routes[piece].route, self.piece_routes[piece].need, &one)
+        return 0
+
+    # Bundles
 
     cdef Bundle _bundle(self, Route route, int need, Client client, int part):
         """Add one request of a part to its bundle."""
@@ -387,42 +391,65 @@ cdef class Core:
             bundles.append(found)
             if need > 0:
                 # Immediately, because the batch with the write may be sent before the turn ends.
-                route.owner.batch.waiting.append((need, found, b""))
-                self.has_effects = True
+                found.batch, found.keys = route.owner.batch, PackedList()
+                found.batch.waiting.append((need % OF_READS, found, b""))
+                self.bundles.append(found)
         found.add(client, part)
         add(&client.division.order, &at, 1)
         return found
 
     def take_bundles(self) -> list[Bundle]:
-        """Return the bundles since the last call that have to be sent or compared."""
+        """Return the bundles that are new since the last call."""
         bundles, self.bundles = self.bundles, []
         return bundles
 
-    def read(self, Bundle bundle not None):
-        """Execute the reads of a bundle. Return (replies, each client's keys, and the joint digest of
-        their records), or None if Python must execute one of them."""
+    def read(self, Route route not None, PackedList requests not None, int resp, Bundle bundle):
+        """Execute reads that are compared with other replicas: those of a bundle, or else of a peer's group.
+
+        Return their replies, and the keys and the joint digest of each client's records. Return None if the
+        reads must go on one by one."""
         cdef PackedList replies = PackedList(), asked
-        cdef Portion* portions = <Portion*>bundle.portions.data
-        cdef Packed data
+        cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
         cdef Place place
         cdef uint64_t digest
-        cdef int client, at
+        cdef int clients = 1 if bundle is None else len(bundle.clients), number, at
         cdef list keys = [], digests = []
-        if self.run_group(bundle.route.native, bundle.requests, replies, bundle.resp) < len(bundle.requests):
-            return None
-        data = Packed(bundle.requests.buffer.data, bundle.requests.buffer.data + bundle.requests.buffer.size)
-        for client in range(len(bundle.clients)):
-            asked, digest = PackedList(), 0
-            for at in range(portions[client].count):
-                _read_packed(&data, &request)
-                pack_bytes(&asked.buffer, request.args[1], request.sizes[1])
-                asked.count += 1
-                self.ring.locate(request.args[1], request.sizes[1], &place)
-                digest = self.keyspace.chain(digest, place.slot, request.args[1], request.sizes[1])
-            keys.append(asked)
-            digests.append(digest)
+        self.enter()
+        try:
+            for number in range(clients):
+                asked, digest = PackedList(), 0
+                for _ in range(requests.count if bundle is None else (<Portion*>bundle.portions.data)[number].count):
+                    if not read_packed(&data, &request) or self.placer.place(None, &request) is not route:
+                        return None
+                    if (<Command>request.command).writes or replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
+                        return None
+                    self._read(route, &request, resp, None if bundle is None else bundle.clients[number])
+                    pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
+                    replies.count += 1
+                    _add_keys(asked, &request)
+                    at, place.slot = request.first, request.slot
+                    while at <= request.last:
+                        if at > request.first:
+                            self.placer.ring.locate(request.args[at], request.sizes[at], &place)
+                        digest = self.keyspace.chain(digest, place.slot, request.args[at], request.sizes[at])
+                        at += request.step
+                keys.append(asked)
+                digests.append(digest)
+        finally:
+            self.leave()
         return replies, keys, digests
+
+    cdef int _read(self, Route route, Request* request, int resp, Client client) except -1:
+        """Run a read that was counted before, and add its time if it is no native command."""
+        cdef Command command = <Command>request.command
+        cdef int64_t ns
+        if client is None or command.native != NULL:
+            return self._reply_to(route, request, resp)
+        ns = self.tallies.now_ns()
+        self._reply_to(route, request, resp)
+        ns = self.tallies.now_ns() - ns
+        return self.tallies.took(client, command, request, ns)
 
     def answer(self, Bundle bundle not None, replies) -> None:
         """Process the replies to a bundle: one for each request, or one error for all. An empty value
@@ -479,56 +506,43 @@ cdef class Core:
         if not client.is_closed:
             if not client.out.size:
                 self.answered.append(client)
-            client.division.write(&client.out)
+            client.division.write(&client.out, self.failure_of)
             if client.rest is not None:
                 self.resumed.append(client)
         client.division = None
         return 0
 
-    def run_group(
-        self, Route route not None, PackedList requests not None, PackedList replies not None, int resp
-    ):
-        """Execute requests with one key each on this route, and append their replies.
+    # Requests of other nodes
 
-        Return the index of the first request that Python must execute, or their number if there is none."""
+    def run_group(
+        self, Route route not None, PackedList requests not None, PackedList replies not None, int resp, int need
+    ) -> None:
+        """Execute a peer's requests on this route, up to the first that Python must execute, and append their
+        replies. `need` is the number of acknowledgements for a write; -1 if the group may only read."""
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
-        cdef Command* command
-        cdef Buffer out = Buffer(NULL, 0, 0)
-        cdef Place place
-        cdef int at
+        cdef Py_ssize_t first
+        cdef bint writes
         self.enter()
         try:
-            for at in range(requests.count):
-                if not _read_packed(&data, &request):
-                    return at
-                command = _command_of(&request)
-                if command == NULL or _has_many(command, &request):
-                    return at
-                out.size = 0
-                self.ring.locate(request.args[1], request.sizes[1], &place)
-                if not self._run_on(route, command, place.slot, &request, &out, resp):
-                    return at
-                pack_bytes(&replies.buffer, out.data, out.size)
+            while replies.count < requests.count and replies.buffer.size <= GROUP_BYTES:
+                if not read_packed(&data, &request) or self.placer.place(None, &request) is not route:
+                    return
+                writes = (<Command>request.command).writes
+                if writes and need < 0:
+                    return
+                first = route.batch_size() if writes and need else 0
+                self._reply_to(route, &request, resp)
+                pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                 replies.count += 1
+                if writes:
+                    if need:
+                        route.guard(first)
+                    self.runner.wake()
+                elif self.read_chance:
+                    self._sample(&request)
         finally:
-            release(&out)
             self.leave()
-        return requests.count
-
-
-cdef Command* _command_of(Request* request) noexcept nogil:
-    """Return the command of a request, or NULL if the core does not have it or the number of arguments is
-    wrong."""
-    cdef int place = command_of(request.args[0], request.sizes[0])
-    if place < 0 or not commands[place].least <= request.count <= commands[place].most:
-        return NULL
-    return &commands[place]
-
-
-cdef bint _has_many(Command* command, Request* request) noexcept nogil:
-    """Whether the request has several keys, or a reply as if it had."""
-    return command.many and (request.count > 2 + (command.many == ALL) or command.many == ARRAY)
 
 
 cdef inline size_t _reply_bytes(Client client) noexcept:
@@ -536,39 +550,17 @@ cdef inline size_t _reply_bytes(Client client) noexcept:
     return client.out.size + (0 if client.division is None else client.division.size)
 
 
-cdef inline int _step(Command* command) noexcept nogil:
-    """Return the distance between the keys of a command."""
-    return 2 if command.many == ALL else 1
+cdef int _add_reply(Division division, int part, const uint8_t* reply, size_t size) except -1:
+    cdef PackedList replies = <PackedList>division.lists[part]
+    replies.count += 1
+    division.size += size
+    return pack_bytes(&replies.buffer, reply, size)
 
 
-cdef inline int _last_key(Command* command, Request* request) noexcept nogil:
-    """Return the index of the last argument that may be a key."""
-    return request.count - 1 if command.many else 1
-
-
-cdef int _need(Route route, Client client, Command* command) noexcept:
-    """Return how many other nodes must acknowledge a write or are asked for a read. A negative number
-    leaves the request to Python."""
-    return route.acks[client.write_level] if command.writes else route.asks[client.read_level]
-
-
-cdef int _pack_request(PackedList requests, Request* request) except -1:
-    cdef int at
-    pack_array(&requests.buffer, request.count)
-    for at in range(request.count):
-        pack_bytes(&requests.buffer, request.args[at], request.sizes[at])
-    requests.count += 1
+cdef int _add_keys(PackedList keys, Request* request) except -1:
+    cdef int at = request.first
+    while at <= request.last:
+        pack_bytes(&keys.buffer, request.args[at], request.sizes[at])
+        keys.count += 1
+        at += request.step
     return 0
-
-
-cdef int _read_packed(Packed* data, Request* request) noexcept nogil:
-    """Read a request that is an encoded array of bytes. Return 0 if it is invalid or has too many
-    arguments."""
-    cdef uint32_t count = 0, at
-    if not read_array(data, &count) or not 0 < count <= ARGUMENTS_MAX:
-        return 0
-    for at in range(count):
-        if not read_bytes(data, &request.args[at], &request.sizes[at]):
-            return 0
-    request.count = <int>count
-    return 1

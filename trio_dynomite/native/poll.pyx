@@ -59,6 +59,10 @@ cdef int64_t _now_ns(int clock) noexcept nogil:
     return time.tv_sec * 1_000_000_000 + time.tv_nsec
 
 
+cdef int64_t _monotonic_ns() noexcept nogil:
+    return _now_ns(CLOCK_MONOTONIC)
+
+
 @cython.final
 cdef class Socket:
     """A client's connection."""
@@ -80,6 +84,7 @@ cdef class Loop:
     def __init__(self, Core core not None, set_time) -> None:
         """`set_time` tells the node the time, so that it checks its leases. It must run no request."""
         self.core, self.set_time, self.sockets = core, set_time, []
+        core.tallies.stopwatch = _monotonic_ns
 
     def add(self, int fd, Client client not None, Tls tls, write) -> None:
         """Serve a client whenever it is free."""
@@ -143,7 +148,6 @@ cdef class Loop:
         """Read once from a client, and let the core serve it. Return False if Python must read."""
         cdef Client client = socket.client
         cdef const uint8_t* data = _input
-        cdef int64_t started_ns
         if not self.core.may_serve(client):
             return False
         cdef ssize_t size = recv(socket.fd, _input, READ_BYTES, 0)
@@ -152,10 +156,7 @@ cdef class Loop:
         self.core.tallies.received += size
         if socket.tls is not None:
             data, size = _plain, socket.tls.decrypt(_input, size, _plain, PLAIN_BYTES)
-        started_ns = _now_ns(CLOCK_MONOTONIC)
-        size = self.core.run(client, data, size)
-        if self.core.tallies.number:
-            self.core.tallies.ran(client, _now_ns(CLOCK_MONOTONIC) - started_ns, data, size)
+        self.core.run(client, data, size)
         if socket.tls is not None and socket.tls.is_pythons:
             client.keep(b"")
         return True

@@ -5,7 +5,11 @@ superfluous characters. `protocol/requests.py` handles everything else, includin
 requests.
 """
 
-from libc.stdint cimport uint8_t
+from cpython.list cimport PyList_New, PyList_SET_ITEM
+from cpython.ref cimport Py_INCREF
+from libc.stdint cimport uint8_t, uint32_t
+
+from trio_dynomite.native.buffers cimport Buffer, Packed, pack_array, pack_bytes, read_array, read_bytes
 
 
 cdef inline const uint8_t* _read_length(
@@ -49,3 +53,37 @@ cdef int read_request(const uint8_t* at, const uint8_t* end, Request* request) n
     request.count = <int>count
     request.end = at
     return 1
+
+
+cdef int read_packed(Packed* data, Request* request) noexcept nogil:
+    """Read a request as nodes send it: an array of bytes. Return 0 if it is invalid or has too many
+    arguments."""
+    cdef uint32_t count = 0, at
+    if not read_array(data, &count) or not 0 < count <= ARGUMENTS_MAX:
+        return 0
+    for at in range(count):
+        if not read_bytes(data, &request.args[at], &request.sizes[at]):
+            return 0
+    request.count = <int>count
+    return 1
+
+
+cdef int pack_request(Buffer* buffer, Request* request) except -1:
+    """Append a request as nodes send it."""
+    cdef int at
+    pack_array(buffer, request.count)
+    for at in range(request.count):
+        pack_bytes(buffer, request.args[at], request.sizes[at])
+    return 0
+
+
+cdef list arguments_of(Request* request):
+    """Return the arguments as Python's functions take them."""
+    cdef list args = PyList_New(request.count)
+    cdef bytes word
+    cdef int at
+    for at in range(request.count):
+        word = request.args[at][:request.sizes[at]]
+        Py_INCREF(word)
+        PyList_SET_ITEM(args, at, word)
+    return args

@@ -1,12 +1,17 @@
-"""Statistics of the requests that the core has run. Each `take` method returns those since its last call."""
+"""Statistics of the requests that the core has run. Each `take` method returns those since its last call.
+
+Requests are timed in laps. Native commands that follow each other share a lap, and each gets an equal part of
+its time. Every other request has its own.
+"""
 
 cimport cython
 from libc.math cimport frexp
-from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.stdint cimport INT64_MAX, int64_t, uint8_t, uint64_t
 from libc.string cimport memset
 
 from trio_dynomite.native.clients cimport Client
-from trio_dynomite.native.commands cimport COMMANDS, commands
+from trio_dynomite.native.requests cimport Request, arguments_of
+from trio_dynomite.native.table cimport SPANS, Command
 
 cdef extern from * nogil:
     int __builtin_clzll(unsigned long long value)
@@ -26,33 +31,55 @@ cdef int _bucket_of(int64_t ns) noexcept nogil:
 cdef class Tallies:
     """The statistics of one core."""
 
-    def __init__(self) -> None:
-        self.active, self.slow, self.errors = [], [], []
+    def __init__(self, timer) -> None:
+        """`timer` returns nanoseconds."""
+        self.timer, self.slow_ns = timer, INT64_MAX
+        self.untimed, self.used, self.active, self.slow, self.errors = [], [], [], [], []
 
-    cdef int ran(self, Client client, int64_t ns, const uint8_t* data, size_t size) except -1:
-        """Add the time of one read, in equal shares for its commands."""
-        cdef int number = self.number, span = 0, place
-        if not number:
-            return 0
-        cdef double usec = ns / 1e3 / number
-        # A single request needs no search: `last` is its command.
-        cdef int first = client.last if number == 1 else 0
-        cdef int end = first + 1 if number == 1 else COMMANDS
-        frexp(usec, &span)
-        span = min(max(span + 16, 0), SPANS - 1)
-        for place in range(first, end):
-            if self.counts[place]:
-                self.commands[place].calls += self.counts[place]
-                self.commands[place].usec += usec * self.counts[place]
-                self.commands[place].spans[span] += self.counts[place]
-                self.counts[place] = 0
-        self.number = 0
-        if number == 1 and self.slow_ns and ns >= self.slow_ns:
-            self.slow.append((client.session, data[:size], ns / 1e9))
+    cdef int64_t now_ns(self) except? -1:
+        return self.timer() if self.stopwatch == NULL else self.stopwatch()
+
+    cdef int count(self, Command command) except -1:
+        """Add a request to the lap."""
+        if not command.untimed:
+            self.untimed.append(command)
+        command.untimed += 1
+        self.number += 1
+        return 0
+
+    cdef int lap(self, Client client, const uint8_t* alone, size_t size) except -1:
+        """End a lap that has requests, and begin the next. `alone` has their bytes if they may go into the
+        slow log; else it is NULL."""
+        cdef int64_t now_ns = self.now_ns(), ns = now_ns - self.lap_ns
+        cdef Command command
+        while self.untimed:
+            command = <Command>self.untimed.pop()
+            self._add(command, command.untimed, ns / 1e3 / self.number)
+            command.untimed = 0
+        if alone != NULL and ns >= self.slow_ns:
+            self.slow.append((client.session, alone[:size], ns / 1e9))
         if not client.requests:
             self.active.append(client)
-        client.requests += number
-        client.asked += number
+        client.requests += self.number
+        client.asked += self.number
+        self.lap_ns, self.number = now_ns, 0
+        return 0
+
+    cdef int took(self, Client client, Command command, Request* request, int64_t ns) except -1:
+        """Add the time of a request that has run after its lap."""
+        command.usec += ns / 1e3
+        if ns >= self.slow_ns:
+            self.slow.append((client.session, arguments_of(request), ns / 1e9))
+        return 0
+
+    cdef int _add(self, Command command, int calls, double usec) except -1:
+        cdef int span = 0
+        frexp(usec, &span)
+        if not command.calls:
+            self.used.append(command)
+        command.calls += calls
+        command.usec += usec * calls
+        command.spans[min(max(span + 16, 0), SPANS - 1)] += calls
         return 0
 
     cdef void answered(self, Client client, int64_t now_ns) noexcept:
@@ -67,28 +94,23 @@ cdef class Tallies:
         cdef Client client
         cdef list found = []
         for client in self.active:
-            found.append((client.session, client.requests, commands[client.last].name.decode()))
+            found.append((client.session, client.requests, client.last.row.name))
             client.requests = 0
         self.active = []
         return found
 
     def take_commands(self) -> dict[str, tuple]:
         """Return name → (calls, microseconds, calls by duration) of each command."""
-        cdef int place, span
-        cdef Tally* tally
+        cdef Command command
+        cdef int span
         found = {}
-        for place in range(COMMANDS):
-            tally = &self.commands[place]
-            if tally.calls:
-                spans = {span - 16: tally.spans[span] for span in range(SPANS) if tally.spans[span]}
-                found[commands[place].name.decode()] = (tally.calls, tally.usec, spans)
-                memset(tally, 0, sizeof(Tally))
+        for command in self.used:
+            spans = {span - 16: command.spans[span] for span in range(SPANS) if command.spans[span]}
+            found[command.row.name] = (command.calls, command.usec, spans)
+            command.calls, command.usec = 0, 0
+            memset(command.spans, 0, sizeof(command.spans))
+        self.used = []
         return found
-
-    def take_slow(self) -> list[tuple]:
-        """Return (session, request, seconds) of each slow request."""
-        slow, self.slow = self.slow, []
-        return slow
 
     def take_errors(self) -> list[tuple[bytes, int]]:
         """Return (reply, how often) of the errors for requests that had to wait."""

@@ -63,6 +63,7 @@ class Ability(enum.IntEnum):
     SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
     DELTAS = 4096  # offers and deltas of large records, and syncs of single keys
     GUARDS = 8192  # guarded frames, and the calls that end a doubt
+    ANY_GROUPS = 1 << 20  # groups with any commands on keys of one route, and groups of reads at any level
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)

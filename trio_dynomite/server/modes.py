@@ -24,4 +24,4 @@ PAUSED = 128
 TIMED = 256
 """Node: each command is timed on its own, not a whole pipeline."""
 LOOKING = 512
-"""Node: the same for a moment, after a slow pipeline. The native core goes on: its commands are quick."""
+"""Node: the same for a moment, after a slow pipeline. The native core times its own."""

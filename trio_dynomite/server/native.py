@@ -9,24 +9,34 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
-from math import inf
 from time import perf_counter_ns
-from typing import TYPE_CHECKING, Any
-from weakref import WeakKeyDictionary
+from typing import TYPE_CHECKING
+from weakref import WeakKeyDictionary, proxy
 
 from attrs import define, field
 
+from trio_dynomite.access import gate
 from trio_dynomite.access.grants import grants
-from trio_dynomite.commands.table import ROWS, lookup
+from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.coordinator.forwarding import bundles
-from trio_dynomite.data.databases import prefix_of
+from trio_dynomite.coordinator.forwarding.bundles import Bundles
+from trio_dynomite.coordinator.forwarding.parts import row_of
+from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
+from trio_dynomite.coordinator.multi_key.scatter import failure_of
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
+from trio_dynomite.data.databases import MARK, prefix_of
+from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
-from trio_dynomite.protocol.requests import Limits, RequestReader
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.requests import ARGUMENT_BYTES, Limits, RequestReader
+from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
+from trio_dynomite.server.lua import RUNS_SCRIPTS, for_nodes
 from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import TURN_BYTES
 from trio_dynomite.server.statistics.tallies import FAILURES
 from trio_dynomite.storage.memory import NativeStore
+from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
@@ -36,6 +46,8 @@ if TYPE_CHECKING:
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
     from trio_dynomite.topology.view import View
+
+_NEVER_S = 1e9
 
 
 def _fail(error: Exception) -> None:
@@ -48,6 +60,7 @@ class NativeServer:
 
     core: Core
     server: Server
+    bundles: Bundles
     on_error: Callable[[Exception], None] = _fail
     """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
     commands: int = 0
@@ -80,7 +93,7 @@ class NativeServer:
             turn = self.server.engine.turn
             self._describe(session, client)
             self._learn_ring()
-            is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s, perf_counter_ns)
+            is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s)
             assert is_served, "the time of the turn needs no check"
             client.hand_over()
             data = client.take_rest() or b""
@@ -117,24 +130,25 @@ class NativeServer:
             selectors, known = self._rights[user] = user.selectors, {}
         if database not in known:
             from trio_dynomite.native.clients import Rights  # compiled, or not
-            from trio_dynomite.native.commands import names  # compiled, or not
 
-            known[database] = Rights([list(grants(user, ROWS[name], database)) for name in names()])
+            known[database] = Rights(partial(grants, proxy(user), database=database))
         return known[database]
 
-    def run_group(self, route: Any, requests: Any, replies: Any, resp: int) -> int:
-        """As `Core.run_group`, for requests from a peer."""
-        if route is None or self._counts_memory():
-            return 0
+    def for_groups(self) -> Bundles | None:
+        """Return what runs the groups of peers, if the core may run any."""
+        if self._counts_memory():
+            return None
         self._learn_ring()
-        return self.core.run_group(route, requests, replies, resp)
+        return self.bundles
 
     def _learn_modes(self) -> bool:
         """Tell the core what concerns all clients. Return whether it may serve any."""
         core, modes, pause = self.core, self.server.modes, self.server.pause
         core.show = self._show if modes & MONITORED else None
         core.pauses_writes = pause.is_on
-        core.is_on = not (modes & TIMED or (pause.is_on and pause.is_for_all) or self._counts_memory())
+        core.tallies.times_each = bool(modes & TIMED)
+        core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
+        core.is_on = not ((pause.is_on and pause.is_for_all) or self._counts_memory())
         return core.is_on
 
     def _show(self, session: Session, data: bytes) -> None:
@@ -163,7 +177,17 @@ class NativeServer:
                 except Exception as error:
                     self.on_error(error)
                     client.session.pipe.close("internal error")
-        bundles.send(self.server.engine.forwarder, self.core)
+        self.bundles.send()
+        if self.core.sampled:
+            self._repair_reads()
+
+    def _repair_reads(self) -> None:
+        engine = self.server.engine
+        assert engine.read_repair is not None
+        for keys in self.core.sampled:
+            for route in dict.fromkeys(map(engine.table.of_key, keys)):
+                engine.read_repair.compare(route, [key for key in keys if engine.table.of_key(key) is route])
+        self.core.sampled.clear()
 
     def flushed(self) -> None:
         """Prepare the core for turns without Python. The connections have sent what they could."""
@@ -202,10 +226,39 @@ class NativeServer:
                 tallies.gave_failure(reply, times)
         for name, (calls, usec, spans) in ran.take_commands().items():
             tallies.of(name).add(calls, usec, spans)
-        for session, data, seconds in ran.take_slow():
-            args = RequestReader(Limits()).feed(data)[0]
-            tallies.on_slow(session, args[0].decode().lower(), args, seconds)
-        ran.slow_ns = 0 if tallies.slow_s == inf else int(tallies.slow_s * 1e9)
+
+
+def _prepare(
+    server: Server, session: Session | None, args: list[bytes]
+) -> tuple[str, Row, list[bytes], list[bytes]] | None:
+    """Return the name of an irregular command, and the row, arguments and keys with which nodes run it.
+
+    Return None if it needs more than one run on one route, or may be refused. `session` is None for a request
+    of another node. Nothing is changed or counted."""
+    try:
+        asked = row = INTERNAL.get(args[0]) or lookup(args)
+        if not is_on_keys(row) or (row.blocking is not None and row.blocking(args) >= 0):
+            return None
+        if row.more_keys is not None and reads_more_keys(server.engine, row, args):
+            return None
+        if session is not None:
+            if server.modes & MONITORED and row.name in RUNS_SCRIPTS:
+                return None  # it must be shown before its commands are
+            is_free = session.user.is_all
+            if not is_free and gate.denial(server.users, session.user, row, args, session.database):
+                return None
+            if not is_free or session.database or row.name in NAME_DATABASES or max(args) >= MARK:
+                row, args = for_nodes(session, row, args, session.database)
+    except CommandError:
+        return None
+    return asked.name, row, args, row.keys(args)
+
+
+def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], seconds: float) -> None:
+    """Log a slow request, or the requests of a transaction with an equal share each."""
+    requests = RequestReader(Limits()).feed(slow) if isinstance(slow, bytes) else [slow]
+    for args in requests:
+        server.statistics.tallies.on_slow(session, row_of(args).name, args, seconds / len(requests))
 
 
 def _set_ring(core: Core, table: RouteTable) -> None:
@@ -223,26 +276,33 @@ def _set_ring(core: Core, table: RouteTable) -> None:
         natives.append(route.native)
     bounds = table.view.bounds
     numbers = [table.of_position(bound).number for bound in bounds]
-    core.set_ring(Ring(table.view.partitioner, bounds, numbers), natives)
+    core.placer.set_ring(Ring(table.view.partitioner, bounds, numbers), natives)
 
 
 def native_server(server: Server) -> NativeServer | None:
     """Make the core for a server, where it can be of use."""
     engine = server.engine
     store = engine.store
-    if not isinstance(store, NativeStore) or type(engine) is not Engine or engine.read_repair is not None:
+    if not isinstance(store, NativeStore) or type(engine) is not Engine:
         return None
     from trio_dynomite.native.core import Core  # compiled, or not
+    from trio_dynomite.native.placing import Placer
+    from trio_dynomite.native.running import Runner
+    from trio_dynomite.native.tallies import Tallies
 
     store.count_as(engine.keyspace.origin)
-    core = Core(store.strings, engine.keyspace, engine.turn, engine.sender, server.limits)
-    native = NativeServer(core, server)
-    engine.serving.run_group = native.run_group
+    placer = Placer(store.strings, core_commands(), partial(_prepare, server), server.limits, ARGUMENT_BYTES)
+    runner = Runner(placer, engine.executor, engine.sender, engine.written_keys.notice, NOT_READ)
+    core = Core(runner, Tallies(perf_counter_ns), engine.turn, partial(_log_slow, server), failure_of)
+    core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance
+    native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
+    engine.serving.bundles = native.for_groups
+    engine.own.abilities |= int(Ability.ANY_GROUPS)
     return native
 
 
 def core_of(server: Server) -> str:
-    """Describe which core runs simple commands, and why, if it is not the native one."""
+    """Describe which core runs commands, and why, if it is not the native one."""
     if server.native is not None:
         return "native"
-    return f"Python: {why_missing() or 'the native core needs storage in memory, and no repair.read_chance'}"
+    return f"Python: {why_missing() or 'the native core needs storage in memory'}"

@@ -255,7 +255,7 @@ class SimNode:
         native, client = self.front.native, session.client
         is_awake = self.is_up and not (self._is_paused or self._busy)
         if is_awake and native is not None and client is not None and native.core.may_serve(client):
-            while not native.core.serve(client, data, *self._now(), int):
+            while not native.core.serve(client, data, *self._now()):
                 self.engine.set_time(*self._now())
             self.turn(lambda: None)
         else:

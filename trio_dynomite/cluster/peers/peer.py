@@ -129,6 +129,11 @@ class Peer:
         return bool(self.abilities & Ability.GROUPS)
 
     @property
+    def takes_any_groups(self) -> bool:
+        """Whether its groups may have any commands, or only reads."""
+        return bool(self.abilities & Ability.ANY_GROUPS)
+
+    @property
     def mixes_digests(self) -> bool:
         """Whether it knows mixed digests (`data/digests.py`)."""
         return bool(self.abilities & _DIGESTS)

@@ -1,49 +1,130 @@
 """Requests that the native core has collected in a turn from all its clients, for one route each.
 
-If another node is primary, they go there as one group. Reads at a quorum level compare one digest for each
+If another node serves them, they go there as one group. Reads at a quorum level compare one digest for each
 client. The core gives each client its replies. If a bundle comes back undone, or its connection ends, each
-client's requests go on like any others. See `native/core.pyx`.
+client's requests go on like any others. The core also runs the groups that peers send. See `native/core.pyx`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Callable, Container
 from functools import partial
+from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.link import LATE
+from trio_dynomite.cluster.peers.link import LATE, Terms
 from trio_dynomite.cluster.peers.packed import raw
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
-from trio_dynomite.coordinator.forwarding.parts import Replies, run_each
+from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, row_of, run_each
+from trio_dynomite.coordinator.requests.internal_commands import PROBE
+from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
+    from trio_dynomite.coordinator.replication.quorum import Quorums
+    from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.native.clients import Bundle
     from trio_dynomite.native.clients import Client as NativeClient
     from trio_dynomite.native.core import Core
     from trio_dynomite.native.packed import PackedList
 
-
-def send(forwarder: Forwarder, core: Core) -> None:
-    """Send the requests that were collected. Called before the turn's effects leave."""
-    for bundle in core.take_bundles():
-        if not forwarder.load.has_room:
-            forwarder.counters.refused += len(bundle.requests)
-            core.answer(bundle, forwarder.load.refusal())
-        elif bundle.is_away:
-            Sent(forwarder, core, bundle).send()
-        else:
-            Compared(forwarder, core, bundle).begin()
+_ONLY_READS = -1
+_LEVELS = tuple(Level)
 
 
-def _terms(bundle: Bundle) -> tuple[Level, Level, int]:
+@define(eq=False)
+class Bundles:
+    """Connects the core of one node with the other nodes."""
+
+    core: Core
+    forwarder: Forwarder
+    quorums: Quorums
+
+    def send(self) -> None:
+        """Send the requests that were collected. Called before the turn's effects leave."""
+        core, forwarder = self.core, self.forwarder
+        for bundle in core.take_bundles():
+            if not (bundle.is_away or bundle.is_asked or bundle.is_fetched):
+                if (keys := bundle.withdraw()) is not None:
+                    self.confirm(bundle.route, _terms(bundle), keys, bundle)
+            elif not forwarder.load.has_room:
+                forwarder.counters.refused += len(bundle.requests)
+                core.answer(bundle, forwarder.load.refusal())
+            elif bundle.is_asked:
+                Compared(forwarder, core, bundle.route, _terms(bundle), bundle.requests, bundle).begin()
+            else:
+                Sent(forwarder, core, bundle).send()
+
+    def confirm(self, route: Route, terms: Terms, keys: list[bytes], waiter: Waiter) -> None:
+        """Compare replicas for requests that have run here and changed nothing. `waiter` gets an error, or an
+        empty reply if their replies are valid."""
+        request = Request(PROBE, [PROBE.name.encode(), *dict.fromkeys(keys)], *terms, None, waiter)
+        if (reply := self.quorums.confirm(route, PROBE, request.args, request, b"")) is not None:
+            waiter.done(reply)
+
+    def run(self, route: Route, terms: Terms, requests: PackedList) -> Ran:
+        """Run the first requests of a peer's group, as many as the core can. This node is their primary."""
+        assert route.native is not None
+        replies = type(requests)()
+        self.core.run_group(route.native, requests, replies, terms[2], route.acks[terms[1]])
+        return Ran(self, route, terms, requests, replies)
+
+    def serve_reads(self, route: Route, terms: Terms, requests: PackedList, group: Whole) -> bool:
+        """Answer a peer's group of reads. False: they must come one by one."""
+        assert route.native is not None
+        if terms[0] and route.compared(terms[0]):
+            is_possible = self.forwarder.load.has_room and route.read_shortfall[terms[0]] is None
+            return (
+                is_possible and Compared(self.forwarder, self.core, route, terms, requests, group=group).ask()
+            )
+        replies = type(requests)()
+        if route.read_shortfall[terms[0]] is None:
+            self.core.run_group(route.native, requests, replies, terms[2], _ONLY_READS)
+        if len(replies) < len(requests):
+            return False
+        group.have(0, replies)
+        return True
+
+
+def _terms(bundle: Bundle) -> Terms:
     """Return the read level, write level and protocol of the bundle's clients."""
     read_level, write_level, resp = bundle.terms
-    return Level(read_level), Level(write_level), resp
+    return _LEVELS[read_level], _LEVELS[write_level], resp
+
+
+@define(eq=False)
+class Ran:
+    """The first requests of a peer's group, which the core has run."""
+
+    bundles: Bundles
+    route: Route
+    terms: Terms
+    requests: PackedList
+    replies: Replies
+    deliver: Callable[[Replies], None] = field(init=False)
+
+    def promise(self, deliver: Callable[[Replies], None]) -> None:
+        """Deliver the replies when their level is reached."""
+        route, need, self.deliver = self.route, self.route.acks[self.terms[1]], deliver
+        if not need or not self.replies:
+            deliver(self.replies)
+        elif route.batch.effects:
+            route.batch.waiting.append((need, self, b""))
+        else:
+            keys = [key for args in self.requests[: len(self.replies)] for key in row_of(args).keys(args)]
+            self.bundles.confirm(route, self.terms, keys, self)
+
+    def done(self, reply: bytes) -> None:
+        """Deliver the replies: the level is reached, or `reply` is the error."""
+        if reply:
+            both = zip(self.requests, self.replies, strict=False)
+            self.replies = [reply if row_of(args).write else earlier for args, earlier in both]
+        self.deliver(self.replies)
 
 
 @define(eq=False)
@@ -56,17 +137,19 @@ class Sent:
     deadline_s: float = 0.0
 
     def send(self) -> None:
-        """Send the requests to the route's primary.
+        """Send the requests to the route's primary, or reads to the nearest replica.
 
         They need no lane: none of these clients sends more before it has its replies."""
-        groups, route, requests = self.forwarder.groups, self.bundle.route, self.bundle.requests
-        peer = route.primary
-        if peer is None or not peer.is_open:
-            self._failed(REFUSED)  # it went away in this very turn
+        groups, bundle = self.forwarder.groups, self.bundle
+        route, requests, writes = bundle.route, bundle.requests, bundle.is_away
+        peer = route.primary if writes else route.nearest_reader(self.forwarder.rack)
+        if peer is None or not peer.is_open or not (writes or peer.takes_any_groups):
+            self._failed(REFUSED)  # it went away in this very turn, or takes single reads only
             return
-        replied = partial(self.core.answer, self.bundle)
+        replied = partial(self.core.answer, bundle)
         group = Group(groups, route, peer, replied, self._failed, requests.size, len(requests))
-        self.deadline_s = groups.send_many(group, _terms(self.bundle), requests, self.bundle.until_ms)
+        until_ms = bundle.until_ms if writes else inf
+        self.deadline_s = groups.send_many(group, _terms(bundle), requests, until_ms, writes=writes)
 
     def _failed(self, failure: Failure) -> None:
         for client, part, requests in self.bundle.each():
@@ -89,11 +172,17 @@ class Sent:
 
 @define(eq=False)
 class Compared:
-    """Reads that ran here, whose replies wait until a quorum has equal records."""
+    """Reads that run here, whose replies wait until a quorum has equal records."""
 
     forwarder: Forwarder
     core: Core
-    bundle: Bundle
+    route: Route
+    terms: Terms
+    requests: PackedList
+    bundle: Bundle | None = None
+    """Their bundle, if they come from this node's clients."""
+    group: Whole | None = None
+    """Who gets the replies, if they come from a peer. It counts as one client."""
     replies: PackedList = field(init=False)
     missing: int = 0
     """Digests that have not arrived."""
@@ -101,25 +190,29 @@ class Compared:
     """The places of clients whose keys differ on another replica, or whose comparison failed."""
 
     def begin(self) -> None:
-        """Run the reads, and ask the other replicas for digests."""
-        forwarder, bundle = self.forwarder, self.bundle
-        route, (level, _, _) = bundle.route, _terms(bundle)
-        compared = route.compared(level)
-        read = self.core.read(bundle)
-        if read is None or route.read_shortfall[level] is not None:
-            self._answer_each(range(len(bundle.requests)))
-            return
+        """Compare the reads together if possible, or else one by one."""
+        if self.route.read_shortfall[self.terms[0]] is not None or not self.ask():
+            self._answer_each(range(len(self.requests)))
+
+    def ask(self) -> bool:
+        """Run the reads, and ask the other replicas for digests. False: the core cannot run all."""
+        forwarder, route, (level, _, resp) = self.forwarder, self.route, self.terms
+        assert route.native is not None
+        read = self.core.read(route.native, self.requests, resp, self.bundle)
+        if read is None:
+            return False
         self.replies, keys, digests = read
         if route.batch.effects:
             route.batch.is_urgent = True  # else what was just written would seem to differ
-        self.missing = len(keys) * len(compared)
-        forwarder.load.begin(bundle.requests.size, len(bundle.requests))
+        links = [peer.link for peer in route.compared(level) if peer.link is not None]
+        self.missing = len(keys) * len(links)
+        forwarder.load.begin(self.requests.size, len(self.requests))
         forwarder.deadlines.watch(self, forwarder.turn.mono_s)
         for at, (asked, digest) in enumerate(zip(keys, digests, strict=True)):
             asked, answered = raw(asked), partial(self._compared, at)
-            for peer in compared:
-                assert peer.link is not None
-                peer.link.ask_digest(asked, answered, digest)
+            for link in links:
+                link.ask_digest(asked, answered, digest)
+        return True
 
     def _compared(self, at: int, theirs: int | None, ours: int) -> None:
         if self.missing <= 0:
@@ -134,42 +227,49 @@ class Compared:
             if self.unconfirmed:
                 self._answer_each(self.unconfirmed)
             else:
-                self.core.answer(self.bundle, self.replies)
+                self._answer(self.replies)
             self._end()
 
+    def _answer(self, replies: PackedList | bytes) -> None:
+        """Give all clients their replies, or one error."""
+        if self.bundle is not None:
+            self.core.answer(self.bundle, replies)
+        elif self.group is not None:
+            self.group.have(0, [replies] * len(self.requests) if isinstance(replies, bytes) else replies)
+
     def _end(self) -> None:
-        self.forwarder.load.end(self.bundle.requests.size, len(self.bundle.requests))
-        del self.bundle, self.replies  # its deadline keeps this object for a while
+        self.forwarder.load.end(self.requests.size, len(self.requests))
+        del self.bundle, self.requests, self.replies  # its deadline keeps this object for a while
 
     def _hurry(self) -> None:
         """A replica is late: compare again with others, if there are any."""
-        level, _, _ = _terms(self.bundle)
-        compared = self.bundle.route.compared(level)
-        if not any([peer.link is None or peer.link.is_late for peer in compared]):
+        if not any([peer.link is None or peer.link.is_late for peer in self.route.compared(self.terms[0])]):
             self.missing = 0
-            self._answer_each(range(len(self.bundle.requests)))
+            self._answer_each(range(len(self.requests)))
             self._end()
 
     def _answer_each(self, unconfirmed: Container[int]) -> None:
         """Answer the clients one by one; repeat unconfirmed reads, each with its own comparison and
         repair."""
-        forwarder, bundle, start = self.forwarder, self.bundle, 0
-        terms = _terms(bundle)
-        for at, (client, part, requests) in enumerate(bundle.each()):
+        start = 0
+        for at, (whole, part, requests) in enumerate(self._each()):
             if at in unconfirmed:
-                portion = Portion(self.core, client)
-                run_each(forwarder.router, portion, part, terms, requests).ready()
+                run_each(self.forwarder.router, whole, part, self.terms, requests).ready()
             else:
-                self.core.have(client, part, self.replies[start : start + len(requests)])
+                whole.have(part, self.replies[start : start + len(requests)])
             start += len(requests)
+
+    def _each(self) -> list[tuple[Whole, int, list[list[bytes]]]]:
+        if self.bundle is not None:
+            return [(Portion(self.core, client), part, some) for client, part, some in self.bundle.each()]
+        assert self.group is not None
+        return [(self.group, 0, list(self.requests))]
 
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""
         if self.missing > 0:
             self.missing = 0
-            level, _, _ = _terms(self.bundle)
-            reason = f"{level.name}: not enough replicas answered in time"
-            self.core.answer(self.bundle, error(f"TIMEOUT {reason}"))
+            self._answer(error(f"TIMEOUT {self.terms[0].name}: not enough replicas answered in time"))
             self._end()
 
 

@@ -139,9 +139,16 @@ class GroupSender:
             peer.link.ask(Command(*terms, args), group.answered, until_s if writes else 0.0)
 
     def send_many(
-        self, group: Group, terms: Terms, requests: Any, until_ms: float, place: LanePlace = NO_LANE
+        self,
+        group: Group,
+        terms: Terms,
+        requests: Any,
+        until_ms: float,
+        place: LanePlace = NO_LANE,
+        *,
+        writes: bool = True,
     ) -> float:
-        """Send requests that may write, and return their deadline. The peer must take groups.
+        """Send requests, and return their deadline. The peer must take groups.
 
         `until_ms` is the deadline that their client has set."""
         link = group.peer.link
@@ -149,7 +156,7 @@ class GroupSender:
         self.load.begin(group.size, group.count)
         self.counters.forwarded += len(requests)
         until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))
-        link.serve(terms, requests, place, group.answered, until_s, writes=True)
+        link.serve(terms, requests, place, group.answered, until_s, writes=writes)
         return until_s
 
     def send_call(self, group: Group, call: Block | Survey, until_ms: float) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, ClassVar, Protocol
 
 from attrs import define, field
@@ -23,8 +23,8 @@ Replies = Sequence[bytes]
 
 
 def row_of(args: list[bytes]) -> Row:
-    """Return the row of a quick command."""
-    row = QUICK.get(args[0]) or find(args)
+    """Return the row of a request in a group."""
+    row = QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
     assert row is not None
     return row
 
@@ -79,12 +79,14 @@ class Here(Part):
     """The places of replies that wait for acknowledgements."""
     batch: Batch | None = None
     need: int = 0
+    _args: list[bytes] = field(init=False)
+    """Those of the running request."""
 
-    def wait(self, reading: Route | None = None) -> Later:
+    def wait(self, reading: Route | None = None) -> Member:
         """Reserve the place of a reply that comes later."""
         self.missing += 1
         self.replies.append(b"")
-        return Later(self, len(self.replies) - 1)
+        return Member(self, len(self.replies) - 1, self._args)
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """Send `reply` when `batch` has `need` acknowledgements."""
@@ -92,17 +94,26 @@ class Here(Part):
         self.promised.append(len(self.replies))
         self.replies.append(reply)
 
-    def go_on(self, replies: Replies, batch: Batch, need: int) -> None:
-        """Take the replies of the first requests, which have run already."""
-        self.replies = list(replies)
-        if self.replies and need and len(batch.effects):
-            self.batch, self.need, self.promised = batch, need, list(range(len(replies)))
+    def follow(self, count: int) -> Callable[[Replies], None]:
+        """Reserve the places of the first replies, which the native core makes. Return what takes them."""
+
+        def take(replies: Replies) -> None:
+            self.replies[:count] = replies
+            self.ready()
+
+        self.replies, self.missing = [b""] * count, self.missing + 1
+        return take
 
     def run(self, router: Router, route: Route, row: Row, args: list[bytes]) -> None:
-        """Run the next request."""
-        reply = router.submit_to(route, row, args, self)  # type: ignore[arg-type]
-        if reply is not None:
-            self.replies.append(reply)
+        """Run the next request. `route` is that of its first key."""
+        self._args = args
+        if row.has_one_key:
+            if (reply := router.submit_to(route, row, args, self)) is not None:  # type: ignore[arg-type]
+                self.replies.append(reply)
+            return
+        request = Request(row, args, self.read_level, self.write_level, self.resp, None, self.wait())
+        if (reply := router.submit(row, args, request)) is not None:
+            request.waiter.done(reply)
 
     def ran(self) -> None:
         """Deliver the replies when the acknowledgements are there: all requests have run."""
@@ -119,21 +130,11 @@ class Here(Part):
 
 
 @define(eq=False)
-class Later:
+class Member:
     """Waits for one reply of a part."""
 
     part: Part
     at: int
-
-    def done(self, reply: bytes) -> None:
-        """Pass on the reply."""
-        self.part.have(self.at, reply)
-
-
-@define(eq=False)
-class Member(Later):
-    """Waits for one reply of a part whose requests run separately."""
-
     args: list[bytes]
 
     def done(self, reply: bytes | None) -> None:
@@ -148,12 +149,13 @@ def run_each(
     apart = Part(whole, at, replies=[b""] * len(requests), missing=len(requests) + 1)
     for number, args in enumerate(requests):
         request = Request(row_of(args), args, *terms, None, Member(apart, number, args))
-        reply = router.submit_to(route_of(router, args), request.row, args, request)
+        reply = router.submit(request.row, args, request)
         if reply is not None:
             apart.have(number, reply)
     return apart
 
 
 def route_of(router: Router, args: list[bytes]) -> Route:
-    """Return the route of a quick command."""
-    return router.table.locate(args[row_of(args).first])
+    """Return the route of a request's first key."""
+    row = row_of(args)
+    return router.table.locate(args[row.first] if row.has_one_key else row.keys(args)[0])

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define
@@ -21,6 +22,7 @@ from trio_dynomite.protocol.replies import error
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
     from trio_dynomite.coordinator.counters import Counters
+    from trio_dynomite.coordinator.forwarding.bundles import Bundles
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.protocol.messages import GroupEntry
     from trio_dynomite.turn import Turn
@@ -65,22 +67,6 @@ class Served(Answer):
 
 
 @define(eq=False)
-class Promised:
-    """Replies from the native core that wait for acknowledgements."""
-
-    answer: Served
-    replies: Replies
-    requests: Sequence[list[bytes]]
-
-    def done(self, reply: bytes) -> None:
-        """Deliver the replies: the acknowledgements have come, or `reply` is the error."""
-        if reply:
-            both = zip(self.requests, self.replies, strict=True)
-            self.replies = [reply if row_of(args).write else earlier for args, earlier in both]
-        self.answer.have(0, self.replies)
-
-
-@define(eq=False)
 class Serving:
     """Runs the requests of other nodes."""
 
@@ -89,8 +75,8 @@ class Serving:
     counters: Counters
     name: str
     """This node's."""
-    run_group: Callable[..., int] | None = None
-    """Runs requests of one route in the native core, if there is one."""
+    bundles: Callable[[], Bundles | None] = lambda: None
+    """Returns what runs groups in the native core, if that may run any now."""
 
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve the groups of one GROUPS frame, if this node can do so alone now."""
@@ -144,10 +130,15 @@ class Serving:
     def run_together(self, answer: Served, terms: tuple[Level, Level, int], requests: Any) -> bool:
         """Run a group from another node, all on one route. False: it cannot run here, and nothing was done.
 
-        `requests` are lists of arguments, or the bytes as they came (`peers/packed.py`). Reads that compare
-        replicas are never among them."""
-        _, write_level, resp = terms
-        route = route_of(self.router, requests[0] if type(requests) is list else requests.first())
+        `requests` are lists of arguments, or the bytes as they came (`peers/packed.py`). If the first one is
+        a read, all are. Otherwise, reads that compare replicas are never among them."""
+        write_level, is_packed = terms[1], type(requests) is not list
+        first = requests.first() if is_packed else requests[0]
+        route, bundles = route_of(self.router, first), self.bundles() if is_packed else None
+        if not row_of(first).write:
+            return (
+                bundles is not None and route.serves and bundles.serve_reads(route, terms, requests, answer)
+            )
         need = route.acks[write_level]
         if not (route.is_ready and route.serves) or need == UNREACHABLE:
             return False
@@ -158,22 +149,13 @@ class Serving:
             apart.ready()
             return True
         here = Here(answer, 0, *terms)
-        if self.run_group is not None and type(requests) is not list:
-            replies, first = type(requests)(), len(route.batch.effects)
-            count = self.run_group(route.native, requests, replies, resp)
-            if need:
-                route.batch.guard(first)
-            if count == len(requests):
-                has_written = len(route.batch.effects) > 0
-                if not need or has_written or not any([row_of(args).write for args in requests]):
-                    answer.made(before)
-                    if need and has_written:
-                        route.batch.waiting.append((need, Promised(answer, replies, requests), b""))
-                    else:
-                        answer.have(0, replies)
-                    return True
-                replies = type(requests)()  # they have changed nothing, and can run again
-            here.go_on(replies, route.batch, need)
+        if bundles is not None:
+            ran = bundles.run(route, terms, requests)
+            answer.made(before)
+            if len(ran.replies) == len(requests):
+                ran.promise(partial(answer.have, 0))
+                return True
+            ran.promise(here.follow(len(ran.replies)))
         for args in requests[len(here.replies) :]:
             here.run(self.router, route_of(self.router, args), row_of(args), args)
         answer.made(before)

@@ -73,13 +73,8 @@ class Scatter:
             if not self.row.write or not replies:
                 return None
             replies.append(nothing_done("the ring has changed meanwhile"))
-        failures = [reply for reply in replies if is_error(reply)]
-        if failures:
-            is_sure = not self.row.write or len(failures) == len(replies)
-            return next(
-                (failure for failure in failures if not is_undone(failure)),
-                failures[0] if is_sure else partly_done(failures[0]),
-            )
+        if (failure := failure_of(replies, self.row.write)) is not None:
+            return failure
         if self.row.spread is Spread.SUM:
             return integer(sum([int(reply[1:-2]) for reply in replies]))
         if self.row.spread is Spread.SCATTER:
@@ -91,6 +86,18 @@ class Scatter:
         for part in self.parts:
             placed.update(zip(part.keys_at, elements(part.reply or b""), strict=True))
         return array([placed[at] for at in sorted(placed)])
+
+
+def failure_of(replies: list[bytes], is_write: bool) -> bytes | None:
+    """Return the error of a command whose parts have these replies; None if no part has failed."""
+    failures = [reply for reply in replies if is_error(reply)]
+    if not failures:
+        return None
+    is_sure = not is_write or len(failures) == len(replies)
+    return next(
+        (failure for failure in failures if not is_undone(failure)),
+        failures[0] if is_sure else partly_done(failures[0]),
+    )
 
 
 def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:

@@ -45,9 +45,13 @@ class ReadRepair:
 
     def sample(self, route: Route, row: Row, args: list[bytes]) -> None:
         """Compare the replicas of the keys that this command reads, if chance says so."""
-        if not self.is_on or self.rng.random() >= self.chance or self.under_way >= UNDER_WAY_MAX:
+        if self.is_on and self.rng.random() < self.chance:
+            self.compare(route, row.keys(args))
+
+    def compare(self, route: Route, keys: list[bytes]) -> None:
+        """Compare the replicas of these keys, unless the node is busy."""
+        if not self.is_on or self.under_way >= UNDER_WAY_MAX:
             return
-        keys = row.keys(args)
         peers = [peer for peer in route.copies if peer.is_serving]
         if keys and peers and self.comparing.load.over_limit() is None:
             self.compared += 1

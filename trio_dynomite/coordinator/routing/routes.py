@@ -209,7 +209,16 @@ class Route:
         self.is_away = primary is not None and primary.is_open and primary.takes_groups
         if self.native is not None:
             acks = self.acks if self.is_ready else [UNREACHABLE] * len(Level)
-            self.native.set(self.is_alone, self.is_away, [self._asks(level) for level in Level], acks)
+            takes_all = primary is not None and primary.takes_any_groups
+            has_reader = not self.is_replica and any([peer.takes_any_groups for peer in self.readers()])
+            asks = [self._asks(level) for level in Level]
+            self.native.set(self.is_alone, self.is_away, takes_all, has_reader, asks, acks)
+
+    @property
+    def is_in_step(self) -> bool:
+        """Whether a replica that acknowledges this primary's next batch has all its records, and no other
+        datacenter writes any."""
+        return not self.remote and not any([peer.is_open and len(peer.hints) for peer in self.copies])
 
     @property
     def primary_name(self) -> str:

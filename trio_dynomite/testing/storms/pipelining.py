@@ -22,6 +22,7 @@ STRING_MAX = 40
 _GAP_MAX_S = 0.004
 """Between two pieces of a burst: about a round trip between nodes."""
 _TOO_LONG = "ERR string exceeds maximum allowed size"
+_TAKE = b"return redis.call('GETDEL',KEYS[1])"
 
 Values = dict[bytes, bytes]
 Model = Callable[[Values], Any]
@@ -82,9 +83,10 @@ class Pipeliner(Program):
             ([b"MGET", first, second], lambda values: [values.get(first), values.get(second)]),
             ([b"SET", brief, word, b"PX", b"1"], lambda values: b"OK"),
             ([b"DEL", first, second, brief], partial(_delete, [first, second])),
-            # Only Python runs these.
-            ([b"ECHO", word], lambda values: word),
+            ([b"MGET", *keys], lambda values: [values.get(one) for one in keys]),
             ([b"GETRANGE", key, b"0", b"-1"], lambda values: values.get(key, b"")),
+            ([b"EVAL", _TAKE, b"1", key], lambda values: values.pop(key, None)),
+            ([b"ECHO", word], lambda values: word),  # the core leaves it to Python
         ]
         return rng.choice(requests)
 

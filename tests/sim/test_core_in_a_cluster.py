@@ -1,0 +1,121 @@
+"""The native core forwards, splits and confirms any command, and its clients cannot tell."""
+
+from typing import Any
+
+import pytest
+
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.model import Level
+from trio_dynomite.native import why_missing
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+pytestmark = pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}")
+
+HOME = "d1r1n1"
+KEYS = [f"k{number}" for number in range(12)]
+
+
+def a_cluster(racks: list[int], *, others_have_core: bool = True, read_chance: float = 0) -> Simulation:
+    simulation = Simulation(layout(racks, repair=Repair(interval=0, read_chance=read_chance)), seed=1)
+    for name, node in simulation.nodes.items():
+        node.has_core = others_have_core or name == HOME
+    simulation.start()
+    return simulation
+
+
+def asked(simulation: Simulation, level: Level, *requests: str, seconds: float = 0.3) -> list[Any]:
+    """The replies to one pipeline; errors by their first word."""
+    replies: list[Any] = []
+    connection = Connection.open(simulation.nodes[HOME], level)
+    connection.send([request.encode().split() for request in requests], [replies.append] * len(requests))
+    simulation.run_for(seconds)
+    return [str(reply).split()[0] if isinstance(reply, Exception) else reply for reply in replies]
+
+
+def in_python(simulation: Simulation) -> int:
+    server = simulation.nodes[HOME].front
+    server.catch_up()
+    assert server.native is not None
+    return server.statistics.commands - server.native.commands
+
+
+def own_key(simulation: Simulation) -> str:
+    return next(key for key in KEYS if simulation.nodes[HOME].engine.table.of_key(key.encode()).is_primary)
+
+
+@pytest.mark.parametrize("others_have_core", [True, False])
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+@pytest.mark.parametrize("racks", [[1, 1, 1], [2, 2]])
+def test_pipeline_runs_in_order_on_every_route(
+    racks: list[int], level: Level, others_have_core: bool
+) -> None:
+    simulation = a_cluster(racks, others_have_core=others_have_core)
+    talk: list[tuple[str, Any]] = [("MSET " + " ".join([f"{key} {key}" for key in KEYS]), b"OK")]
+    for key in KEYS:
+        talk += [
+            (f"HGETALL {{{key}}}h", []),
+            (f"HSET {{{key}}}h f 1", 1),
+            ("MULTI", b"OK"),
+            (f"HINCRBY {{{key}}}h f 1", b"QUEUED"),
+            (f"RPUSH {{{key}}}l a", b"QUEUED"),
+            ("EXEC", [2, 1]),
+            (f"LMOVE {{{key}}}l {{{key}}}m LEFT LEFT", b"a"),
+            (f"EVAL return(redis.call('HINCRBY',KEYS[1],'f',1)) 1 {{{key}}}h", 3),
+            (f"LPUSH {key} a", "WRONGTYPE"),
+        ]
+    reads = [
+        ("MGET absent " + " ".join(KEYS) + " {k1}h", [None, *[key.encode() for key in KEYS], None]),
+        ("EXISTS absent " + " ".join(KEYS), len(KEYS)),
+        *[(f"HGET {{{key}}}h f", b"3") for key in KEYS],
+    ]
+
+    for some in (talk, reads, [("DEL absent " + " ".join(KEYS), len(KEYS))]):
+        assert asked(simulation, level, *[request for request, _ in some]) == [reply for _, reply in some]
+    assert (in_python(simulation) == 0) is others_have_core
+
+
+def test_write_that_changes_nothing_runs_once() -> None:
+    simulation = a_cluster([1, 1, 1])
+    key = own_key(simulation)
+
+    replies = asked(simulation, Level.DC_QUORUM, f"EVAL return(redis.call('HDEL',KEYS[1],'f')) 1 {key}")
+
+    assert replies == [0]
+    assert simulation.nodes[HOME].front.statistics.tallies.of("hdel").calls == 1
+
+
+@pytest.mark.parametrize(
+    ("requests", "errors"),
+    [
+        (["HDEL {} f"], ["NOREPLICAS"]),
+        (["HGET {} f", "HDEL {} f"], ["TIMEOUT", "NOREPLICAS"]),
+        (["HGET {} f", "HSET {} f 1"], ["TIMEOUT", "UNKNOWN"]),
+    ],
+)
+def test_primary_that_is_cut_off_confirms_nothing(requests: list[str], errors: list[str]) -> None:
+    simulation = a_cluster([1, 1, 1])
+    key = own_key(simulation)
+    simulation.isolate([HOME])
+
+    assert asked(simulation, Level.DC_QUORUM, *[one.format(key) for one in requests], seconds=4) == errors
+
+
+def test_split_write_with_a_lost_part_is_unknown() -> None:
+    simulation = a_cluster([2])
+    simulation.isolate([HOME])
+
+    assert asked(simulation, Level.DC_ONE, "MSET " + " 1 ".join(KEYS) + " 1", seconds=4) == ["UNKNOWN"]
+
+
+def test_read_of_the_core_is_repaired_by_chance() -> None:
+    simulation = a_cluster([1, 1, 1], read_chance=1.0)
+    asked(simulation, Level.DC_QUORUM, *[f"SET {key} 1" for key in KEYS])
+    store = simulation.nodes[HOME].engine.store
+    for key in KEYS:
+        store.forget(store.slot_of(key.encode()), key.encode())
+
+    assert asked(simulation, Level.DC_ONE, "EXISTS " + " ".join(KEYS)) == [0]
+    assert asked(simulation, Level.DC_ONE, "EXISTS " + " ".join(KEYS)) == [len(KEYS)]
+    assert in_python(simulation) == 0

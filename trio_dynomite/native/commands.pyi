@@ -1,3 +1,0 @@
-"""The function of `commands.pyx` that Python code uses."""
-
-def names() -> list[bytes]: ...

@@ -1,0 +1,22 @@
+"""The class of `placing.pyx` that Python code uses."""
+
+from collections.abc import Callable
+from typing import Any
+
+from trio_dynomite.commands.row import Row
+from trio_dynomite.native.clients import Route
+from trio_dynomite.native.keyspace import Keyspace
+from trio_dynomite.native.ring import Ring
+from trio_dynomite.native.table import Commands
+from trio_dynomite.protocol.requests import Limits
+
+class Placer:
+    def __init__(
+        self,
+        keyspace: Keyspace,
+        commands: Commands,
+        prepare: Callable[[Any, list[bytes]], tuple[str, Row, list[bytes], list[bytes]] | None],
+        limits: Limits,
+        argument_bytes: int,
+    ) -> None: ...
+    def set_ring(self, ring: Ring, routes: list[Route]) -> None: ...

@@ -1,0 +1,226 @@
+"""Whether the core may take a request, the names of its keys, and their route.
+
+Nothing here changes a record or writes a reply. So whatever is in doubt is left to Python, which words the
+refusal.
+"""
+
+cimport cython
+from cpython.object cimport PyObject
+from libc.stdint cimport uint8_t, uint32_t
+from libc.string cimport memcpy
+
+from trio_dynomite.native.buffers cimport Packed, add, extend, pack_bytes, read_array, read_bytes, release
+from trio_dynomite.native.clients cimport Client, Route
+from trio_dynomite.native.keys cimport mark_size
+from trio_dynomite.native.keyspace cimport Keyspace
+from trio_dynomite.native.requests cimport (
+    ARGUMENTS_MAX, Request, arguments_of, pack_request, read_packed, read_request,
+)
+from trio_dynomite.native.ring cimport Place
+from trio_dynomite.native.table cimport EXEC, IRREGULAR, REGULAR, TRANSACTION, Command, Commands
+
+
+@cython.final
+cdef class Placer:
+    """Places the requests of one core. A request is valid until the next one is placed."""
+
+    def __init__(
+        self, Keyspace keyspace not None, Commands commands not None, prepare, limits, size_t argument_bytes
+    ) -> None:
+        """`prepare` takes a session, or None for a peer, and the arguments of an irregular request. It
+        returns the command's name, and the row, arguments and keys that nodes run; or None to leave the
+        request to Python."""
+        self.keyspace, self.commands, self.prepare, self.argument_bytes = keyspace, commands, prepare, argument_bytes
+        self.bulk_max, self.input_max = limits.bulk, limits.unfinished
+        self.multibulk_max = min(limits.multibulk, ARGUMENTS_MAX)
+        self.routes, self.several = [], Route(None)
+
+    def __dealloc__(self) -> None:
+        release(&self.names)
+        release(&self.queue)
+        release(&self.queued_keys)
+
+    def set_ring(self, Ring ring not None, list routes not None) -> None:
+        """Use a new ring, whose indexes refer to these routes."""
+        self.ring, self.routes = ring, routes
+
+    cdef Route place(self, Client client, Request* request):
+        """Give a request its command and the names of its keys. Return their route, `several`, or None if
+        Python must take the request. Without a client, it comes from a node and has its names already."""
+        cdef Command command = self.commands.find(request)
+        self.asked = command
+        return None if command is None else self._place(client, command, request)
+
+    cdef Route _place(self, Client client, Command command, Request* request):
+        request.command = <PyObject*>command
+        if client is not None and (command.is_internal or not self._is_within_limits(request)):
+            return None
+        if command.form == REGULAR:
+            request.first, request.step = command.first, command.step
+            request.last = command.last if command.last > 0 else request.count + command.last
+            if command.step > 1 and (request.count - command.first) % command.step:
+                return None
+            if client is not None:
+                if client.rights is not None and not client.rights.allow(command, request):
+                    return None
+                if not self._name_keys(client, request):
+                    return None
+        elif command.form == TRANSACTION:
+            return self._check_transaction(request)
+        elif command.form != IRREGULAR or not self._prepare(client, request):
+            return None
+        return self._route_of_keys(request)
+
+    cdef bint _is_within_limits(self, Request* request) noexcept:
+        """Whether Python's parser would accept a request, too."""
+        cdef int at
+        if <size_t>(request.end - request.args[0]) > self.bulk_max:
+            for at in range(request.count):
+                if request.sizes[at] > self.bulk_max:
+                    return False
+        return request.count <= self.multibulk_max
+
+    cdef int _name_keys(self, Client client, Request* request) except -1:
+        """Replace keys by their names in the client's database (`data/databases.py`). Return 0 if a key of
+        database 0 looks like such a name."""
+        cdef int at = request.first
+        cdef size_t marked, size = 0
+        cdef uint8_t* name
+        # Not `range`: with a variable step, Cython makes Python objects for each request.
+        if client.prefix is None:
+            while at <= request.last:
+                if request.args[at][0] == 0xFF and mark_size(request.args[at], request.sizes[at]):
+                    return 0
+                at += request.step
+            return 1
+        marked = len(client.prefix)
+        while at <= request.last:
+            size += marked + request.sizes[at]
+            at += request.step
+        self.names.size = 0
+        name = extend(&self.names, size)
+        at = request.first
+        while at <= request.last:
+            memcpy(name, <const uint8_t*>client.prefix, marked)
+            memcpy(name + marked, request.args[at], request.sizes[at])
+            request.args[at] = name
+            request.sizes[at] += marked
+            name += request.sizes[at]
+            at += request.step
+        return 1
+
+    cdef int _prepare(self, Client client, Request* request) except -1:
+        """Let Python find the form and the keys of an irregular request. The keys go behind the arguments."""
+        cdef bytes word
+        cdef int at = 0
+        prepared = self.prepare(None if client is None else client.session, arguments_of(request))
+        if prepared is None:
+            return 0
+        name, row, self.words, self.keys = prepared
+        if not self.keys or len(self.words) + len(self.keys) > ARGUMENTS_MAX:
+            return 0
+        self.asked = self.commands.by_name[name]
+        request.command = <PyObject*>self.commands.by_name[row.name]
+        for word in self.words + self.keys:
+            request.args[at], request.sizes[at] = word, len(word)
+            at += 1
+        request.count = request.first = len(self.words)
+        request.last, request.step = at - 1, 1
+        return 1
+
+    cdef Route _route_of_keys(self, Request* request):
+        cdef Place place
+        cdef int at = request.first, route
+        while at <= request.last and self.keyspace.lent:
+            if self.keyspace.is_lent(request.args[at], request.sizes[at]):
+                return None
+            at += request.step
+        at = request.first
+        self.ring.locate(request.args[at], request.sizes[at], &place)
+        request.slot, route = place.slot, place.route
+        at += request.step
+        while at <= request.last and len(self.routes) > 1:
+            self.ring.locate(request.args[at], request.sizes[at], &place)
+            if place.route != route:
+                return self.several
+            at += request.step
+        return <Route>self.routes[route]
+
+    cdef Route route_of(self, const uint8_t* name, size_t size):
+        """Return the route of a name."""
+        cdef Place place
+        self.ring.locate(name, size, &place)
+        return <Route>self.routes[place.route]
+
+    # Transactions
+
+    cdef Route place_transaction(self, Client client, Request* request, const uint8_t* end):
+        """Turn MULTI and the requests up to EXEC into one request, as `atomic.submit_transaction` does.
+        Return its route; None unless it is complete and all its keys have one route."""
+        cdef Request one
+        cdef Route route = None, its
+        cdef int at, keys = 0
+        cdef size_t size = 0
+        cdef Packed data
+        if client.rights is not None and not client.rights.allow_transactions(self.commands):
+            return None
+        self.queued, self.queue.size, self.queued_keys.size = [], 0, 0
+        add(&self.queue, b"\x92\x90\xdc\0\0", 5)  # no watched keys, and room for the number of commands
+        one.end = request.end
+        while True:
+            if not read_request(one.end, end, &one):
+                return None
+            size += one.count * self.argument_bytes
+            its = self.place(client, &one)
+            if self.asked is not None and self.asked.form == EXEC:
+                break
+            if its is None or its is self.several or (route is not None and its is not route):
+                return None
+            route = its
+            self.queued.append(self.asked)
+            pack_request(&self.queue, &one)
+            at = one.first
+            while at <= one.last:
+                pack_bytes(&self.queued_keys, one.args[at], one.sizes[at])
+                keys += 1
+                at += one.step
+            if keys + 2 > ARGUMENTS_MAX:
+                return None
+        if route is None or len(self.queued) > self.multibulk_max or size + (one.end - request.end) > self.input_max:
+            return None
+        self.queue.data[3], self.queue.data[4] = len(self.queued) >> 8, len(self.queued) & 0xFF
+        request.command, request.end, request.count = <PyObject*>self.commands.transaction, one.end, keys + 2
+        request.args[0], request.sizes[0] = self.commands.transaction.name, len(self.commands.transaction.name)
+        request.args[1], request.sizes[1] = self.queue.data, self.queue.size
+        request.first, request.last, request.step = 2, keys + 1, 1
+        data = Packed(self.queued_keys.data, self.queued_keys.data + self.queued_keys.size)
+        for at in range(2, request.count):
+            read_bytes(&data, &request.args[at], &request.sizes[at])
+        return route
+
+    cdef Route _check_transaction(self, Request* request):
+        """Return the route of another node's transaction, if the core can run all of it."""
+        cdef Packed data
+        cdef Request one
+        cdef Command command
+        cdef int count = open_transaction(request, &data)
+        if count < 0 or request.count < 3:
+            return None
+        request.first, request.last, request.step = 2, request.count - 1, 1
+        cdef Route route = self._route_of_keys(request)
+        if route is None:
+            return None
+        for _ in range(count):
+            command = self.commands.find(&one) if read_packed(&data, &one) else None
+            if command is None or command.form == TRANSACTION or self._place(None, command, &one) is not route:
+                return None
+        return route
+
+
+cdef int open_transaction(Request* request, Packed* commands) noexcept nogil:
+    """Find the packed commands of a transaction, and return their number; -1 if it watches keys."""
+    cdef uint32_t fields = 0, watched = 0, count = 0
+    commands[0] = Packed(request.args[1], request.args[1] + request.sizes[1])
+    if not (read_array(commands, &fields) and fields == 2 and read_array(commands, &watched) and not watched):
+        return -1
+    return <int>count if read_array(commands, &count) and count <= ARGUMENTS_MAX else -1

@@ -1,0 +1,35 @@
+"""Run a placed request on this node's copy."""
+
+from libc.stdint cimport int64_t, uint8_t, uint64_t
+
+from trio_dynomite.native.buffers cimport Buffer
+from trio_dynomite.native.clients cimport Route
+from trio_dynomite.native.keyspace cimport Keyspace
+from trio_dynomite.native.placing cimport Placer
+from trio_dynomite.native.requests cimport Request
+from trio_dynomite.native.table cimport Command
+
+cdef class Runner:
+    cdef Keyspace keyspace
+    cdef Placer placer
+    cdef object executor, sender, notice, not_read
+    cdef object host, clock  # those of the Python code
+    cdef object event_letters  # those from which the keyspace has its classes of events
+    cdef bint wants_events
+    cdef bint is_pythons  # whether Python's clock has the newest timestamp, and not the core's copy
+    cdef int64_t began_ms  # the time of Python's clock at `enter`
+    cdef uint64_t least_clock  # that a new timestamp has at this time
+    cdef Py_ssize_t noticed  # the number of written keys when blocked commands were last called
+    cdef bint has_news  # whether Python has something to send since `enter`
+
+    cdef int enter(self) except -1
+    cdef int leave(self) except -1
+    cdef int to_python(self) except -1
+    cdef int to_core(self) except -1
+    cdef int run(self, Route route, Request* request, Buffer* out, int resp) except -1
+    cdef int wake(self) except -1
+    cdef int _run_transaction(self, Route route, Request* request, Buffer* out, int resp) except -1
+    cdef int _run_natively(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1
+    cdef int _run_for_each(self, Command command, Request* request, Buffer* out, int resp) except -1
+    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) noexcept
+    cdef int _call(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1

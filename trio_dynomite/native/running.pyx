@@ -1,0 +1,209 @@
+"""Run a placed request on this node's copy: by its native function (`commands.pyx`), or else by its Python
+function. It never fails to run one.
+
+Native functions work on a copy of the node's clock. `to_python` gives the clock back before Python code runs, and
+`to_core` reads it again. So a row of requests of one kind costs no conversions.
+"""
+
+cimport cython
+from libc.stdint cimport uint8_t, uint64_t
+
+from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
+from trio_dynomite.native.clients cimport Route
+from trio_dynomite.native.commands cimport ALL, ARRAY, SUM
+from trio_dynomite.native.keyspace cimport EXPIRED, GENERIC, NEW, STRING, Keyspace
+from trio_dynomite.native.placing cimport Placer, open_transaction
+from trio_dynomite.native.records cimport IS_OBJECT, Entry, Stamp, stamp_as_int, stamp_from_int
+from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request, arguments_of, read_packed
+from trio_dynomite.native.ring cimport Place
+from trio_dynomite.native.table cimport IRREGULAR, TRANSACTION, Command
+
+
+@cython.final
+cdef class Runner:
+    """Runs the requests of one core, between `enter` and `leave`."""
+
+    def __init__(self, Placer placer not None, executor, sender, notice, not_read) -> None:
+        """`executor` runs commands in Python on the same store, and `sender` sends the batches of routes.
+        `notice` calls the blocked commands that wait for written keys. `not_read` is `storage.reads.NOT_READ`."""
+        self.keyspace, self.placer, self.executor, self.sender = placer.keyspace, placer, executor, sender
+        self.notice, self.not_read = notice, not_read
+        self.host, self.clock = executor.keyspace, executor.keyspace.clock
+
+    cdef int enter(self) except -1:
+        """Read what Python code may have changed."""
+        cdef Keyspace keyspace = self.keyspace
+        host = self.host
+        keyspace.now_ms = self.began_ms = self.clock.now_ms
+        keyspace.string_max = host.string_max
+        keyspace.look_at_watchers(host.store)
+        letters = host.event_classes
+        if letters is not self.event_letters:
+            self.event_letters, self.wants_events = letters, bool(letters)
+            keyspace.event_classes = (
+                GENERIC * ("g" in letters) | STRING * ("$" in letters) | NEW * ("n" in letters)
+                | EXPIRED * ("x" in letters)
+            )
+        self.is_pythons, self.least_clock, self.has_news = True, 0, False
+        self.noticed = 0 if keyspace.written is None else len(keyspace.written)
+        return 0
+
+    cdef int leave(self) except -1:
+        """Leave Python's clock with the newest timestamp, and at the time of its turn."""
+        self.to_python()
+        self.clock.now_ms = self.began_ms
+        return 0
+
+    cdef int to_python(self) except -1:
+        """Prepare for Python code: update its clock, and publish the events so far."""
+        cdef Keyspace keyspace = self.keyspace
+        cdef list events = keyspace.events
+        cdef Py_ssize_t at
+        if not self.is_pythons:
+            self.is_pythons = True
+            self.clock.last = stamp_as_int(max(keyspace.clock, self.least_clock), keyspace.node)
+            self.clock.now_ms = keyspace.now_ms
+        if events:
+            keyspace.events, self.has_news = [], True
+            for at in range(0, len(events), 2):
+                self.host.event(events[at], events[at + 1])
+        return 0
+
+    cdef int to_core(self) except -1:
+        """Prepare for a native write, or for a change of the time."""
+        cdef Stamp last
+        if self.is_pythons:
+            self.is_pythons = False
+            last = stamp_from_int(self.clock.last)
+            self.keyspace.clock, self.keyspace.node = last.clock, last.node
+        return 0
+
+    cdef int run(self, Route route, Request* request, Buffer* out, int resp) except -1:
+        """Run a request and append its reply. The effects of a write are added to the route's batch."""
+        cdef Command command = <Command>request.command
+        if command.writes and route.effects is None and not route.is_alone:
+            route.effects = route.owner.batch.effects
+        if command.form == TRANSACTION:
+            self._run_transaction(route, request, out, resp)
+        elif command.native == NULL or not self._run_natively(route, command, request, out, resp):
+            self._call(route, command, request, out, resp)
+        if command.writes and route.effects is not None:
+            if request.last >= request.first + request.step or command.form == TRANSACTION:
+                route.owner.batch.is_joint = True
+            if not route.is_dirty and route.effects.count:
+                route.is_dirty = self.has_news = True
+                self.sender.dirty.append(route.owner)
+        return 0
+
+    cdef int wake(self) except -1:
+        """Run the blocked commands that wait for what was written, before any other request runs."""
+        cdef list written = self.keyspace.written
+        if written is not None and len(written) > self.noticed and self.keyspace.awaited:
+            self.to_python()
+            self.notice()
+            self.noticed = len(written)
+        return 0
+
+    cdef int _run_transaction(self, Route route, Request* request, Buffer* out, int resp) except -1:
+        cdef Packed data
+        cdef Request one
+        cdef int count = open_transaction(request, &data)
+        add_array(out, count)
+        for _ in range(count):
+            if not read_packed(&data, &one) or self.placer.place(None, &one) is not route:
+                raise RuntimeError("a transaction has changed since it was checked")
+            self.run(route, &one, out, resp)
+        return 0
+
+    # Native functions
+
+    cdef int _run_natively(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
+        """Return 0 if the Python function must run the request. Then nothing has changed."""
+        cdef Keyspace keyspace = self.keyspace
+        cdef size_t before = out.size
+        cdef uint64_t hits = keyspace.hits, misses = keyspace.misses
+        cdef int is_done
+        if request.count > command.native.most:
+            return 0
+        if command.writes:
+            if self._has_expiry_event(request.slot, request.args[1], request.sizes[1]):
+                return 0
+            self.to_core()
+            keyspace.effects, keyspace.clock = route.effects, max(keyspace.clock, self.least_clock)
+        if command.many == ARRAY or request.last >= request.first + request.step:
+            is_done = self._run_for_each(command, request, out, resp)
+        else:
+            is_done = command.native.run(keyspace, request.slot, request, out, resp)
+        if command.writes:
+            keyspace.effects = None
+        if not is_done:
+            out.size, keyspace.hits, keyspace.misses = before, hits, misses
+        return is_done
+
+    cdef int _run_for_each(self, Command command, Request* request, Buffer* out, int resp) except -1:
+        """Run a command for each of its keys, and join the replies."""
+        cdef int step = request.step, at = 1, total = 0
+        cdef Place[ARGUMENTS_MAX] places
+        cdef Entry* entry
+        cdef Request one
+        cdef size_t before
+        # Everything that could stop a write is checked first: Python would repeat it for all keys.
+        while at < request.count:
+            self.placer.ring.locate(request.args[at], request.sizes[at], &places[at])
+            entry = self.keyspace.table.find(places[at].slot, request.args[at], request.sizes[at])
+            if entry != NULL and entry.form & IS_OBJECT:
+                return 0
+            if command.writes and self._has_expiry_event(places[at].slot, request.args[at], request.sizes[at]):
+                return 0
+            at += step
+        if command.many == ARRAY:
+            add_array(out, request.count - 1)
+        before = out.size
+        one.count = 1 + step
+        at = 1
+        while at < request.count:
+            one.args[1], one.sizes[1] = request.args[at], request.sizes[at]
+            if step == 2:
+                one.args[2], one.sizes[2] = request.args[at + 1], request.sizes[at + 1]
+            if not command.native.run(self.keyspace, places[at].slot, &one, out, resp):
+                assert not command.writes
+                return 0
+            if command.many == SUM:
+                total += out.data[before + 1] == c"1"  # the reply was :0 or :1
+            if command.many != ARRAY:
+                out.size = before
+            at += step
+        if command.many == SUM:
+            add_integer(out, total)
+        elif command.many == ALL:
+            add(out, b"+OK\r\n", 5)
+        return 1
+
+    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) noexcept:
+        """Whether a key has expired unnoticed, and somebody wants to hear of that. Python publishes it."""
+        return self.keyspace.event_classes & (EXPIRED | NEW) and self.keyspace.is_due(slot, key, size)
+
+    # Python functions
+
+    cdef int _call(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
+        """Let the executor run a command. In the frequent case, which has one key and no events, all that it
+        would do is to set four fields."""
+        cdef list args = self.placer.words if command.form == IRREGULAR else arguments_of(request)
+        cdef bytes reply
+        host = self.host
+        self.to_python()
+        if command.has_one_key and not self.wants_events:
+            host.key, host.slot, host.resp = args[command.first], request.slot, resp
+            if command.writes:
+                host.looked, host.effects = self.not_read, route.effects
+            else:
+                host.looked = None
+            try:
+                reply = command.row.handler(host, args)
+            except Exception as error:
+                reply = self.executor.failed(command.row, error)
+        else:
+            owner = route.owner
+            reply = self.executor.execute(command.row, args, resp, owner, owner.batch if command.writes else None)
+            self.has_news |= self.wants_events or command.form == IRREGULAR  # a script may publish
+        return add(out, <const char*>reply, len(reply))

@@ -1,0 +1,42 @@
+"""The commands that the core takes, by name."""
+
+from libc.stdint cimport uint8_t, uint16_t, uint64_t
+
+from trio_dynomite.native.commands cimport Many, Native
+from trio_dynomite.native.requests cimport Request
+
+cdef enum:
+    PLACES = 2048
+    SPANS = 48
+
+cdef enum Form:
+    REGULAR  # its keys are in fixed places
+    IRREGULAR  # Python finds its keys, and may give it another form
+    MULTI
+    EXEC
+    TRANSACTION  # a whole one, as nodes send it to each other
+
+cdef class Command:
+    cdef readonly object row
+    cdef bytes name
+    cdef int number
+    cdef Form form
+    cdef int least, most  # arguments, including the name
+    cdef int first, last, step  # the places of its keys, as in its row
+    cdef bint writes
+    cdef bint has_one_key
+    cdef bint is_internal  # only nodes may send it
+    cdef bint is_quick  # nodes of all versions take it in a group, if it has one key
+    cdef Many many
+    cdef Native* native  # NULL: it has only its Python function
+    cdef int untimed  # the rest is for `tallies.pyx`
+    cdef uint64_t calls
+    cdef double usec
+    cdef uint64_t[SPANS] spans
+
+cdef class Commands:
+    cdef list entries
+    cdef dict by_name
+    cdef uint16_t[PLACES] places  # by the hash of a name: its index in `entries`, plus 1
+    cdef Command multi, exec, transaction
+    cdef Command find(self, Request* request)

@@ -1,0 +1,81 @@
+"""The commands that the core takes, by name. They are made from the rows of `commands/table.py`."""
+
+cimport cython
+from libc.stdint cimport uint8_t
+
+from trio_dynomite.native.commands cimport ALL, ARRAY, NEVER, SUM, native_of
+from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
+
+cdef enum:
+    NAME_MAX = 32
+
+_FORMS = {"multi": MULTI, "exec": EXEC, "\0transaction": TRANSACTION}
+_MANY = {"SUM": SUM, "GATHER": ARRAY, "SCATTER": ALL}
+
+
+@cython.final
+cdef class Command:
+    """The fields of a row that the core needs."""
+
+    def __init__(self, row, *, bint is_regular, bint is_internal, bint is_quick) -> None:
+        """`is_regular`: its row says where its keys are, and nodes run it as clients send it."""
+        self.row, self.name = row, row.name.encode()
+        self.form = _FORMS.get(row.name, REGULAR if is_regular else IRREGULAR)
+        self.least, self.most = abs(row.arity), row.fixed_arity or ARGUMENTS_MAX
+        self.first, self.last, self.step = row.first, row.last, row.step
+        self.writes, self.has_one_key = row.write, row.has_one_key
+        self.many = _MANY.get(row.spread.name, NEVER)
+        self.native = native_of(self.name)
+        self.is_internal, self.is_quick = is_internal, is_quick or self.native != NULL
+
+
+@cython.final
+cdef class Commands:
+    """The commands of one core."""
+
+    def __init__(self, list commands not None) -> None:
+        cdef Command command
+        cdef size_t at
+        if len(commands) > PLACES // 2:
+            raise ValueError(f"the core has no room for {len(commands)} commands")
+        self.entries, self.by_name = commands, {}
+        for number, command in enumerate(commands):
+            command.number = number
+            self.by_name[command.row.name] = command
+            if b"|" not in command.name:  # a subcommand is found by its container
+                at = _hash(command.name, len(command.name))
+                while self.places[at]:
+                    at = (at + 1) % PLACES
+                self.places[at] = number + 1
+        self.multi, self.exec = self.by_name["multi"], self.by_name["exec"]
+        self.transaction = self.by_name["\0transaction"]
+
+    cdef Command find(self, Request* request):
+        """Return the command of a request; None if there is none, or if the number of arguments is wrong."""
+        cdef Command command
+        cdef size_t at
+        if request.sizes[0] > NAME_MAX:
+            return None
+        at = _hash(request.args[0], request.sizes[0])
+        while self.places[at]:
+            command = <Command>self.entries[self.places[at] - 1]
+            if <size_t>len(command.name) == request.sizes[0] and _is(request.args[0], command.name, request.sizes[0]):
+                return command if command.least <= request.count <= command.most else None
+            at = (at + 1) % PLACES
+        return None
+
+
+cdef inline size_t _hash(const uint8_t* name, size_t size) noexcept nogil:
+    cdef size_t hashed = 0, at
+    for at in range(size):
+        hashed = hashed * 31 + (name[at] | 32)
+    return hashed % PLACES
+
+
+cdef inline bint _is(const uint8_t* word, const uint8_t* name, size_t size) noexcept nogil:
+    """Whether `word` is `name` in any case."""
+    cdef size_t at
+    for at in range(size):
+        if word[at] != name[at] and not (c"A" <= word[at] <= c"Z" and word[at] | 32 == name[at]):
+            return False
+    return True
