@@ -42,3 +42,12 @@ class Turn:
         """Do what the last turn has left."""
         for _ in range(len(self._soon)):
             self._soon.popleft()()
+
+
+def end_turn(end: Callable[[], None], flush: Callable[[], bool]) -> None:
+    """Let the node `end` a turn, and `flush` its connections, until `flush` has found no output.
+
+    A failed flush closes a connection, which can produce output for others."""
+    end()
+    while flush():
+        end()

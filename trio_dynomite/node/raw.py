@@ -6,7 +6,7 @@ This is the only place where a node is put together. The process (`process.py`) 
 1. `begin` with the time;
 2. bytes for the handlers of connections (`open_session`, `Roster.accept`, `Roster.open_link`), and datagrams
    for `gossip`;
-3. `end`, then send what was written to the connections;
+3. `end`, then send what was written to the connections, until nothing is left (`turn.end_turn`);
 4. `flushed`. If `has_more`, another turn follows; otherwise `pulse.look` sets the alarm.
 """
 

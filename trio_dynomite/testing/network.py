@@ -237,11 +237,12 @@ class Network:
             )
             self.timeline.after(delay_s, lambda: None if self.is_cut(source, target) else receive())
 
-    def flush(self) -> None:
-        """Send the output of a turn."""
+    def flush(self) -> bool:
+        """Send the output of a turn. Return whether there was any."""
         touched, self.touched = self.touched, []
         for pipe in touched:
             pipe.flush()
+        return bool(touched)
 
     def cut(self, source: str, target: str) -> None:
         """Block data from `source` to `target` until `heal`."""

@@ -178,6 +178,7 @@ class SimServer:
     _run_number: int = 0
     _waiting: deque[tuple[bytes, Callable[[Any], None]]] = field(factory=deque)
     _free_s: float = 0.0
+    _has_requests: bool = False
 
     def open_store(self, partitioner: Partitioner) -> Store:
         """Start a new run of the node."""
@@ -197,7 +198,7 @@ class SimServer:
 
     def send(self, data: bytes, on_reply: Callable[[Any], None]) -> None:
         """Send a request. Request and reply are delayed, and stay in order."""
-        run_number = self._run_number
+        run_number, self._has_requests = self._run_number, True
         self._free_s = max(self._free_s, self.timeline.now_s + self.rng.uniform(0.0001, 0.002))
         self.timeline.at(self._free_s, lambda: self._arrived(run_number, data, on_reply))
 
@@ -205,6 +206,11 @@ class SimServer:
         """As `send`, for a request with a list of replies."""
         assert count == 1
         self.send(data, lambda reply: on_replies(reply if reply is LOST else [reply]))
+
+    def flush(self) -> bool:
+        """Return whether the node has sent requests since the last call."""
+        has_requests, self._has_requests = self._has_requests, False
+        return has_requests
 
     def _arrived(self, run_number: int, data: bytes, on_reply: Callable[[Any], None]) -> None:
         reply = self._answer(data)

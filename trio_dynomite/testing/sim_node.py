@@ -32,6 +32,7 @@ from trio_dynomite.testing.disk import SimDisk
 from trio_dynomite.testing.network import Nobody
 from trio_dynomite.testing.server import SimServer
 from trio_dynomite.topology.partitioner import Partitioner
+from trio_dynomite.turn import end_turn
 
 if TYPE_CHECKING:
     from trio_dynomite.testing.simulation import Simulation
@@ -46,6 +47,7 @@ _ROUNDED_S = 1e-6
 _SCRIPT_LOOK_S = 1.0
 """Seconds that pass between two checks of a script's time."""
 _PAUSE_MAX_S, _TURNS_MAX_S = 0.9, 0.06
+_FLUSHES_MAX = 100
 PEER_PORT = 1
 """The peer port of every node. Their hosts are their names."""
 Turn = Callable[[Callable[[], None]], None]
@@ -129,6 +131,7 @@ class SimNode:
     _has_turn_ahead: bool = False
     _is_paused: bool = False
     _busy: int = 0
+    _flushes: int = 0
     _waiting: list[Callable[[], None]] = field(factory=list)
 
     @property
@@ -271,18 +274,25 @@ class SimNode:
         raw = self.raw
         raw.begin(*self._now())
         act()
-        raw.end()
-        if raw.server.native is not None:
-            raw.server.native.core.deliver()
-        if self.disk is not None:
-            self.disk.work(self.engine.turn.mono_s)
-        self.simulation.network.flush()
+        self._flushes = 0
+        end_turn(raw.end, self._flush)
         self.reply_gate.end_turn()
         raw.flushed()
         raw.pulse.look()
         if raw.has_more() and not self._has_turn_ahead:
             self._has_turn_ahead = True
             self.simulation.timeline.after(_TURN_S, self._turn_ahead)
+
+    def _flush(self) -> bool:
+        """Send what the turn has written. Return whether there was anything for a peer or the server."""
+        self._flushes += 1
+        assert self._flushes < _FLUSHES_MAX, f"a turn of {self.name} does not end"
+        if self.front.native is not None:
+            self.front.native.core.deliver()
+        if self.disk is not None:
+            self.disk.work(self.engine.turn.mono_s)
+        has_requests = self.server is not None and self.server.flush()
+        return self.simulation.network.flush() or has_requests
 
     def _turn_ahead(self) -> None:
         self._has_turn_ahead = False

@@ -15,6 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.network.hub import poller
 from trio_dynomite.network.hub.lingering import LingeringClose
+from trio_dynomite.turn import end_turn
 
 
 class Ready(Protocol):
@@ -124,8 +125,7 @@ class Hub:
                     channel.close("internal error")
         if act is not None:
             act()
-        self.end()
-        self._flush()
+        end_turn(self.end, self._flush)
         if self.lingering.leaving:
             self.lingering.look()
         self.turns += 1
@@ -144,21 +144,13 @@ class Hub:
             return self._poller.poll(wait_s, 1024) or None
         return self.quick.wait(self._poller.fileno(), int(wait_s * 1000), once)
 
-    def _flush_quick(self) -> None:
+    def _flush(self) -> bool:
         if self.quick is not None:
             self.quick.flush()
-
-    def _flush(self) -> None:
-        self._flush_quick()
-        touched = self.touched
-        while touched:
-            self.touched = []
-            for channel in touched:
-                channel.flush()
-            # A failed flush closes a channel, which can produce output for others.
-            self.end()
-            self._flush_quick()
-            touched = self.touched
+        touched, self.touched = self.touched, []
+        for channel in touched:
+            channel.flush()
+        return bool(touched)
 
     async def run(self, *, task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED) -> None:
         """Run turns until cancelled."""
