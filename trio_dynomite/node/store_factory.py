@@ -49,14 +49,18 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     used, or has the only copy of the data in the files of another engine."""
     path, engine = folder_of(settings, name), settings.storage.engine
     is_cache = settings.is_passthrough or engine == kinds.MEMCACHED
-    other = "" if is_cache or settings.storage.accept_loss else other_data(path, engine)
+    has_snapshots = bool(settings.storage.snapshot_every)
+    is_checked = not (is_cache or settings.storage.accept_loss)
+    other = other_data(path, engine, has_snapshots=has_snapshots) if is_checked else ""
+    has_own = has_data(path, engine) and (has_snapshots or engine != kinds.MEMORY)
     is_single = len(settings.nodes) == 1 and settings.cluster.seeds is None
     is_external = engine == kinds.REDIS and settings.redis.address is not None
     last = last_run.read_last_run(path)
     is_superseded = bool(other and last and last.engine != engine and has_data(path, last.engine))
-    if other and is_single and not is_external and (is_superseded or not has_data(path, engine)):
-        problem = f"{other}: change the engine back, or move the directory away to start empty"
-        raise ConfigError(str(path), (ConfigProblem("storage.engine", problem),))
+    if other and is_single and not is_external and (is_superseded or not has_own):
+        problem = f"{other}: change the setting back, or move the directory away to start empty"
+        setting = "storage.snapshot_every" if has_data(path, engine) and not has_own else "storage.engine"
+        raise ConfigError(str(path), (ConfigProblem(setting, problem),))
     make = _engine_maker(settings, path)
 
     def make_store(partitioner: Partitioner) -> Store:
@@ -75,7 +79,9 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
     if has_stopped and (engine != kinds.MEMORY or settings.storage.snapshot_every):
         state = last_run.COMPLETE
     elif engine == kinds.ROCKSDB:
-        state = last_run.COMPLETE if settings.rocksdb.durability == "always" else last_run.WRITTEN
+        from trio_dynomite.storage.rocksdb.opening import ALWAYS
+
+        state = last_run.COMPLETE if settings.rocksdb.durability == ALWAYS else last_run.WRITTEN
     elif engine == kinds.REDIS:
         state = last_run.COMPLETE if settings.redis.append_only == "always" else last_run.WRITTEN
     last_run.update_last_run(folder_of(settings, name), engine, state)

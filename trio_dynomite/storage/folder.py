@@ -26,7 +26,11 @@ def has_data(folder: Path, engine: str) -> bool:
     return engine in _MARKS and (folder / _MARKS[engine][0]).exists()
 
 
-def other_data(folder: Path, engine: str) -> str:
-    """Describe the data that other engines than `engine` have left in a node's directory; "" if none."""
+def other_data(folder: Path, engine: str, *, has_snapshots: bool) -> str:
+    """Describe the data in a node's directory that it does not read with these settings; "" if none."""
     found = [what for other, (_, what) in _MARKS.items() if other != engine and has_data(folder, other)]
-    return f"{folder} holds {' and '.join(found)}, which the engine {engine!r} cannot read" if found else ""
+    if found:
+        return f"{folder} holds {' and '.join(found)}, which the engine {engine!r} cannot read"
+    if engine == "memory" and not has_snapshots and has_data(folder, engine):
+        return f"{folder} holds a snapshot, which is not read without storage.snapshot_every"
+    return ""

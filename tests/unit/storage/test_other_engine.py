@@ -20,12 +20,19 @@ def with_storage(racks: int, storage: Storage) -> Settings:
     return evolve(layout([1] * racks), storage=storage)
 
 
-def test_single_node_refuses_to_start_beside_a_snapshot(tmp_path: Path) -> None:
+@pytest.mark.parametrize(
+    ("engine", "problem"),
+    [
+        ("rocksdb", "the engine 'rocksdb' cannot read"),
+        ("memory", "is not read without storage.snapshot_every"),
+    ],
+)
+def test_single_node_refuses_to_start_beside_a_snapshot(tmp_path: Path, engine: str, problem: str) -> None:
     (tmp_path / NODE).mkdir()
     (tmp_path / NODE / "snapshot").touch()
 
-    with pytest.raises(ConfigError, match="holds a snapshot, which the engine 'rocksdb' cannot read"):
-        store_maker(with_storage(1, Storage(engine="rocksdb", path=str(tmp_path))), NODE)
+    with pytest.raises(ConfigError, match=f"holds a snapshot, which {problem}"):
+        store_maker(with_storage(1, Storage(engine=engine, path=str(tmp_path))), NODE)
 
 
 @pytest.mark.parametrize(("racks", "accept_loss"), [(3, False), (1, True)])
