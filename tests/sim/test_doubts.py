@@ -6,7 +6,9 @@ from typing import Any
 import pytest
 from attrs import define
 
+from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.model import Level
 from trio_dynomite.server.report.troubles import Troubles
@@ -260,6 +262,60 @@ def test_another_datacenter_gets_nothing_of_an_unsettled_write() -> None:
     assert cluster.held() == WITHDRAWN
 
 
+@pytest.mark.parametrize("has_other_source", [False, True])
+def test_an_empty_node_serves_no_keys_that_a_primary_withholds(has_other_source: bool) -> None:
+    cluster = started([1, 1, 1], [1])
+    simulation, (first, *others), far = cluster.simulation, cluster.names, "d2r1n1"
+    for other in others:
+        simulation.network.cut(first, other)
+        simulation.network.cut(other, first)
+    cluster.send(first, TRANSFER)
+    simulation.run_for(0.1)
+    stopped = others[has_other_source:]
+    for name in (*stopped, far):
+        simulation.crash(name)
+    simulation.restart(far)
+    simulation.run_for(4.0)
+
+    if has_other_source:
+        assert parsed(cluster.ask(far, "MGET {t}a {t}b")) == [b"100", b"100"]
+        return
+    assert why_not_ready(simulation.nodes[far].engine).endswith(f"writes in doubt ({first})")
+    simulation.network.heal()
+    simulation.network.cut(far, others[0])  # so that it has to read the first one again
+    simulation.restart(others[0])
+    simulation.run_for(6.0)
+    assert parsed(cluster.ask(far, "MGET {t}a {t}b")) == [b"90", b"110"]
+
+
+@pytest.mark.parametrize("is_overruled", [False, True], ids=["kept", "withdrawn"])
+def test_tombstones_of_a_doubt_are_collected_only_after_it(is_overruled: bool) -> None:
+    simulation = Simulation(layout([1, 1, 1], [1], repair=Repair(interval=0.2, tombstone_grace=0.5)), 3)
+    simulation.start()
+    cluster = Cluster(simulation, simulation.nodes["d1r1n1"].engine.table.of_key(b"{t}").local_names)
+    first, *others = cluster.names
+    store = simulation.nodes[first].engine.store
+    records = store.records[store.slot_of(b"{t}")]
+    cluster.write(first, "MSET {t}a 100 {t}b 100 {t}c 100 {t}d 1; DEL {t}d")
+    simulation.run_for(5.0)
+    assert b"{t}d" not in records
+
+    for other in others:
+        simulation.network.cut(first, other)
+        simulation.network.cut(other, first)
+    cluster.send(first, "DEL {t}a; INCR {t}b; SET {t}d 5")
+    simulation.run_for(6.0)
+    if is_overruled:
+        cluster.write(others[0], "INCR {t}c")
+    assert b"{t}a" in records
+    cluster.heal()
+    simulation.run_for(6.0)
+
+    kept, withdrawn = [None, b"101", b"100", b"5"], [b"100", b"100", b"101", None]
+    assert cluster.held("abcd") == (withdrawn if is_overruled else kept)
+    assert len(records) == 3
+
+
 def test_acknowledged_writes_at_dc_one_are_not_withdrawn() -> None:
     cluster = started()
     first, second, _ = cluster.names
@@ -301,6 +357,29 @@ def test_a_stored_write_at_dc_one_is_not_withdrawn_after_a_crash() -> None:
     cluster.simulation.restart(first)
     cluster.heal()
     assert cluster.held("sb") == [{b"acknowledged", b"unknown", b"other"}, b"100"]
+
+
+def test_a_replica_that_looks_for_a_missed_element_merges_all_of_each_transaction_or_nothing(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    cluster.write(first, "HSET {t}h" + "".join([f" field-{at} 1" for at in range(1000)]))
+    with monkeypatch.context() as patch:
+        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
+        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
+        cluster.write(first, "HSET {t}h missed 100")
+
+    simulation.network.cut(first, third)
+    simulation.network.distances[second, first] = 0.04
+    for _ in range(20):
+        cluster.send(first, "HINCRBY {t}h missed 1; INCR {t}a")
+        simulation.run_for(0.012)
+        simulation.nodes[first].turn(simulation.nodes[first].engine.send_batches)
+        held = record_on(simulation.nodes[second].engine)
+        missed = dict(contents(held(b"{t}h"), 0)).get(b"missed", b"100")
+        assert missed == contents(held(b"{t}a"), 0)
+    assert missed != b"100"
 
 
 @pytest.mark.parametrize("size", [1, 2000], ids=["whole", "patches"])

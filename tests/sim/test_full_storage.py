@@ -28,7 +28,7 @@ def started(seed: int = 1) -> Simulation:
 def become(simulation: Simulation, state: str, names: Iterable[str], then_s: float = 2.5) -> None:
     for name in names:
         store = simulation.nodes[name].engine.store
-        store.failure, store.shortage, store.is_behind = STATES[state]
+        store.failure, store.shortage, store.has_unstored = STATES[state]
     simulation.run_for(then_s)
 
 

@@ -162,15 +162,21 @@ def test_added_node_copies_from_a_node_that_starts_with_it() -> None:
     assert values(simulation, B) == {VALUE}
 
 
-def test_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
-    simulation, added = Simulation(layout([3]), seed=1), "d1r1n3"
+def before_a_node_is_added() -> tuple[Simulation, str]:
+    """A and B run with data. At its next start, each has a third node in [[nodes]]."""
+    simulation = Simulation(layout([3]), seed=1)
     simulation.give_disks()
     edit(simulation, simulation.settings.nodes[:2])
     start(simulation, A, B)
     simulation.run_for(2.0)
     fill(simulation, A)
-    simulation.crash(A)
     edit(simulation, simulation.settings.nodes)
+    return simulation, "d1r1n3"
+
+
+def test_added_node_waits_for_a_node_that_runs_with_the_old_file() -> None:
+    simulation, added = before_a_node_is_added()
+    simulation.crash(A)
     start(simulation, added, A)
     simulation.run_for(5.0)
     assert reason(simulation, added).endswith(f"must restart with this node in [[nodes]] ({B})")
@@ -415,10 +421,13 @@ def test_majority_with_backups_does_not_wait_for_a_stopped_replica(pause_s: floa
 
 @pytest.mark.parametrize("racks", [(1, 1), (1, 1, 1)])
 @pytest.mark.parametrize("pause_s", [0.0, 5.0])
+@pytest.mark.parametrize("blocks", [False, True], ids=["SET", "BLPOP"])
 def test_request_waits_while_ready_nodes_with_backups_read_each_other(
-    racks: tuple[int, ...], pause_s: float
+    racks: tuple[int, ...], pause_s: float, blocks: bool
 ) -> None:
     simulation = filled(*racks)
+    simulation.ask(A, Level.DC_QUORUM, b"RPUSH", b"jobs", b"1", b"2", b"3")
+    simulation.run_for(0.1)
     stop_all(simulation)
     for name, node in simulation.nodes.items():
         simulation.run_for(pause_s)
@@ -427,18 +436,15 @@ def test_request_waits_while_ready_nodes_with_backups_read_each_other(
     while any(reason(simulation, name) for name in simulation.nodes):
         simulation.run_for(0.001)
 
-    fill(simulation, A)
+    if blocks:
+        assert simulation.ask(A, Level.DC_QUORUM, b"BLPOP", b"jobs", b"0").endswith(b"\r\n1\r\n")
+    else:
+        fill(simulation, A)
 
 
 @pytest.mark.parametrize("restarts", [1, 2])
 def test_added_node_waits_for_a_stopped_node_that_it_has_never_met(restarts: int) -> None:
-    simulation, added = Simulation(layout([3]), seed=1), "d1r1n3"
-    simulation.give_disks()
-    edit(simulation, simulation.settings.nodes[:2])
-    start(simulation, A, B)
-    simulation.run_for(2.0)
-    fill(simulation, A)
-    edit(simulation, simulation.settings.nodes)
+    simulation, added = before_a_node_is_added()
     for _ in range(restarts):
         stop_all(simulation)
         start(simulation, added, A)

@@ -134,8 +134,28 @@ def by_a_gap(cluster: Cluster, kind: str) -> None:
     cluster.write(NEXT[kind])
 
 
-WAYS = [by_hints_and_syncs, by_a_sync, by_its_comparison, by_a_peers_comparison, by_a_read, by_a_gap]
-CASES = [(kind, way) for kind in FILL for way in WAYS if kind in NEXT or way is not by_a_gap]
+def by_a_transactions_gap(cluster: Cluster, kind: str) -> None:
+    cluster.write_unnoticed(*CHANGE[kind])
+    commands = [NEXT[kind].split(), [b"INCR", b"{k}n"]]
+    cluster.simulation.transact(cluster.primary.name, Level.DC_QUORUM, commands, lambda reply: None)
+
+
+def by_a_doubt(cluster: Cluster, kind: str) -> None:
+    simulation = cluster.simulation
+    simulation.isolate([cluster.primary.name])
+    commands = [request.split() for request in CHANGE[kind]]
+    simulation.transact(cluster.primary.name, Level.DC_QUORUM, commands, lambda reply: None)
+    simulation.run_for(2.0)
+    for node in simulation.nodes.values():  # so that the write does not arrive late
+        simulation.reset_connections(cluster.primary.name, node.name)
+    simulation.network.heal()
+    simulation.run_for(3.0)
+    assert any(" doubt.kept " in note for note in simulation.notes)
+
+
+WAYS = [by_hints_and_syncs, by_a_sync, by_its_comparison, by_a_peers_comparison, by_a_read, by_a_doubt]
+CASES = [(kind, way) for kind in FILL for way in WAYS]
+CASES += [(kind, way) for kind in NEXT for way in (by_a_gap, by_a_transactions_gap)]
 
 
 @pytest.mark.parametrize(("kind", "way"), CASES)

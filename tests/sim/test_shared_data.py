@@ -63,7 +63,7 @@ def test_function_that_no_node_can_store_is_refused() -> None:
     simulation = Simulation(layout([1]), 1)
     simulation.start()
     store = simulation.nodes[A].engine.store
-    store.failure, store.is_behind = "No space left on device", True
+    store.failure, store.has_unstored = "No space left on device", True
     assert str(load(simulation, "new")).startswith("MISCONF")
     assert say(simulation, A, "FUNCTION", "LIST") == []
 

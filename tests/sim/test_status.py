@@ -125,13 +125,13 @@ def test_snapshots_that_fail_are_late_or_were_damaged(tmp_path: Path) -> None:
 def test_lag_of_a_datacenter_is_shown_until_it_has_caught_up() -> None:
     simulation = two_datacenters()
     store = simulation.nodes[FAR].engine.store
-    store.is_behind = True  # it acknowledges nothing
+    store.has_unstored = True  # it acknowledges nothing
     simulation.ask(A, Level.DC_ONE, b"SET", b"k", b"v")
     simulation.run_for(8.0)
     assert problems(simulation, FAR) == {"peers_behind": f"{FAR} is 8 s behind {A}"}
     assert [round(each["lag_seconds"]) for each in document(simulation)["datacenters"]] == [0, 8]
     assert round(metric(simulation, A, 'datacenter_lag_seconds{datacenter="dc2"}')) == 8
-    store.is_behind = False
+    store.has_unstored = False
     simulation.run_for(0.5)
     assert (problems(simulation), metric(simulation, A, "peer_lag_seconds")) == ({}, 0)
 

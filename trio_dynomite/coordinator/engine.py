@@ -512,9 +512,11 @@ class Engine:
 
     def counts(self, token: int, effects: Flat) -> bool:
         """Whether the sender of a frame was a valid primary."""
-        return (
-            bool(effects) and token <= self.own.view_number and self.table.of_effects(effects).counts(token)
-        )
+        if not effects or token > self.own.view_number:
+            return False
+        table = self.table  # a frame of a former ring may have several routes now
+        routes = table.by_route(effects) if table.is_changing else [table.of_effects(effects)]
+        return all([route.counts(token) for route in routes])
 
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged."""

@@ -173,9 +173,7 @@ class NodeProcess:
     # Callbacks
 
     def _on_state(self, state: NodeState) -> None:
-        if state is NodeState.NORMAL and not self.is_normal.is_set():
-            if self.engine.store.other_data:
-                store_factory.note_run(self.settings, self.name, has_stopped=False)
+        if state is NodeState.NORMAL:
             self.is_normal.set()
 
     def _on_taken(self, reason: str) -> None:
@@ -210,8 +208,8 @@ class NodeProcess:
                 self.keeper.commit()
             self.engine.store.close()
             collector.forget(pauses)
-        if stop.is_set() and self.engine.roster.has_served and not self.engine.store.is_behind:
-            store_factory.note_run(self.settings, self.name, has_stopped=True)
+        if stop.is_set() and self.engine.roster.has_served and not self.engine.store.has_unstored:
+            await self._note_run(has_stopped=True)
 
     async def _start_services(self) -> None:
         """Start the whole tree of tasks."""
@@ -220,6 +218,7 @@ class NodeProcess:
         start_soon("admin", self.admin.run)
         if self.storage is not None:
             await start("storage connection", partial(self._keep_storage, self.storage))
+        await self.services.nursery.start(self._note_start)
         await start("pulse", self._pulse)
         if self.snapshots is not None:
             start_soon("snapshots", self.snapshots.run)
@@ -248,13 +247,25 @@ class NodeProcess:
         storage.on_lost = self.services.nursery.cancel_scope.cancel
         await storage.run(task_status=task_status)
 
+    async def _note_start(self, *, task_status: trio.TaskStatus[None]) -> None:
+        """Note this run before the node takes writes. Files that it cannot read stay the newest until it
+        serves."""
+        if self.engine.store.other_data:
+            task_status.started()
+            task_status = trio.TASK_STATUS_IGNORED
+            await self.is_normal.wait()
+        await self._note_run(has_stopped=False)
+        task_status.started()
+
+    async def _note_run(self, *, has_stopped: bool) -> None:
+        note = partial(store_factory.note_run, self.settings, self.name, has_stopped=has_stopped)
+        await trio.to_thread.run_sync(note)
+
     async def _pulse(self, *, task_status: trio.TaskStatus[None]) -> None:
         """Begin to join the cluster, and wake the node for its periodic work."""
         if self.storage is not None:
             self.engine.keyspace.clock.observe(self.engine.store.newest)
         self.hub.turn(lambda: self.engine.set_state(NodeState.JOINING))
-        if not self.engine.store.other_data:  # which stays the newest until this node serves
-            store_factory.note_run(self.settings, self.name, has_stopped=False)
         self.raw.pulse.begin()
         await self.alarm.run(task_status=task_status)
 

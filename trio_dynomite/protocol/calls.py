@@ -433,25 +433,31 @@ class Verdict(Fields):
     """The node has copied that primary's records, so it has every write that was settled before."""
     has_data: bool
     """The node has lost nothing that it has acknowledged."""
+    is_in_doubt: bool
+    """The node has doubtful writes there, too."""
 
 
 class AskVerdict(NodeCall):
-    """Asks whether the doubtful writes on the route of `key` can be kept. The clocks are those of `Doubt`."""
+    """Asks whether the doubtful writes can be kept. The fields are those of `Doubt`."""
 
     name, answer_form = b"verdict", Verdict
-    key: bytes
+    spans: tuple[tuple[int, int], ...]
     since: int
     until: int
 
 
 class KeepWrites(NodeCall):
-    """Offers the records of doubtful writes, all of one route. The answer is True if they were merged."""
+    """Offers the writes of a doubt. The answer is True if they were merged, False if records are needed
+    instead of `effects`."""
 
     name = b"keep"
+    spans: tuple[tuple[int, int], ...]
     since: int
     settled: int
     """The clock of the caller's last write there that a majority has."""
+    records: list[Any]
     effects: list[Any]
+    """The writes to large collections, which are not among the records."""
 
 
 def _subclasses(base: Any) -> list[Any]:

@@ -58,12 +58,11 @@ class Message(Fields):
 
 
 class History(Fields):
-    """What shows whether a node's data has all that the node once acknowledged (`peers/holdings.py`)."""
+    """What shows whether a node's data has all that the node once acknowledged (`peers/runs.py`)."""
 
-    started_ms: int = 0
-    """When the sender's run began."""
     runs_ms: tuple[int, ...] = ()
-    """When the runs began that its data has been through. It also has the writes of all before the first."""
+    """When the runs began that the sender's data has been through, this one last. It also has the writes of
+    all before the first."""
     is_behind: bool = False
     """The sender may lack writes that it has acknowledged."""
     saw_later_run: bool = False
@@ -367,6 +366,8 @@ class Slots(Message):
     """If the asking node joined while this one served, the packed timestamp of that."""
     named: tuple[NamedSlot, ...] = ()
     """Slots of this page that differ, and of which it has nothing. Needs `Ability.DELTAS`."""
+    withheld: tuple[int, ...] = ()
+    """Slots of which the sync lacks keys, because their writes are in doubt. Needs `Ability.GUARDS`."""
 
 
 # Forwarded requests

@@ -122,7 +122,7 @@ class Store(Listing):
     """Why writes should be refused now."""
     shortage: str | None = None
     """Why writes that need memory should be refused now."""
-    is_behind: bool = False
+    has_unstored: bool = False
     """Whether some writes are only in memory, because storage refused them."""
     on_refused: Callable[[], None] = lambda: None
     """Called when storage refuses writes after their turn has ended."""

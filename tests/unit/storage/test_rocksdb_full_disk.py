@@ -83,7 +83,7 @@ def test_too_little_room_is_told_and_nothing_else(subject: Subject) -> None:
     subject.look()
     assert subject.store.failure is not None
     assert "1000 bytes are free" in subject.store.failure
-    assert not subject.store.is_behind
+    assert not subject.store.has_unstored
     subject.free = 1 << 31
     subject.look()
     assert subject.store.failure is None
@@ -98,15 +98,15 @@ def test_what_could_not_be_written_can_be_read_and_is_written_later(subject: Sub
     subject.put(b"b", None)
     subject.store.commit()
     assert "No space left" in (subject.store.failure or "")
-    assert subject.store.is_behind
+    assert subject.store.has_unstored
     subject.put(b"c", b"3")
     subject.store.commit()
     subject.look()
-    assert subject.store.is_behind
+    assert subject.store.has_unstored
     assert subject.values() == {b"a": b"2", b"b": None, b"c": b"3"}
     subject.free = 1 << 31
     subject.look()
-    assert (subject.store.failure, subject.store.is_behind) == (None, False)
+    assert (subject.store.failure, subject.store.has_unstored) == (None, False)
     subject.put(b"d", b"4")
     subject.store.commit()
     subject.again()

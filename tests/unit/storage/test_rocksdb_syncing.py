@@ -109,14 +109,14 @@ async def test_a_sync_that_fails_is_a_disk_that_fails(path: str) -> None:
         number = write(store, b"a")
         await until(lambda: store.failure is not None)
         assert "Input/output error" in str(store.failure)
-        assert store.is_behind
+        assert store.has_unstored
         assert store.gate.safe < number
         later = keyspace(store)
         later.put(b"b", b"v")
         store.commit()
         assert store.gate.safe < number
         store.recover(1.0)
-        assert (store.failure, store.is_behind) == (None, False)
+        assert (store.failure, store.has_unstored) == (None, False)
         await until(lambda: store.gate is not None and not store.gate.is_shut)
         assert store.gate.safe > number
         assert {key for slot in store.records if len(slot) for key in slot} == {b"a", b"b"}

@@ -128,7 +128,7 @@ class Acceptor:
 
     def received(self, data: bytes) -> None:
         """Process bytes from the peer."""
-        if self.roster.store.is_behind and not self.roster.coordinator.takes(len(data)):
+        if self.roster.store.has_unstored and not self.roster.coordinator.takes(len(data)):
             self._end(Goodbye("my disk is full, and I hold all that I may until there is room"))
             return
         try:
@@ -232,18 +232,32 @@ class Acceptor:
         if not self._joint.held:
             self._fill(sent)
             return
-        if wholes := self._joint.add_deltas(sent):
+        rest, question = self._gaps.advance(sent.deltas)
+        self._ask(question)
+        if wholes := self._joint.add_deltas(Deltas(rest), self._gaps.is_filled_by):
             self._ask(Gap(wholes))
         self._merge_held()
 
     def _merge_held(self) -> None:
-        for sent in self._joint.take():
+        held = self._joint.take()
+        # Frames may build on elements that an earlier step has read. But deltas have the writes of frames.
+        if not any([self._is_dropped(sent) for sent in held if isinstance(sent, Effects)]):
+            held.sort(key=lambda sent: isinstance(sent, Effects))
+        for sent in held:
             if self.is_closed:
                 return
             if isinstance(sent, Effects):
                 self._merge(sent)
             else:
                 self._fill(sent)
+
+    def _is_dropped(self, sent: Effects) -> bool:
+        return GUARDED <= sent.token < NOT_AGREED and not self._counts(sent.token & JOINT - 1, sent)
+
+    def _counts(self, token: int, sent: Effects) -> bool:
+        return token in (0, self.roster.own.view_number) or self.roster.coordinator.counts(
+            token, sent.effects
+        )
 
     def _merge(self, sent: Effects) -> None:
         assert self.peer is not None
@@ -252,7 +266,7 @@ class Acceptor:
         is_guarded = GUARDED <= token < NOT_AGREED
         if is_guarded:
             token &= JOINT - 1
-        if token and token != roster.own.view_number and not roster.coordinator.counts(token, effects):
+        if token != roster.own.view_number and not self._counts(token, sent):
             self._rejected.append(self._frames)
             if is_guarded:
                 self._drop()
@@ -395,7 +409,7 @@ class Acceptor:
 
     def _acknowledge(self) -> None:
         complete = self._gaps.complete_frames(self._frames)
-        if self._acked < complete and not self.roster.store.is_behind:
+        if self._acked < complete and not self.roster.store.has_unstored:
             self._acked = complete
             self.pipe.write(Ack(complete, self._rejected).encoded())
             self._rejected = [frame for frame in self._rejected if frame > complete]

@@ -22,7 +22,7 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.data.merge import merge
 from trio_dynomite.data.ranges import ROOT, Range, RangeReader, branches_of
-from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, Record, has_body, newest, shell
+from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, VALUE, Record, has_body, newest, shell
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import Delta, Lack
@@ -123,6 +123,17 @@ class CatchUp:
                 ranges.append((range_, digests))
         self.cost += reader.work * CELL_BYTES
         return Lack(self.key, stamp, body.kind, ranges)
+
+    def only_looks(self, delta: Delta) -> bool:
+        """Whether taking this answer changes no record, since more steps follow."""
+        is_left = bool(self._ranges or self._asked[delta.compared :] or delta.deeper)
+        return delta.record is None or (delta.compared > 0 and is_left)
+
+    def ends_with(self, delta: Delta) -> bool:
+        """Whether this node lacks nothing after an answer that changes its record."""
+        if delta.compared:
+            return isinstance(own := self._own()[COUNTS], Cells) and own.kind == delta.record[VALUE]
+        return len(delta.patches or ()) < PATCHES_A_STEP
 
     def take(self, delta: Delta) -> bool:
         """Process the answer to the last question. Return whether this node lacks nothing more."""

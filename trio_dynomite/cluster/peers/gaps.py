@@ -72,6 +72,23 @@ class Gaps:
                 wholes.append(key)
         return Gap(wholes, tuple(lacks)) if wholes or lacks else None
 
+    def advance(self, deltas: list[Delta]) -> tuple[list[Delta], Gap | None]:
+        """Process the deltas that change no record. Return the others, and the next question, if any."""
+        rest, lacks = [], []
+        for delta in deltas:
+            catch_up = self._fillings[delta.key].catch_up
+            if catch_up.only_looks(delta):
+                catch_up.take(delta)
+                lacks.append(catch_up.lack())
+            else:
+                rest.append(delta)
+        return rest, Gap([], tuple(lacks)) if lacks else None
+
+    def is_filled_by(self, delta: Delta) -> bool:
+        """Whether no gap of its key is left after one of the deltas that `advance` has returned."""
+        filling = self._fillings[delta.key]
+        return not filling.next_frame and filling.catch_up.ends_with(delta)
+
     def fill(self, deltas: list[Delta], on_new: Callable[[bytes], None]) -> Gap | None:
         """Process the peer's deltas, and report each changed key. Return the next question, if any."""
         lacks = []

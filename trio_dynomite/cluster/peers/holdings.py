@@ -6,7 +6,7 @@ stopped while it copied. It does not serve them before it has read a node that h
 
 Data can also have all ranges and be **behind**: a snapshot of a killed node, a backup, an old copy of a disk.
 The store knows some of these cases (`storage/last_run.py`). Peers see the others, and a node that has lost
-all its data, because they remember when its last run began.
+all its data, because they remember when its last run began (`runs.py`).
 """
 
 from __future__ import annotations
@@ -49,6 +49,8 @@ class Holdings:
     """None: the data has no range completely."""
     read: set[str] = field(factory=set)
     """Peers that this node has copied from since its ring last changed."""
+    withheld: dict[str, set[int]] = field(factory=dict)
+    """For some of them, the slots that they have not sent completely, because of writes in doubt."""
     former_nodes: Mapping[str, Node] = field(factory=dict)
     """The nodes of `ring` at the start."""
     elders: set[str] = field(factory=set)
@@ -85,6 +87,17 @@ class Holdings:
             return {"is_behind": self.is_behind, "elders": sorted(self.elders)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind}
+
+    def note_read(self, name: str, withheld: set[int]) -> None:
+        """Note a complete sync with a peer."""
+        self.read.add(name)
+        self.withheld.pop(name, None)
+        if withheld:
+            self.withheld[name] = withheld
+
+    def withholding(self, part: Missing) -> set[str]:
+        """The peers that have withheld keys of a missing part."""
+        return {name for name, slots in self.withheld.items() if any(slot in part.slots for slot in slots)}
 
     def complete(self, view: View) -> None:
         """Note that the data has all of this node's ranges in `view`."""

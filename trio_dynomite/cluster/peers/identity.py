@@ -38,8 +38,6 @@ UNPROVEN = 2
 """Code of a REFUSE frame: you must prove the secret, or use TLS."""
 LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
-_RUNS_MAX = 100
-"""How many of its starts a node remembers."""
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
 
@@ -59,10 +57,6 @@ class Identity:
     """Called when another node with this name is running."""
     is_taken: bool = False
     """`on_taken` was called."""
-    started_ms: int = 0
-    """When this run began. It is later than the earlier ones, whatever the clock says."""
-    _runs_ms: tuple[int, ...] = ()
-    """As in `History`. New data begins with 0."""
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
@@ -75,18 +69,13 @@ class Identity:
         roster, store = self.roster, self.roster.store
         kept = _decode(store.identity) if store.identity else {}
         is_copy = kept.get("cluster") != self._cluster_name  # to begin another cluster
+        is_own = kept.get("node") == roster.node.name
         if self.run:
             self.founders = frozenset(() if is_copy else kept["founders"])
-            is_own = kept.get("node") == roster.node.name
             self.data = kept["data"] if is_own else self.run
-            earlier_ms = kept.get("runs_ms", [0]) if is_own else [0]
-            self.started_ms = max(roster.turn.now_ms, earlier_ms[-1] + 1)
-            self._runs_ms = (*earlier_ms, self.started_ms)[-_RUNS_MAX:]
         roster.members.begin()
-        peers_started_ms = {} if is_copy else kept.get("peers_started_ms", {})
-        for name, started_ms in peers_started_ms.items():
-            if name in roster.peers:
-                roster.peers[name].started_ms = started_ms
+        if self.run:
+            roster.runs.begin({} if is_copy else kept, is_own=is_own)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.own.view)
         self.keep()
 
@@ -101,16 +90,9 @@ class Identity:
         }
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
-            peers = [peer for peer in self.roster.peers.values() if peer.started_ms]
-            stored["runs_ms"] = self._runs_ms
-            stored["peers_started_ms"] = {peer.name: peer.started_ms for peer in peers}
+            stored |= self.roster.runs.stored()
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
-
-    def caught_up(self) -> None:
-        """Note that the data has the writes of all earlier runs, also of those that it does not know."""
-        self._runs_ms = (self.started_ms,)
-        self.keep()
 
     @property
     def _cluster_name(self) -> str:
@@ -126,23 +108,15 @@ class Identity:
         is_like_us = self.roster.members.is_open and self.roster.node.name in self.durable_nodes
         return peer.name in self.durable_nodes or is_like_us
 
-    def claim(self, **for_caller: Any) -> list[Any] | None:
-        """The identity as the last field of a message; None if none is sent."""
+    def claim(self, caller: Peer | None = None) -> list[Any] | None:
+        """The identity as the last field of a message, or of the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        history = History(self.started_ms, self._runs_ms, self.roster.holdings.is_behind, **for_caller)
-        return Claim(self.run, self.data, self.founders, history).packed()
+        return Claim(self.run, self.data, self.founders, self.roster.runs.history(caller)).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
-        """Note whether a peer has started with older data than it had."""
-        if history is None or not self._has_begun:
-            return
-        if history.started_ms != peer.started_ms:
-            runs_ms = history.runs_ms
-            peer.has_gone_back = peer.started_ms not in runs_ms and peer.started_ms > min(runs_ms, default=0)
-            peer.started_ms = history.started_ms
+        if history is not None and self.roster.runs.hear(peer, history):
             self.keep()
-        peer.was_behind |= history.is_behind or peer.has_gone_back
 
     # Incoming connections
 
@@ -150,15 +124,7 @@ class Identity:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
         self._note_history(peer, claim.history)
-        return self.claim(saw_later_run=peer.has_gone_back, elders=self._elders_of(peer))
-
-    def _elders_of(self, peer: Peer) -> tuple[str, ...]:
-        """The nodes of the former ring, if `peer` is new. Of those that were removed, only its rack's."""
-        former, rack = self.roster.holdings.former_nodes, (peer.node.datacenter, peer.node.rack)
-        if peer.name in former:
-            return ()
-        present = self.roster.own.view.nodes
-        return tuple(n.name for n in former.values() if n.name in present or (n.datacenter, n.rack) == rack)
+        return self.claim(peer)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""
@@ -217,19 +183,10 @@ class Identity:
         name."""
         peer.run, peer.data, peer.refusal = claim.run, claim.data, ""
         self._note_history(peer, claim.history)
-        if claim.history is not None:
-            self._learn_own_history(claim.history)
         for acceptor in list(self.roster.acceptors):
             if acceptor.peer is peer and acceptor.run and claim.run and acceptor.run != claim.run:
                 acceptor.pipe.close(f"another run of {peer.name} answers at its address")
         self.join(claim.founders)
-
-    def _learn_own_history(self, history: History) -> None:
-        holdings = self.roster.holdings
-        if history.saw_later_run and not (holdings.is_behind or holdings.has_caught_up):
-            holdings.is_behind = True
-        holdings.elders.update(history.elders)
-        self.keep()
 
     def refused(self, peer: Peer | None, refusal: Refuse) -> None:
         """Handle a refusal by a peer or a seed."""

@@ -36,6 +36,8 @@ def warm_up(roster: Roster, waited_s: float) -> None:
         roster.holdings.waits_for = reason
         if reason:
             roster.log("data.missing", reason=reason)
+    elif reason:
+        roster.syncs.ask_for_withheld()
 
 
 def _finish(roster: Roster) -> None:
@@ -63,8 +65,8 @@ def check_quorums(roster: Roster) -> None:
             connected = {peer.name for peer in roster.peers.values() if peer.is_open}
             is_catching_up = not _may_have_lost_writes(roster, read | connected)
         else:
-            holdings.is_behind, holdings.has_caught_up = False, True
-            roster.identity.caught_up()
+            roster.runs.caught_up()
+            roster.identity.keep()
     if (reason, is_catching_up) != (own.no_quorum, own.is_catching_up):
         own.no_quorum, own.is_catching_up = reason, is_catching_up
         if reason and not is_catching_up:
@@ -106,9 +108,15 @@ def _why_wait(roster: Roster) -> str:
 
 
 def _why_missing(roster: Roster, part: Missing) -> str:
-    read, replicas = roster.holdings.read, [roster.peers[name] for name in sorted(part.replicas)]
+    withholding = roster.holdings.withholding(part) & roster.peers.keys()
+    read, replicas = (
+        roster.holdings.read - withholding,
+        [roster.peers[name] for name in sorted(part.replicas)],
+    )
     if any(peer.name in read and peer.is_serving and peer.has_all_data for peer in replicas):
         return ""
+    if doubting := sorted(name for name in withholding if _may_have_data(roster, roster.peers[name])):
+        return f"the nodes that have them wait for the outcome of writes in doubt ({', '.join(doubting)})"
     if part.formers is not None:
         formers = part.formers
         if part.guessed in read and not _was_swapped(roster):

@@ -3,20 +3,32 @@
 An effect with a gap changes nothing until the gap is filled. If the primary failed meanwhile, this replica
 would keep half a transaction. So such a frame waits, with all frames behind it, until the missing records
 have arrived. Then all are merged in one turn.
+
+Of a large hash, set or sorted set, only the missed elements are fetched. The steps that look for them change
+nothing, and need not wait (`Gaps.advance`).
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.deltas import PATCHES_A_STEP
 from trio_dynomite.data.cells import Cells
-from trio_dynomite.data.effect import FIELDS, PUT, RECORD, WHOLE, is_whole_record, missing_base, unpack_record
+from trio_dynomite.data.effect import (
+    FIELDS,
+    PUT,
+    RECORD,
+    WHOLE,
+    Flat,
+    is_whole_record,
+    missing_base,
+    unpack_record,
+)
 from trio_dynomite.data.record import COUNTS, STAMP
 from trio_dynomite.data.stamp import NODE_BITS
-from trio_dynomite.protocol.messages import Deltas, Effects
+from trio_dynomite.protocol.messages import Delta, Deltas, Effects
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
@@ -62,13 +74,13 @@ class JointFrames:
             self._pin([key for key in sent.effects[2::FIELDS] if key])
         return [key for key in wanted if key in self._awaited]
 
-    def add_deltas(self, sent: Deltas) -> list[bytes]:
-        """Hold deltas. Return the keys whose whole records are needed, since one step does not fill them."""
+    def add_deltas(self, sent: Deltas, is_enough: Callable[[Delta], bool]) -> list[bytes]:
+        """Hold deltas. Return the keys whose whole records are needed, since their deltas are not enough."""
         self.held.append(sent)
         self._pin([delta.key for delta in sent.deltas])
         wanted = []
         for delta in sent.deltas:
-            if delta.record is not None and not delta.compared and len(delta.patches or ()) < PATCHES_A_STEP:
+            if is_enough(delta):
                 self._has_gap[delta.key] = False
                 self._awaited.discard(delta.key)
             elif delta.key in self._awaited:
@@ -92,3 +104,11 @@ class JointFrames:
         for collected in (self._awaited, self.unfinished, self._has_gap, self._stamps, self._pinned):
             collected.clear()
         return held
+
+
+def has_gaps(store: Store, origin: int, effects: Flat) -> bool:
+    """Whether merging these effects may find a gap. Their records must be in memory."""
+    frames = JointFrames(store)
+    gaps = frames.add_effects(Effects(origin, effects, 0, relay=False), is_joint=True)
+    frames.clear()
+    return bool(gaps)

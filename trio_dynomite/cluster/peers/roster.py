@@ -30,6 +30,7 @@ from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.cluster.peers.peer import Liveness, Peer, make_peer
 from trio_dynomite.cluster.peers.refusals import Refusals
 from trio_dynomite.cluster.peers.rhythm import Rhythm
+from trio_dynomite.cluster.peers.runs import Runs
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX, Strangers
 from trio_dynomite.cluster.peers.sync import Syncs
@@ -77,6 +78,7 @@ class Roster:
     members: Members = field(init=False)
     identity: Identity = field(init=False)
     holdings: Holdings = field(init=False)
+    runs: Runs = field(init=False)
     has_served: bool = False
     """This node has been NORMAL since its start."""
     acceptors: dict[Acceptor, None] = field(factory=dict)
@@ -101,6 +103,7 @@ class Roster:
     def __attrs_post_init__(self) -> None:
         self.identity = Identity(self)
         self.holdings = Holdings(self.node.name)
+        self.runs = Runs(self)
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)

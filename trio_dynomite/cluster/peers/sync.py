@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
 
 SLOTS_A_PAGE = 2048
+_AGAIN_S = 1.0
+"""Between two syncs with a peer that withholds keys which this node waits for."""
 
 
 @define(eq=False)
@@ -51,6 +53,8 @@ class Sync:
     """The primary of each route in the peer's view."""
     ring: int = 0
     """The ring that those routes belong to."""
+    withheld: set[int] = field(factory=set)
+    """Slots of which the peer has left out keys, because their writes are in doubt."""
     _unknown_until: int = 0
     """The timestamp until which the peer served without knowing this node."""
     _at: int = 0
@@ -109,6 +113,7 @@ class Sync:
             return
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
         self._unknown_until = unpack(page.unknown_until)
+        self.withheld.update(page.withheld)
         store = self.roster.store
         higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
         if store.when_open(higher, lambda: self._learn_limits(page)):
@@ -164,6 +169,7 @@ class Syncs:
     roster: Roster
     under_way: dict[str, Sync] = field(factory=dict)
     """By the name of the peer."""
+    _again_s: float = 0.0
 
     def __iter__(self) -> Iterator[Sync]:
         return iter(self.under_way.values())
@@ -194,6 +200,15 @@ class Syncs:
         for peer in self.roster.peers.values():
             peer.synced = False
 
+    def ask_for_withheld(self) -> None:
+        """Read the peers again that have withheld keys, after a pause."""
+        roster = self.roster
+        if not self.under_way and roster.turn.mono_s >= self._again_s:
+            self._again_s = roster.turn.mono_s + _AGAIN_S
+            for name in roster.holdings.withheld.keys() & roster.peers.keys():
+                roster.holdings.read.discard(name)
+                roster.peers[name].synced = False
+
     def to_copy(self) -> list[Peer]:
         """Return the connected peers that may have missing data, and that no usual sync reads.
 
@@ -220,7 +235,7 @@ class Syncs:
         def done(complete: bool) -> None:
             ended = self.under_way.pop(peer.name)
             if not ended.slots_left and roster.own.view.ring == ring:
-                roster.holdings.read.add(peer.name)
+                roster.holdings.note_read(peer.name, ended.withheld)
             if ended.records:
                 roster.log("sync.done", peer=peer.name, records=ended.records)
 
@@ -259,7 +274,7 @@ class Syncs:
         roster = self.roster
         peer.synced, peer.token = True, ended.token or 0
         peer.was_learned = True
-        roster.holdings.read.add(peer.name)
+        roster.holdings.note_read(peer.name, ended.withheld)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")
         agreed = enumerate(ended.primaries) if ended.ring == roster.own.view.ring else ()

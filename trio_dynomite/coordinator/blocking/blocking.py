@@ -186,7 +186,7 @@ class Blocked(Request):
     def _attempt(self, stake: Stake) -> None:
         """Try a stake on its primary, or park it until there is one."""
         primary = stake.route.primary
-        if stake.route.may_block:
+        if stake.route.may_block(self.write_level if self.row.write else self.read_level):
             if self.blocking.store.when_here(self.row.keys(stake.args), partial(self._unpark, stake)):
                 self._attempt_here(stake)
             else:
@@ -549,7 +549,8 @@ class Blocking:
             return
         route = self.router.table.of_key(keys[0])
         was_held = self._dequeue(acceptor, token)
-        if not route.may_block or (until_ms is not None and until_ms <= self.turn.steady_ms):
+        level = call.write_level if row.write else call.read_level
+        if not route.may_block(level) or (until_ms is not None and until_ms <= self.turn.steady_ms):
             answer(None)
             return
         # The reply is None if this node is no longer primary for the keys.

@@ -45,14 +45,14 @@ class FullDisk:
     """Approximate bytes of effects from peers that are not written yet."""
     _logged_failure: str | None = None
     _logged_shortage: str | None = None
-    _was_behind: bool = False
+    _had_unstored: bool = False
 
     def __attrs_post_init__(self) -> None:
         self.roster.store.on_refused = self._refused
 
     def _refused(self) -> None:
         """Fail what waits for acknowledgements, and refuse new writes: storage has just failed to write."""
-        self.eviction.is_limited = self._was_behind = True
+        self.eviction.is_limited = self._had_unstored = True
         for route in self.sender.dirty:
             route.batch.expire()
         for peer in self.roster.peers.values():
@@ -63,18 +63,18 @@ class FullDisk:
     def is_troubled(self) -> bool:
         """Whether storage has a problem, or has just recovered."""
         store = self.roster.store
-        known = self._was_behind, self._logged_failure, self._logged_shortage
-        return (store.is_behind, store.failure, store.shortage) != (False, None, None) or any(known)
+        known = self._had_unstored, self._logged_failure, self._logged_shortage
+        return (store.has_unstored, store.failure, store.shortage) != (False, None, None) or any(known)
 
     def tick(self) -> None:
         """Check whether the store can write."""
         store = self.roster.store
         store.recover(self.roster.turn.mono_s)
-        if not store.is_behind:
+        if not store.has_unstored:
             self.behind_bytes = 0
-            if self._was_behind:
+            if self._had_unstored:
                 self._caught_up()
-        self._was_behind = store.is_behind
+        self._had_unstored = store.has_unstored
         if store.failure is not None or store.shortage is not None:
             self.eviction.is_limited = True
         if (store.failure is None) != (self._logged_failure is None):
@@ -88,7 +88,7 @@ class FullDisk:
         """The flag that says how far this node cannot write; 0 if it can."""
         store = self.roster.store
         if store.failure is not None:
-            return int(Ability.NO_ACKS if store.is_behind else Ability.NO_WRITES)
+            return int(Ability.NO_ACKS if store.has_unstored else Ability.NO_WRITES)
         return 0 if store.shortage is None else int(Ability.LOW_MEMORY)
 
     def _changed(self, failure: str | None) -> None:
@@ -131,14 +131,14 @@ class FullDisk:
     def refusal_of_flush(self) -> bytes | None:
         """Return the error for a flush that would only be kept in memory, and be undone by a crash."""
         store = self.roster.store
-        if not (store.is_behind and store.capabilities.is_remote):
+        if not (store.has_unstored and store.capabilities.is_remote):
             return None
         return self._misconfigured(f": {store.failure or 'it catches up'}")
 
     def refusal_of_shared(self) -> bytes | None:
         """Return the error for a change that all nodes store, if neither this node nor a peer can."""
         store = self.roster.store
-        if not store.is_behind or any(peer.acknowledges for peer in self.roster.peers.values()):
+        if not store.has_unstored or any(peer.acknowledges for peer in self.roster.peers.values()):
             return None
         return self._misconfigured(f": {store.failure or 'it catches up'}")
 

@@ -12,22 +12,30 @@ replicas, which answer from their `terms.py`:
 
 Meanwhile it is not ready as the primary of these keys. A key that it also wrote at `DC_ONE` is never
 withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py` checks these rules.
+
+After a change of the ring, the keys may have several routes and other replicas. The doubt is still decided
+once, by the former and the present replicas together. If all of them answer, the writes are withdrawn: that
+is safe with any primaries, and a replica that has the writes gives all of them back.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Collection, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from attrs import define, field
+from attrs import define, evolve, field
 
+from trio_dynomite.cluster.peers.joint_frames import has_gaps
 from trio_dynomite.cluster.peers.link import LOST
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.data.effect import FIELDS, Flat, selected, unpack_record
+from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, selected, unpack_record
 from trio_dynomite.data.record import STAMP, VALUE, tombstone
 from trio_dynomite.data.stamp import is_cutoff
 from trio_dynomite.protocol.calls import AskVerdict, KeepWrites, Verdict
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.storage.sizes import is_divisible
+from trio_dynomite.topology.spans import Spans, common, union
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -47,21 +55,67 @@ Answers = dict["Peer", Any]
 
 @define(eq=False)
 class Doubt:
-    """The doubtful writes on one route."""
+    """Doubtful writes that are kept or withdrawn together."""
 
-    route: Route
     keys: dict[bytes, None]
+    spans: Spans
+    """Those of the route on which they were made."""
+    witnesses: frozenset[str]
+    """The names of that route's replicas in this datacenter."""
     since: int
     """A clock at which this node was certainly the primary, before the writes."""
     until: int
     """The clock of the last write."""
     is_overruled: bool = False
     """Whether a part was withdrawn already, so that the rest cannot be kept."""
+    effects: list[Flat] | None = None
+    """The writes, in order; None after a restart, or if a replica has a gap."""
+    routes: list[Route] = field(factory=list)
+    """The routes that the keys have now."""
     waits_for: list[str] = field(factory=list)
     """The replicas without which it cannot end, after some attempts."""
     attempts: int = 0
     is_asking: bool = False
     next_s: float = 0.0
+
+    @classmethod
+    def on(cls, route: Route, keys: Iterable[bytes], since: int, until: int) -> Doubt:
+        """Make the doubt of writes on this route."""
+        return cls(dict.fromkeys(keys), route.spans, frozenset(route.local_names), since, until)
+
+    @classmethod
+    def read(cls, packed: list[Any]) -> Doubt:
+        """Decode what `packed` has returned."""
+        keys, spans, witnesses, *rest = packed
+        return cls(dict.fromkeys(keys), union(map(tuple, spans)), frozenset(witnesses), *rest)
+
+    def packed(self) -> list[Any]:
+        """Encode what must survive a restart."""
+        return [
+            list(self.keys),
+            self.spans,
+            sorted(self.witnesses),
+            self.since,
+            self.until,
+            self.is_overruled,
+        ]
+
+    def followed_by(self, later: Doubt) -> Doubt:
+        """Return one doubt for both."""
+        return Doubt(
+            self.keys | later.keys,
+            union(self.spans + later.spans),
+            self.witnesses | later.witnesses,
+            min(self.since, later.since),
+            max(self.until, later.until),
+            self.is_overruled or later.is_overruled,
+            None if self.effects is None or later.effects is None else self.effects + later.effects,
+        )
+
+    @property
+    def groups(self) -> set[frozenset[str]]:
+        """The former and the present sets of replicas. To keep the writes, each needs a majority."""
+        return {self.witnesses, *[frozenset(route.local_names) for route in self.routes]}
 
 
 @define(eq=False)
@@ -74,6 +128,7 @@ class Doubts:
     is_writing: Callable[[Route], bool] = lambda route: False
     """Whether this node has guarded writes on their way."""
     open: dict[Route, Doubt] = field(factory=dict)
+    """A doubt with several routes is under each."""
     has_changed: bool = False
     """Whether they must be stored."""
     _waiting: list[Callable[[], None]] = field(factory=list)
@@ -82,21 +137,36 @@ class Doubts:
         self.roster.broadcasts.listen_late(AskVerdict, self._on_asked)
         self.roster.broadcasts.listen_late(KeepWrites, self._on_offered)
 
-    def add(self, keys: Iterable[bytes], since: int, until: int, is_overruled: bool = False) -> None:
-        """Doubt the writes of these keys."""
-        groups: dict[Route, dict[bytes, None]] = {}
-        for key in keys:
-            groups.setdefault(self.table.of_key(key), {})[key] = None
-        for route, group in groups.items():
-            # A new object, since answers that are on their way are about fewer writes.
-            doubt = Doubt(route, group, since, until, is_overruled)
-            if (old := self.open.get(route)) is not None:
-                doubt.keys, doubt.is_overruled = old.keys | group, old.is_overruled or is_overruled
-                doubt.since, doubt.until = min(since, old.since), max(until, old.until)
+    @property
+    def each(self) -> list[Doubt]:
+        """The open doubts."""
+        return self._on(self.open)
+
+    def _on(self, routes: Iterable[Route]) -> list[Doubt]:
+        return list(dict.fromkeys([self.open[route] for route in routes if route in self.open]))
+
+    def _routes_of(self, keys: Iterable[bytes]) -> list[Route]:
+        return list(dict.fromkeys(map(self.table.of_key, keys)))
+
+    def add(self, doubt: Doubt) -> None:
+        """Open a doubt. It includes those that are open on the routes of its keys."""
+        for old in self._on(self._routes_of(doubt.keys)):
+            self._remove(old)
+            doubt = old.followed_by(doubt)
+        # A new object, since answers that are on their way are about fewer writes, or another ring.
+        doubt = evolve(doubt, routes=self._routes_of(doubt.keys), is_asking=False)
+        for route in doubt.routes:
             self.open[route], route.is_in_doubt, self.has_changed = doubt, True, True
             route.term += 1
             route.check_ready()
         self.roster.turn.soon(self.tick)
+
+    def _remove(self, doubt: Doubt) -> None:
+        for route in doubt.routes:
+            del self.open[route]
+            route.is_in_doubt, self.has_changed = False, True
+        if len(doubt.routes) > 1:  # the next doubt may not have all of them
+            self.roster.turn.soon(self.roster.coordinator.synced)
 
     def spare(self, route: Route, keys: Iterable[bytes]) -> None:
         """Never withdraw these keys."""
@@ -111,9 +181,11 @@ class Doubts:
     def ring_changed(self) -> None:
         """Move the doubts to the routes that their keys have now."""
         self.terms.ring_changed()
-        for doubt in [doubt for doubt in self.open.values() if doubt.route.is_retired]:
-            del self.open[doubt.route]
-            self.add(doubt.keys, doubt.since, doubt.until)
+        moved = self._on([route for route in self.open if route.is_retired])
+        for doubt in moved:
+            self._remove(doubt)
+        for doubt in moved:
+            self.add(doubt)
             self._wake()
 
     def when_ended(self, then: Callable[[], None]) -> None:
@@ -126,8 +198,7 @@ class Doubts:
             self.roster.turn.soon(then)
 
     def _end(self, doubt: Doubt, event: str = "") -> None:
-        del self.open[doubt.route]
-        doubt.route.is_in_doubt, self.has_changed = False, True
+        self._remove(doubt)
         if event:
             self.roster.log(event, keys=len(doubt.keys))
         self.roster.coordinator.synced()
@@ -138,16 +209,31 @@ class Doubts:
     @property
     def is_busy(self) -> bool:
         """Whether there is a doubt, and a replica to ask."""
-        return any([peer.is_open for route in self.open for peer in route.copies])
+        return any([peer.is_open for doubt in self.each for peer in self._judges(doubt)])
+
+    def _judges(self, doubt: Doubt) -> list[Peer]:
+        """Return the other present and former replicas that are members."""
+        names = [name for route in doubt.routes for name in route.local_names] + sorted(doubt.witnesses)
+        return [self.roster.peers[name] for name in dict.fromkeys(names) if name in self.roster.peers]
+
+    def _are_enough(self, doubt: Doubt, peers: Collection[Peer]) -> bool:
+        """Whether this node and these peers are a majority of each group, or all that are left of it."""
+        me = self.roster.node.name
+        names, members = {me, *[peer.name for peer in peers]}, {me, *self.roster.peers}
+        return all(
+            [2 * len(group & names) > len(group) or group & members <= names for group in doubt.groups]
+        )
 
     def tick(self) -> None:
         """Ask the other replicas about each doubt."""
-        for doubt in list(self.open.values()):
-            peers = [peer for peer in doubt.route.copies if peer.is_open and peer.has_same_ring]
-            if not doubt.route.is_guarded:
+        for doubt in self.each:
+            judges = self._judges(doubt)
+            peers = [peer for peer in judges if peer.is_open and peer.has_same_ring]
+            may_guard = self.roster.own.abilities & Ability.GUARDS and all([one.may_guard for one in judges])
+            if not (judges and may_guard):
                 self._end(doubt, "doubt.kept")
             elif peers and not doubt.is_asking and self.roster.turn.mono_s >= doubt.next_s:
-                call = AskVerdict(next(iter(doubt.keys)), doubt.since, doubt.until)
+                call = AskVerdict(doubt.spans, doubt.since, doubt.until)
                 self._ask(doubt, peers, partial(self._send, call), self._judge)
 
     def _send(self, call: AskVerdict | KeepWrites, peer: Peer, answer: Reply) -> None:
@@ -165,7 +251,7 @@ class Doubts:
 
         def answered(peer: Peer, answer: Any) -> None:
             answers[peer] = answer
-            if len(answers) == len(peers) and self.open.get(doubt.route) is doubt:
+            if len(answers) == len(peers) and self.open.get(doubt.routes[0]) is doubt:
                 doubt.is_asking, doubt.next_s = False, self.roster.turn.mono_s + _PAUSE_S
                 then(
                     doubt, {peer: one for peer, one in answers.items() if one is not LOST and one is not None}
@@ -180,31 +266,51 @@ class Doubts:
 
     def _judge(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
         willing = [peer for peer, verdict in verdicts.items() if not verdict.is_overruled]
+        silent = [peer.name for peer in self._judges(doubt) if peer not in verdicts]
+        with_data = {self.roster.node.name, *[peer.name for peer, one in verdicts.items() if one.has_data]}
+        is_moved = len(doubt.routes) > 1 or len(doubt.groups) > 1
+        # A peer in doubt sends no records, and may be waiting for those of this node.
+        prefers_all = (is_moved or doubt.is_overruled) and not any([v.is_in_doubt for v in verdicts.values()])
         if copied := [peer for peer, verdict in verdicts.items() if verdict.has_copied]:
             self._fetch(doubt, copied[:1])
-        elif not willing and len(verdicts) == len(doubt.route.copies):
-            if all([verdict.has_data for verdict in verdicts.values()]):
-                self._fetch(doubt, list(verdicts))
-            else:
-                self._end(doubt, "doubt.kept")  # these records may be the last copy of acknowledged writes
-        elif len(willing) >= _needed(doubt.route) and not doubt.is_overruled:
+        elif not silent and doubt.witnesses <= with_data and (prefers_all or not willing):
+            self._fetch(doubt, list(verdicts))
+        elif willing and self._are_enough(doubt, willing) and not doubt.is_overruled:
             self._offer(doubt, willing)
-        if len(verdicts) >= _needed(doubt.route):
+        elif not (silent or doubt.witnesses <= with_data) and (not willing or doubt.attempts >= _ATTEMPTS):
+            self._end(doubt, "doubt.kept")  # these records may be the last copy of acknowledged writes
+        if self._are_enough(doubt, verdicts):
             doubt.attempts += 1
             if doubt.attempts == _ATTEMPTS:
-                doubt.waits_for = [peer.name for peer in doubt.route.copies if peer not in verdicts]
-                self.roster.log("doubt.waiting", keys=len(doubt.keys), replicas=",".join(doubt.waits_for))
+                self.roster.log("doubt.waiting", keys=len(doubt.keys), replicas=",".join(silent))
+            if doubt.attempts >= _ATTEMPTS:
+                doubt.waits_for = silent
 
     def _offer(self, doubt: Doubt, peers: list[Peer]) -> None:
-        keys = list(doubt.keys)
-        if self._has_records(keys):
-            settled = self.terms.last_settled(doubt.route)
-            call = KeepWrites(doubt.since, settled, self.roster.replica.records_of(keys))
-            self._ask(doubt, peers, partial(self._send, call), self._offered)
+        """Send the records. Of a large collection, the effects are enough if a replica has no gap."""
+        store = self.roster.store
+        if not self._has_records(list(doubt.keys)):
+            return
+        writes = [value for effects in doubt.effects or () for value in effects]
+        large = {
+            key for key in doubt.keys if writes and is_divisible(key, store.get(store.slot_of(key), key))
+        }
+        call = KeepWrites(
+            doubt.spans,
+            doubt.since,
+            self.terms.settled_on(doubt.spans),
+            self.roster.replica.records_of([key for key in doubt.keys if key not in large]),
+            selected(writes, lambda one: one[2] in large and one[0] != FLUSH),
+        )
+        self._ask(doubt, peers, partial(self._send, call), self._offered)
 
-    def _offered(self, doubt: Doubt, answers: Answers) -> None:
-        if len(answers) >= _needed(doubt.route):
-            self.terms.kept_late(doubt.route, self.roster.node.id)
+    def _offered(self, doubt: Doubt, answers: dict[Peer, bool]) -> None:
+        accepting = [peer for peer, is_merged in answers.items() if is_merged]
+        if len(accepting) < len(answers):
+            doubt.effects = None
+        if accepting and self._are_enough(doubt, accepting):
+            for route in doubt.routes:
+                self.terms.kept_late(route, self.roster.node.id)
             self._end(doubt, "doubt.kept")
 
     def _fetch(self, doubt: Doubt, peers: list[Peer]) -> None:
@@ -245,68 +351,66 @@ class Doubts:
 
     # The doubts of others
 
-    def _may_judge(self, acceptor: Acceptor, route: Route) -> bool:
-        """Whether this node knows the route's terms. After a start, it waits for those of other replicas."""
-        peer = acceptor.peer
-        others = [
-            other for other in route.copies if other is not peer and other.liveness is not Liveness.DOWN
-        ]
-        is_informed = all([other.has_sent_common for other in others])
-        return peer is not None and peer.has_same_ring and route.is_replica and is_informed
+    def _may_judge(self, peer: Peer, routes: list[Route]) -> bool:
+        """Whether this node knows the routes' terms. After a start, it waits for those of other replicas."""
+        others = [other for route in routes for other in route.copies if other is not peer]
+        is_informed = all([other.has_sent_common or other.liveness is Liveness.DOWN for other in others])
+        return peer.has_same_ring and is_informed
 
     def _on_asked(self, acceptor: Acceptor, call: AskVerdict, answer: Reply) -> None:
-        route, own, terms = self.table.of_key(call.key), self.roster.own, self.terms
-        if acceptor.peer is None or not self._may_judge(acceptor, route):
+        routes = [route for route in self.table.routes if common(route.spans, call.spans)]
+        if acceptor.peer is None or not self._may_judge(acceptor.peer, routes):
             answer(None)
             return
-        author = acceptor.peer.node.id
-        has_data = not own.no_quorum and (own.has_all_data or self.roster.store.is_restored)
-        verdict = Verdict(
-            terms.overrules(route, author, call.since), terms.has_copied(route, author, call.until), has_data
-        )
-        if verdict.is_overruled and not verdict.has_copied:
-            terms.copy_again(route, author, call.since)
-        answer(verdict)
+        author, terms = acceptor.peer.node.id, self.terms
+        primaries = terms.overruling(call.spans, author, call.since)
+        is_replica = all([route.is_replica for route in routes])  # or it may have handed its records over
+        has_copied = is_replica and terms.has_copied(call.spans, author, call.until)
+        if primaries and not has_copied:
+            terms.copy_again(routes, primaries)
+        answer(Verdict(bool(primaries), has_copied, terms.has_data(call.spans), bool(self._on(routes))))
 
     def _on_offered(self, acceptor: Acceptor, call: KeepWrites, answer: Reply) -> None:
-        keys, store = call.effects[2::FIELDS], self.roster.store
+        keys, store = call.records[2::FIELDS] + call.effects[2::FIELDS], self.roster.store
         if not store.when_here(keys, lambda: self._on_offered(acceptor, call, answer)):
             return
-        route, peer = self.table.of_key(keys[0]), acceptor.peer
-        own = self.open.get(route)
+        routes, peer = self._routes_of(keys), acceptor.peer
+        owns = self._on(routes)
         if (
             peer is None
             or acceptor.is_closed
-            or store.is_behind
-            or not self._may_judge(acceptor, route)
-            or self.terms.overrules(route, peer.node.id, call.since)
-            or self.is_writing(route)
-            or (own is not None and call.settled <= own.until)
+            or store.has_unstored
+            or not self._may_judge(peer, routes)
+            or self.terms.overruling(call.spans, peer.node.id, call.since)
+            or any(map(self.is_writing, routes))
+            or any([call.settled <= own.until for own in owns])
         ):
             answer(None)
             return
-        if own is not None:  # that peer was a later primary, so its records are complete
+        if call.effects and (owns or has_gaps(store, peer.node.id, call.effects)):
+            answer(False)
+            return
+        for own in owns:  # that peer was a later primary, so its records are complete
             both = [key for key in keys if key in own.keys]
-            self._withdraw(both, [call.effects])
+            self._withdraw(both, [call.records])
             own.is_overruled = self.has_changed = True
-            self.spare(route, both)
-        self.roster.replica.merge_records(call.effects)
-        self.terms.kept_late(route, peer.node.id)
-        self._fence(route)
+            self.spare(own.routes[0], both)
+        self.roster.replica.merge_records(call.records)
+        if call.effects:
+            self.roster.replica.merge_effects(peer.node.id, call.effects)
+        for route in routes:
+            self.terms.kept_late(route, peer.node.id)
+        self._fence(routes)
         answer(True)
 
-    def _fence(self, route: Route) -> None:
-        """Accept no frame on this route from a primary that has not read this node again."""
+    def _fence(self, routes: list[Route]) -> None:
+        """Accept no frame on these routes from a primary that has not read this node again."""
         own = self.roster.own
         own.view_number += 1
-        route.previous_since = route.primary_since = own.view_number
+        for route in routes:
+            route.previous_since = route.primary_since = own.view_number
         for acceptor in self.roster.acceptors:
             acceptor.send_report()
-
-
-def _needed(route: Route) -> int:
-    """Return how many other replicas make a majority."""
-    return route.others_needed + (not route.is_replica)
 
 
 def _is_known(effect: Flat) -> bool:

@@ -1,18 +1,22 @@
 """What a replica remembers of primaries' terms, so that it can judge a former primary's doubt (`doubts.py`).
 
-For each set of replicas and each primary, it has two clocks: that of the last guarded write, and that up to
-which it has copied the primary's records. Both are stored with the data. The first also goes to every peer
-that connects, so a replica that has lost its data knows it again.
+For each part of the ring and each primary of this datacenter, it has two clocks: that of the last guarded
+write, and that up to which it has copied the primary's records. Both are stored with the data. The first also
+goes to every peer that connects, so a replica that has lost its data knows it again.
+
+The parts are spans, so the clocks stay true when the ring changes.
 """
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.sync import Sync
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
+from trio_dynomite.topology.spans import Spans, are_covered, common, union
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -22,10 +26,8 @@ if TYPE_CHECKING:
 _STORED_EVERY = 100 << COUNTER_BITS
 """A clock is stored again after 100 ms: no other primary has a whole term in less."""
 
-Place = tuple[str, ...]
-"""The names of a route's replicas in this datacenter, in order. Unlike its number, they outlive a ring."""
-Clocks = dict[Place, dict[int, int]]
-"""For each place, a clock for each primary's node id."""
+Clocks = dict[Spans, dict[int, int]]
+"""A clock for each primary's node id. Spans of different rings overlap."""
 
 
 @define(eq=False)
@@ -44,7 +46,7 @@ class Terms:
 
     def accepted(self, route: Route, primary: Peer, token: int, clock: int) -> None:
         """Note a guarded frame. After the first one of a term, copy the primary's records."""
-        self._raise(self._written, route.local_names, primary.node.id, clock)
+        self._raise(self._written, route.spans, primary.node.id, clock)
         if self._followed.get(route) != (term := (primary, token, primary.token)):
             self._followed[route], self._to_copy[route] = term, primary
             self.roster.turn.soon(self.tick)
@@ -52,74 +54,116 @@ class Terms:
     def settled(self, route: Route, clock: int) -> None:
         """Note that a majority has a write of this node, which has read a majority before."""
         for clocks in (self._written, self._copied):
-            self._raise(clocks, route.local_names, self.roster.node.id, clock)
+            self._raise(clocks, route.spans, self.roster.node.id, clock)
 
     def kept_late(self, route: Route, author: int) -> None:
         """Note that a doubtful write was kept. It overrules all writes of primaries that do not know it yet.
 
         These may go on until their lease ends."""
         lease = int(self.roster.rhythm.lease_s * 1000) << COUNTER_BITS
-        self._raise(self._written, route.local_names, author, self._now() + lease)
+        self._raise(self._written, route.spans, author, self._now() + lease)
         self.has_changed = True
 
     def last_settled(self, route: Route) -> int:
-        """Return the clock of this node's last write that a majority has."""
-        return self._copied.get(route.local_names, {}).get(self.roster.node.id, 0)
+        """Return the clock of this node's last write on this route that a majority has."""
+        return self._copied.get(route.spans, {}).get(self.roster.node.id, 0)
 
-    def overrules(self, route: Route, author: int, since: int) -> bool:
-        """Whether another primary than `author` has written after this clock."""
-        return bool(_others(self._written, route, author, since))
+    def settled_on(self, spans: Spans) -> int:
+        """Return the last clock at which this node had settled writes on all of these spans, in any ring."""
+        return self._copied_until(spans, self.roster.node.id.__eq__)
 
-    def has_copied(self, route: Route, author: int, until: int) -> bool:
-        """Whether this node has copied another primary's records after this clock."""
-        return bool(_others(self._copied, route, author, until))
+    def overruling(self, spans: Spans, author: int, since: int) -> set[int]:
+        """Return the primaries, except `author`, that have written within `spans` after this clock."""
+        return {
+            primary
+            for part, known in self._written.items()
+            if common(part, spans)
+            for primary, clock in known.items()
+            if primary != author and clock > since
+        }
 
-    def copy_again(self, route: Route, author: int, since: int) -> None:
-        """Copy the records of a primary that overrules `author`, if one is connected."""
-        primaries = _others(self._written, route, author, since)
-        for peer in route.copies:
-            if peer.node.id in primaries and peer.is_open:
-                self._to_copy[route] = peer
+    def has_copied(self, spans: Spans, author: int, until: int) -> bool:
+        """Whether this node has copied other primaries' records of all these spans after this clock."""
+        return self._is_complete(spans) and self._copied_until(spans, author.__ne__) > until
+
+    def _copied_until(self, spans: Spans, is_wanted: Callable[[int], bool]) -> int:
+        copies = [
+            (clock, part)
+            for part, known in self._copied.items()
+            if common(part, spans)
+            for primary, clock in known.items()
+            if is_wanted(primary)
+        ]
+        for until, _ in sorted(copies, reverse=True):
+            if are_covered(spans, [part for clock, part in copies if clock >= until]):
+                return until
+        return 0
+
+    def has_data(self, spans: Spans) -> bool:
+        """Whether this node has all writes on these spans that it has acknowledged as a complete replica."""
+        return not (self.roster.own.no_quorum or self.roster.holdings.is_behind) and self._is_complete(spans)
+
+    def _is_complete(self, spans: Spans) -> bool:
+        """Whether it has finished an initial sync for those of these spans of which it is a replica."""
+        own, holdings = self.roster.own, self.roster.holdings
+        if own.has_all_data or holdings.ring is None:
+            return own.has_all_data
+        slot_of = own.view.partitioner.slot_of_position
+        missing = union([(part.slots[0], part.slots[-1]) for part in holdings.missing(own.view)])
+        return not common(missing, union([(slot_of(first), slot_of(last)) for first, last in spans]))
+
+    def copy_again(self, routes: Iterable[Route], primaries: set[int]) -> None:
+        """Copy the records of these routes from one of these primaries, if one is connected."""
+        for route in routes:
+            for peer in route.copies if route.is_replica else ():
+                if peer.node.id in primaries and peer.is_open:
+                    self._to_copy[route] = peer
         self.tick()
 
     def _now(self) -> int:
         # The clock of timestamps stands still until the node has served.
         return max(self.roster.keyspace.clock.last >> NODE_BITS, self.roster.turn.now_ms << COUNTER_BITS)
 
-    def _raise(self, clocks: Clocks, place: Place, primary: int, clock: int) -> None:
-        known = clocks.setdefault(place, {})
+    def _raise(self, clocks: Clocks, spans: Spans, primary: int, clock: int) -> None:
+        known = clocks.setdefault(spans, {})
         if clock > (before := known.get(primary, 0)):
             known[primary] = clock
             # An own write is stored with the next one: a commit of its own would delay the reply.
             if primary != self.roster.node.id and clock // _STORED_EVERY != before // _STORED_EVERY:
                 self.has_changed = True
 
-    # Copying
-
     def ring_changed(self) -> None:
-        """Forget the routes that have ended."""
+        """Forget the routes that have ended, and the clocks that later ones have replaced."""
         self._followed = {route: term for route, term in self._followed.items() if not route.is_retired}
+        self._written, self._copied = _latest(self._written), _latest(self._copied)
+
+    # Copying
 
     def tick(self) -> None:
         """Begin the copies that are wanted.
 
         A copy proves nothing while this node may lack writes that it has acknowledged itself."""
-        has_data = self.roster.own.has_all_data and not self.roster.own.no_quorum
         for route, peer in list(self._to_copy.items()):
+            is_free = route not in self._copying and peer.is_open and peer.has_same_ring
             if route.is_retired:
                 del self._to_copy[route]
-            elif has_data and route not in self._copying and peer.is_open and peer.has_same_ring:
+            elif is_free and self.roster.has_served and self.has_data(route.spans):
                 self._copy(route, self._to_copy.pop(route))
 
     def _copy(self, route: Route, peer: Peer) -> None:
         assert peer.link is not None
-        place = route.local_names
-        clock = min(self._written[place].get(peer.node.id, 0), self._now())
+        primary = peer.node.id
+        written = [
+            (spans, min(known[primary], self._now()))
+            for part, known in self._written.items()
+            if primary in known and (spans := common(part, route.spans))
+        ]
 
         def done(complete: bool) -> None:
             self._copying.discard(route)
             if not sync.slots_left:
-                self._raise(self._copied, place, peer.node.id, clock)
+                for spans, clock in written:
+                    self._raise(self._copied, spans, primary, clock)
                 self.has_changed = True
             else:
                 self._to_copy.setdefault(route, peer)
@@ -133,29 +177,40 @@ class Terms:
 
     def written(self) -> list[Any]:
         """Encode the clocks of the last writes."""
-        return _packed(self._written)
+        return [self.roster.node.datacenter, _packed(self._written)]
 
     def merge(self, written: list[Any]) -> int:
         """Merge what `written` has returned on another node. Return 0, since a clock may lie ahead."""
-        for place, primary, clock in written:
-            self._raise(self._written, tuple(place), int(primary), int(clock))
+        datacenter, packed = written
+        if datacenter == self.roster.node.datacenter:
+            self._merge(self._written, packed)
         return 0
 
     def packed(self) -> list[Any]:
         """Encode everything."""
-        return [self.written(), _packed(self._copied)]
+        return [_packed(self._written), _packed(self._copied)]
 
     def load(self, packed: list[Any]) -> None:
         """Merge what `packed` has returned in an earlier run."""
-        self.merge(packed[0])
-        for place, primary, clock in packed[1]:
-            self._raise(self._copied, tuple(place), primary, clock)
+        self._merge(self._written, packed[0])
+        self._merge(self._copied, packed[1])
+
+    def _merge(self, clocks: Clocks, packed: list[Any]) -> None:
+        for stretches, known in packed:
+            spans = union([(int(first), int(last)) for first, last in stretches])
+            for primary, clock in known:
+                self._raise(clocks, spans, int(primary), int(clock))
 
 
-def _others(clocks: Clocks, route: Route, author: int, after: int) -> list[int]:
-    known = clocks.get(route.local_names, {})
-    return [primary for primary, clock in known.items() if primary != author and clock > after]
+def _latest(clocks: Clocks) -> Clocks:
+    """Return the clocks without those for whose spans the same primary has later ones."""
+    latest: Clocks = {}
+    for spans, known in clocks.items():
+        for primary, clock in known.items():
+            if not are_covered(spans, [part for part, its in clocks.items() if its.get(primary, 0) > clock]):
+                latest.setdefault(spans, {})[primary] = clock
+    return latest
 
 
 def _packed(clocks: Clocks) -> list[Any]:
-    return [[place, primary, clock] for place, known in clocks.items() for primary, clock in known.items()]
+    return [[spans, list(known.items())] for spans, known in clocks.items()]

@@ -23,6 +23,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.frame_queue import keys_of
 from trio_dynomite.cluster.peers.packed import encode_effects
+from trio_dynomite.coordinator.replication.doubts import Doubt, Doubts
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
 from trio_dynomite.protocol.messages import Gap, Slots
@@ -31,7 +32,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
-    from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
@@ -166,7 +166,9 @@ class Unsettled:
         if one not in self._pending.get(one.route, ()):
             return
         queue = self._pending.pop(one.route)
-        self.doubts.add(_doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
+        doubt = Doubt.on(one.route, _doubtful(queue), queue[0].since, newest_clock(queue[-1].effects))
+        doubt.effects = [pending.effects for pending in queue]
+        self.doubts.add(doubt)
         for pending in queue:
             self.hint(pending.effects)
             pending.batch.expire()
@@ -211,15 +213,16 @@ class Unsettled:
         """Like `hold_keys`, for a page of a sync.
 
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
-        take long, and other datacenters only go without the doubtful keys."""
+        take long, so other datacenters go without the doubtful keys, and the page names their slots."""
         routes = self._shared(peer)
         if doubts := [self.doubts.open[route] for route in routes if route.is_in_doubt]:
             if peer.node.datacenter == self.roster.node.datacenter:
                 self.doubts.when_ended(again)
                 return
-            page.effects = selected(
-                page.effects, lambda one: not any([one[2] in doubt.keys for doubt in doubts])
-            )
+            keys = {key for doubt in doubts for key in doubt.keys}
+            page.effects = selected(page.effects, lambda one: one[2] not in keys)
+            if peer.may_guard:
+                page.withheld = tuple(sorted(set(map(self.roster.store.slot_of, keys))))
         self._hold(routes, send, again)
 
     def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
@@ -282,8 +285,8 @@ class Unsettled:
         if stored := store.unsettled():
             doubts, terms, *_ = decode_body(stored)
             self.doubts.terms.load(terms)
-            for keys, since, until, is_overruled in doubts:
-                self.doubts.add(keys, since, until, is_overruled)
+            for packed in doubts:
+                self.doubts.add(Doubt.read(packed))
         store.unsettled = self._packed
 
     def end_turn(self) -> None:
@@ -307,18 +310,15 @@ class Unsettled:
         self.doubts.has_changed |= self._has_stored_keys and not self._pending
 
     def _packed(self) -> bytes:
-        doubts: list[Any] = [
-            [list(doubt.keys), doubt.since, doubt.until, doubt.is_overruled]
-            for doubt in self.doubts.open.values()
-        ]
+        doubts = self.doubts.each
         for route in dict.fromkeys([*self._pending, *self.table.routes]):
             queue = self._pending.get(route, deque())
             unsent = [one for one in (route.batch, route.direct) if one.guarded or (queue and one.effects)]
             if queue or unsent:
                 since = queue[0].since if queue else self._since(route)
                 last = [one.effects for one in unsent] or [queue[-1].effects]
-                doubts.append([_doubtful(queue, unsent), since, max(map(newest_clock, last)), False])
-        return encode_body([doubts, self.doubts.terms.packed()])
+                doubts.append(Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last))))
+        return encode_body([[doubt.packed() for doubt in doubts], self.doubts.terms.packed()])
 
 
 def _agrees(peer: Peer, route: Route) -> bool:

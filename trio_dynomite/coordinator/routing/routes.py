@@ -21,6 +21,7 @@ from trio_dynomite.data.effect import FIELDS, Flat
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.topology.spans import Spans
 from trio_dynomite.topology.view import Placement
 
 if TYPE_CHECKING:
@@ -94,6 +95,8 @@ class Route:
     clock: HybridClock = field(factory=lambda: HybridClock(0))
     ready_clock: int = 0
     """The node's clock when it last became ready."""
+    spans: Spans = ()
+    """The positions of its keys."""
     local_names: tuple[str, ...] = ()
     """The names of the replicas in `order`."""
     is_guarded: bool = False
@@ -239,10 +242,12 @@ class Route:
         """Whether no write can be acknowledged by a former ring any more."""
         return all([former.is_left for former in self.formers])
 
-    @property
-    def may_block(self) -> bool:
-        """Whether blocking commands may run here: they must not be parked halfway."""
-        return self.is_ready and self.has_left
+    def may_block(self, level: Level) -> bool:
+        """Whether a blocking command may run here. It must not be parked halfway, so it waits before, if its
+        level can soon be reached."""
+        if not (self.is_ready and self.has_left):
+            return False
+        return not ((self.write_shortfall[level] or self.read_shortfall[level]) and self.is_changing)
 
     @property
     def is_changing(self) -> bool:

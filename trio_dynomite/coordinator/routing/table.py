@@ -122,6 +122,12 @@ class Formers:
         replicas = set(placement.all)
         return tuple(former for former in found.values() if set(former.placement.all) != replicas)
 
+    def primary_since(self, placement: Placement) -> int:
+        """Return the view since which no former route of a placement has had another primary.
+
+        A primary that was replaced before the ring changed must stay replaced (`Route.counts`)."""
+        return max([route.primary_since for route in self._overlaps[placement]])
+
     def _former(self, placement: Placement) -> Former:
         if placement not in self._made:
             self._made[placement] = Former(placement, self.local, self.me, self.peers)
@@ -138,12 +144,16 @@ def make_routes(
     """The routes of `view` as `node` sees them; where nothing changes, those of the table `before` it."""
     made: dict[Placement, Route] = {}
     past = None if before is None else Formers(view, before, peers, node.name, node.datacenter)
-    for placement in dict.fromkeys([range_.placement for range_ in view.ranges]):
+    spans: dict[Placement, list[tuple[int, int]]] = {}
+    for range_ in view.ranges:
+        spans.setdefault(range_.placement, []).append((range_.first, range_.last))
+    for placement, stretches in spans.items():
         route = past.same(placement) if past is not None else None
         if route is None:
             route = _make_route(placement, node, peers)
-            route.clock = keyspace.clock
-            route.formers = past.of(placement) if past is not None else ()
+            route.clock, route.spans = keyspace.clock, tuple(stretches)
+            if past is not None:
+                route.formers, route.primary_since = past.of(placement), past.primary_since(placement)
             route.unsynced = unsynced(placement, route.formers)
         route.number = len(made)
         made[placement] = route

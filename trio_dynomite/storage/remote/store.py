@@ -283,8 +283,8 @@ class RemoteStore(Store):
             safe = self._commits.popleft().number
         if safe:
             self.gate.confirm(safe)
-            if self.is_behind and self.unwritten.why is None and safe >= self.unwritten.commit:
-                self.is_behind = False
+            if self.has_unstored and self.unwritten.why is None and safe >= self.unwritten.commit:
+                self.has_unstored = False
 
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
@@ -298,7 +298,7 @@ class RemoteStore(Store):
             commits = commits + entry.commits
             entry.commits = []
             entry.is_sent, entry.is_dirty, entry.held = False, True, None
-        self.is_behind = True
+        self.has_unstored = True
         self.unwritten.refused(changed, why)
         for commit in commits:
             commit.left -= 1

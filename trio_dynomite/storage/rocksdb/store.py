@@ -214,7 +214,7 @@ class RocksStore(Store):
         """Write the changes of the turn in one batch, without syncing."""
         self._book.commit()
         if self.disk.error is not None:
-            self.failure, self.is_behind = self.disk.error, True
+            self.failure, self.has_unstored = self.disk.error, True
         elif self.gate is not None and self.gate.made != self.disk.commits:
             self.gate.made = self.disk.commits
             self.on_commit()
@@ -229,7 +229,7 @@ class RocksStore(Store):
         if failure is not None:
             self.syncs.failed += 1
             self.failure = self.disk.error = f"a sync failed: {failure}"
-            self.is_behind = True
+            self.has_unstored = True
             return
         self.syncs.note(number, took_s)
         if self.gate is not None:
@@ -251,7 +251,7 @@ class RocksStore(Store):
             self.disk.recover()
             self._book.commit()
             self._recovered()
-        self.failure, self.is_behind = self.disk.error, self.disk.error is not None
+        self.failure, self.has_unstored = self.disk.error, self.disk.error is not None
         if self.failure is None and free < self.reserve:
             self.failure = f"{free} bytes are free there, fewer than storage.reserve ({self.reserve})"
 

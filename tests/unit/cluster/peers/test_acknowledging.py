@@ -10,7 +10,7 @@ from trio_dynomite.model import Level
 def test_what_is_in_memory_only_is_not_acknowledged() -> None:
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store
-    store.is_behind, store.failure = True, "No space left on device"
+    store.has_unstored, store.failure = True, "No space left on device"
     reply = pair.call(A, Level.DC_QUORUM, b"SET", pair.key_led_by(A), b"v")
     pair.settle()
     assert reply == []
@@ -24,7 +24,7 @@ def test_what_is_in_memory_only_is_not_acknowledged() -> None:
     ]
     assert pair.call(B, Level.DC_ONE, b"GET", pair.key_led_by(A)) == [b"$1\r\nv\r\n"]
 
-    store.is_behind, store.failure = False, None
+    store.has_unstored, store.failure = False, None
     pair.turn(B, pair.engines[B].tick)
     pair.settle()
     assert reply == [b"+OK\r\n"]
@@ -37,7 +37,7 @@ def test_it_hangs_up_on_its_peers_before_it_holds_too_much(monkeypatch: pytest.M
     monkeypatch.setattr(full_disk, "BEHIND_MAX", 20_000)
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store
-    store.is_behind, store.failure = True, "No space left on device"
+    store.has_unstored, store.failure = True, "No space left on device"
     pair.call(A, Level.DC_ONE, b"SET", pair.key_led_by(A), b"v" * 3000)
     pair.settle()
     assert pair.engines[A].roster.peers[B].is_open
@@ -48,6 +48,6 @@ def test_it_hangs_up_on_its_peers_before_it_holds_too_much(monkeypatch: pytest.M
 
     assert not pair.engines[A].roster.peers[B].is_open
     assert len(pair.record(B, pair.key_led_by(A))[1]) == 3000
-    store.is_behind, store.failure = False, None
+    store.has_unstored, store.failure = False, None
     pair.turn(B, pair.engines[B].tick)
     assert pair.engines[B].disk.takes(1)

@@ -263,9 +263,9 @@ def test_what_a_full_server_refuses_is_written_when_it_has_room(wire: SyncConnec
             assert "OOM" in (node.store.failure or "")
     finally:
         wire.ask("CONFIG", "SET", "maxmemory", "0")
-    assert node.store.is_behind
+    assert node.store.has_unstored
     node.turn(lambda: node.store.recover(100.0), set())
-    assert (node.store.failure, node.store.is_behind) == (None, False)
+    assert (node.store.failure, node.store.has_unstored) == (None, False)
     assert wire.ask("GET", b"other") == b"value"
     assert_there(node, like)
 

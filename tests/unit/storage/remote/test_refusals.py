@@ -71,11 +71,11 @@ def test_what_is_refused_is_told_nobody_and_written_later() -> None:
     assert told == [True]
     assert channel.refused == [store.gate.made]
     assert not store.gate.is_shut, "others are not held up"
-    assert (store.failure, store.is_behind) == ("its storage server says: the server is full", True)
+    assert (store.failure, store.has_unstored) == ("its storage server says: the server is full", True)
     assert store.get(SLOT, KEY)[1] == b"2"
     server.held.is_full = False
     recover(store, server, 10.0)
-    assert (store.failure, store.is_behind) == (None, False)
+    assert (store.failure, store.has_unstored) == (None, False)
     assert at_server(server) == packed((STAMP + TICK, b"2", 0, 0, None))
     assert not store.cache.busy
 
@@ -134,11 +134,11 @@ def test_what_is_refused_again_stays() -> None:
     server.answer(1)
     server.held.is_full = True
     settle(server)
-    assert store.is_behind
+    assert store.has_unstored
     assert store.failure is not None
     server.held.is_full = False
     recover(store, server, 20.0)
-    assert (store.failure, store.is_behind) == (None, False)
+    assert (store.failure, store.has_unstored) == (None, False)
     assert at_server(server, b"other") == at_server(server)
 
 
@@ -150,7 +150,7 @@ def test_a_string_that_was_put_over_the_unknown_is_counted_once() -> None:
     store.overwritten(KEY)
     store.commit()
     settle(server)
-    assert store.is_behind
+    assert store.has_unstored
     new = (STAMP + TICK, b"2", 0, 0, None)
     for _ in range(2):
         assert store.key_count(0, SLOTS - 1) == 1
@@ -170,14 +170,14 @@ def test_a_flush_that_is_refused_hides_what_it_killed(is_older: bool) -> None:
     store.flush(0, SLOTS - 1, STAMP + TICK)
     store.commit()
     settle(server)
-    assert store.is_behind
+    assert store.has_unstored
     assert not store.may_pass(KEY) or not is_older
     fetch(store, server, KEY) if is_older else None
     assert store.get(SLOT, KEY)[1] == (None if is_older else b"2")
     assert store.key_count(0, SLOTS - 1) == (0 if is_older else 1)
     server.held.is_full = False
     recover(store, server, 10.0)
-    assert (store.failure, store.is_behind) == (None, False)
+    assert (store.failure, store.has_unstored) == (None, False)
     assert at_server(server) == (None if is_older else packed((STAMP + 5 * TICK, b"2", 0, 0, None)))
     assert store.may_pass(KEY)
     assert store.key_count(0, SLOTS - 1) == (0 if is_older else 1)

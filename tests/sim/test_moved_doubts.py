@@ -1,0 +1,138 @@
+"""A write in doubt is whole or absent although the ring changes before its primary is back."""
+
+from collections.abc import Callable
+from itertools import count
+
+import pytest
+
+from tests.sim.joining import a_node, nobody_yet, wait_serving
+from tests.sim.test_doubts import Cluster
+from trio_dynomite.testing.contents import parsed
+from trio_dynomite.topology.partitioner import redis_slot
+
+SLOTS = 64
+TOKEN = 8
+"""A new node with this token divides the route of the accounts: it gets only the first one."""
+
+
+def key_in(slot: int) -> str:
+    return next(key for at in count() if redis_slot((key := f"k{at}").encode()) % SLOTS == slot)
+
+
+A, B, C = key_in(TOKEN - 2), key_in(TOKEN + 2), key_in(TOKEN + 4)
+TRANSFER = f"SET {A} 90; SET {B} 110"
+
+
+def started() -> Cluster:
+    simulation = nobody_yet()
+    for name in "abc":
+        simulation.add(a_node(name, f"rack-{name}", (SLOTS - 1,)), seeds=["a"])
+    simulation.give_disks()
+    for node in simulation.nodes.values():
+        node.start()
+    wait_serving(simulation)
+    (route,) = {simulation.nodes["a"].engine.table.of_key(key.encode()) for key in (A, B, C)}
+    cluster = Cluster(simulation, route.local_names)
+    cluster.write(cluster.names[0], f"MSET {A} 100 {B} 100 {C} 100")
+    return cluster
+
+
+def balances(cluster: Cluster) -> list[int]:
+    """What all nodes read, once no write is in doubt."""
+    nodes = [node for node in cluster.simulation.nodes.values() if node.is_up]
+    assert not [node.name for node in nodes if node.engine.doubts.open]
+    (values,) = {tuple(parsed(cluster.ask(node.name, f"MGET {A} {B} {C}"))) for node in nodes}
+    return list(map(int, values))
+
+
+def add(cluster: Cluster, rack: str) -> None:
+    cluster.simulation.add(a_node("d", f"rack-{rack}", (TOKEN,)), seeds=[cluster.names[1]]).start()
+    cluster.simulation.isolate(cluster.names[:1])
+    cluster.simulation.run_for(4.0)
+
+
+def divide_its_rack(cluster: Cluster) -> None:
+    add(cluster, cluster.names[0])
+
+
+def divide_the_successors_rack(cluster: Cluster) -> None:
+    add(cluster, cluster.names[1])
+
+
+def add_a_rack(cluster: Cluster) -> None:
+    add(cluster, "d")
+
+
+def forget_a_replica(cluster: Cluster) -> None:
+    simulation, (_, second, third) = cluster.simulation, cluster.names
+    simulation.crash(third)
+    simulation.run_for(1.5)
+    simulation.nodes[second].turn(lambda: simulation.nodes[second].engine.roster.members.forget(third))
+    del simulation.nodes[third]
+
+
+Change = Callable[[Cluster], None]
+
+
+@pytest.mark.parametrize("restarts", [False, True], ids=["cut off", "restarted"])
+@pytest.mark.parametrize(
+    "change", [divide_its_rack, divide_the_successors_rack, add_a_rack, forget_a_replica]
+)
+def test_an_overruled_transaction_is_withdrawn(change: Change, restarts: bool) -> None:
+    cluster = started()
+    cluster.lose(cluster.names[0], TRANSFER)
+    cluster.write(cluster.names[1], f"SET {A} 95; SET {C} 105")
+    change(cluster)
+    if restarts:
+        cluster.simulation.crash(cluster.names[0])
+        cluster.simulation.restart(cluster.names[0])
+    cluster.heal()
+    wait_serving(cluster.simulation)
+    assert balances(cluster) == [95, 100, 105]
+
+
+@pytest.mark.parametrize("change", [divide_its_rack, divide_the_successors_rack])
+def test_a_write_to_one_part_of_a_divided_route_overrules_the_whole_transaction(change: Change) -> None:
+    cluster = started()
+    cluster.lose(cluster.names[0], TRANSFER)
+    change(cluster)
+    cluster.write(cluster.names[1], f"SET {B} 95; SET {C} 105")
+    cluster.heal()
+    wait_serving(cluster.simulation)
+    assert balances(cluster) == [100, 95, 105]
+
+
+@pytest.mark.parametrize("change", [divide_the_successors_rack, forget_a_replica])
+def test_a_write_that_only_a_missing_replica_has_acknowledged_is_not_withdrawn(change: Change) -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    simulation.crash(second)
+    simulation.run_for(1.5)
+    cluster.write(first, f"SET {B} 50; SET {C} 150")
+    cluster.lose(first, f"DECRBY {A} 10; INCRBY {B} 10")
+    simulation.crash(third)
+    simulation.restart(second)
+    simulation.isolate([first])
+    simulation.run_for(4.0)
+    change(cluster)
+    cluster.heal()
+    simulation.run_for(4.0)
+    assert balances(cluster) == [90, 60, 150]
+
+
+def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    token, engine = simulation.nodes[first].engine.roster.peers[third].token, simulation.nodes[third].engine
+    effects = engine.replica.records_of([A.encode()])
+    assert engine.counts(token, effects)
+    simulation.isolate([first])
+    simulation.run_for(1.5)
+    cluster.write(second, f"SET {A} 95; SET {C} 105")
+
+    simulation.add(a_node("d", f"rack-{second}", (TOKEN,)), seeds=[third]).start()
+    simulation.isolate([first])
+    for _ in range(100):
+        simulation.run_for(0.002)
+        assert not engine.counts(token, effects)
+    assert "d" in engine.table.view.nodes
