@@ -30,6 +30,9 @@ def main() -> int:
     parser.add_argument(
         "--hogs", type=int, default=0, help="how many other processes keep the machine busy meanwhile"
     )
+    parser.add_argument(
+        "--released", type=Path, help="a directory with the package of another version, which two nodes run"
+    )
     parser.add_argument("--quiet", action="store_true", help="the tables only")
     options = parser.parse_args()
     has_relay = options.relay
@@ -50,6 +53,7 @@ def main() -> int:
             options.disks,
             has_relay,
             options.hogs,
+            options.released,
         )
         trio.run(run.run)
         (directory / "happened.txt").write_text("\n".join(run.happened))

@@ -22,6 +22,7 @@ from tests.chaos.programs import Cache, Calls, Jobs
 from tests.chaos.registers import Registers
 from tests.chaos.relay import RelayLab
 from tests.chaos.wire import Client, LostError, Outcome
+from tests.released import run_released
 
 _MISTAKES = ("command.failed", "peer.protocol_error", "broke the peer protocol", "by a mistake in the node")
 _CLIENTS_A_DATACENTER = 6
@@ -59,6 +60,8 @@ class Run:
     """Nodes reach each other through a relay of ours, and not each in a network namespace."""
     hogs: int = 0
     """So many other processes want all the time that a processor has, while the faults go on."""
+    released: Path | None = None
+    """The code of the last two nodes. So one datacenter is mixed, and the other has all of this version."""
     rng: random.Random = field(init=False)
     cluster: Cluster = field(init=False)
     faults: Faults = field(init=False)
@@ -94,6 +97,9 @@ class Run:
         self._began_s = trio.current_time()
         self.cluster.lab.up()
         self.cluster.make()
+        if self.released is not None:
+            for host in list(self.cluster)[-2:]:
+                run_released(host.node, self.released)
         try:
             async with trio.open_nursery() as services:
                 await self.cluster.lab.serve(services)
@@ -117,7 +123,8 @@ class Run:
             host.node.start()
         for host in self.cluster:
             await trio.to_thread.run_sync(host.node.wait_ready, _START_S)
-        self.say("all nodes serve")
+        cores = [(await host.info()).get("trio_dynomite_core") for host in self.cluster]
+        self.say(f"all nodes serve; their cores: {cores}")
 
     # The load
 

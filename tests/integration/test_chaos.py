@@ -7,9 +7,11 @@ Each is in a network namespace where this machine allows that; a second run, thr
 import os
 import subprocess
 import sys
+from pathlib import Path
 
 import pytest
 
+from tests.released import LATEST, check_out
 from tests.tidy.source import ROOT
 
 pytestmark = pytest.mark.integration
@@ -30,8 +32,9 @@ def torment(seconds: int, *options: str) -> str:
 
 
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)
-def test_six_nodes_under_all_faults_keep_their_promises() -> None:
-    torment(SECONDS)
+def test_six_nodes_under_all_faults_keep_their_promises(tmp_path: Path) -> None:
+    """Two nodes of the second datacenter run the latest release, if this checkout has it."""
+    torment(SECONDS, *(["--released", str(tmp_path)] if check_out(LATEST, tmp_path) else []))
 
 
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)

@@ -1,7 +1,5 @@
 """A cluster of the released version is upgraded node by node, while clients write and read."""
 
-import subprocess
-import sys
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
@@ -12,33 +10,19 @@ from redis import ResponseError
 from tests.integration.certificates import certify
 from tests.integration.cluster import ONE, QUORUM, Writers, assert_kept, client, key_led_by, set_all
 from tests.integration.conftest import MakeCluster
+from tests.released import FIRST, check_out, run_released
 from trio_dynomite.testing.local import LocalNode
 
 pytestmark = pytest.mark.integration
-
-RELEASED = "538522e"
-ROOT = Path(__file__).parents[2]
 
 
 @pytest.fixture(scope="module")
 def released(tmp_path_factory: pytest.TempPathFactory) -> Path:
     """The directory of the released version's code."""
-    archive = subprocess.run(
-        ["git", "-C", str(ROOT), "archive", RELEASED, "trio_dynomite"], capture_output=True, check=False
-    )
-    if archive.returncode:
-        pytest.skip(f"commit {RELEASED} is not in this checkout: {archive.stderr.decode().strip()}")
     directory = tmp_path_factory.mktemp("released")
-    subprocess.run(["tar", "-x", "-C", str(directory)], input=archive.stdout, check=True)
-    # Otherwise, nodes that start together would each compile all of it.
-    subprocess.run([sys.executable, "-m", "compileall", "-q", str(directory)], check=True)
+    if not check_out(FIRST, directory):
+        pytest.skip(f"commit {FIRST} is not in this checkout")
     return directory
-
-
-def run_released(node: LocalNode, released: Path) -> None:
-    """From its next start on, `node` runs the released code."""
-    # Safe: else the code of the working directory would come first.
-    node.variables.update(PYTHONPATH=str(released), PYTHONSAFEPATH="1")
 
 
 def run_this(node: LocalNode) -> None:

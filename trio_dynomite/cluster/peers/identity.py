@@ -23,7 +23,7 @@ from attrs import define
 
 from trio_dynomite.cluster.peers.members import unknown_peer
 from trio_dynomite.membership.member import decode_member
-from trio_dynomite.model import NodeState
+from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.messages import Claim, History, Refuse
 
 if TYPE_CHECKING:
@@ -75,7 +75,7 @@ class Identity:
             self.data = kept["data"] if is_own else self.run
         roster.members.begin()
         if self.run:
-            roster.runs.begin({} if is_copy else kept, is_own=is_own)
+            roster.runs.begin({} if is_copy else kept, roster.turn.now_ms, is_own=is_own)
         roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.own.view)
         self.keep()
 
@@ -90,7 +90,7 @@ class Identity:
         }
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
-            stored |= self.roster.runs.stored()
+            stored |= self.roster.runs.stored(self.roster.peers)
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)
 
@@ -108,14 +108,15 @@ class Identity:
         is_like_us = self.roster.members.is_open and self.roster.node.name in self.durable_nodes
         return peer.name in self.durable_nodes or is_like_us
 
-    def claim(self, caller: Peer | None = None) -> list[Any] | None:
+    def claim(self, caller: Node | None = None) -> list[Any] | None:
         """The identity as the last field of a message, or of the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        return Claim(self.run, self.data, self.founders, self.roster.runs.history(caller)).packed()
+        history = self.roster.runs.history(caller, self.roster.own.view.nodes)
+        return Claim(self.run, self.data, self.founders, history).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
-        if history is not None and self.roster.runs.hear(peer, history):
+        if history is not None and self.roster.runs.hear(peer.name, history):
             self.keep()
 
     # Incoming connections
@@ -124,7 +125,7 @@ class Identity:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
         self._note_history(peer, claim.history)
-        return self.claim(peer)
+        return self.claim(peer.node)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""

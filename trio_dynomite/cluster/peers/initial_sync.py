@@ -88,7 +88,7 @@ def _may_have_lost_writes(roster: Roster, read: set[str]) -> str:
         others = [roster.peers[name] for name in names if name != roster.node.name]
         unread = [peer for peer in others if peer.name not in read]
         if roster.node.name in names and 2 * (len(unread) + 1) > len(names):
-            are_most_behind = 2 * (sum([peer.was_behind for peer in others]) + 1) > len(names)
+            are_most_behind = 2 * (len(roster.runs.were_behind.intersection(names)) + 1) > len(names)
             is_awaited = _is_silent if are_most_behind else _may_have_data
             awaited.update([peer.name for peer in unread if is_awaited(roster, peer)])
     return ", ".join(sorted(awaited))

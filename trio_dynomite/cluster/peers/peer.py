@@ -91,12 +91,6 @@ class Peer:
     """The id of its process run (`identity.py`); 0: an older version has none."""
     data: int = 0
     """The id of its data."""
-    started_ms: int = 0
-    """When its last run began that this node has met, also in earlier runs."""
-    has_gone_back: bool = False
-    """That run began with data that did not know the run that this node had met before."""
-    was_behind: bool = False
-    """At some time in this node's run, it may have lacked writes that it had acknowledged."""
     rival: int = 0
     """The run id of another process that has connected under the same name."""
     rival_s: float = 0.0

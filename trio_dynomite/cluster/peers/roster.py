@@ -103,7 +103,7 @@ class Roster:
     def __attrs_post_init__(self) -> None:
         self.identity = Identity(self)
         self.holdings = Holdings(self.node.name)
-        self.runs = Runs(self)
+        self.runs = Runs(self.holdings)
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)
@@ -133,7 +133,8 @@ class Roster:
             acceptor.flush()
 
     def make_peer(self, node: Node) -> Peer:
-        """Make the `Peer` for a node."""
+        """Make the `Peer` for a new member."""
+        self.runs.forget(node.name)
         return make_peer(node, self.settings, self.hints)
 
     # Connections

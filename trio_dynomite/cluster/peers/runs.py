@@ -4,18 +4,14 @@ Nodes tell each other when their runs began, and store that. A node whose data d
 has met has gone back in time: it is behind. A node that is new to a peer learns its elders from it.
 """
 
-from __future__ import annotations
+from collections.abc import Collection, Mapping
+from typing import Any
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from attrs import define, field
 
-from attrs import define
-
+from trio_dynomite.cluster.peers.holdings import Holdings
+from trio_dynomite.model import Node
 from trio_dynomite.protocol.messages import History
-
-if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
 
 _RUNS_MAX = 100
 """How many of its starts a node remembers."""
@@ -25,51 +21,63 @@ _RUNS_MAX = 100
 class Runs:
     """The runs of one node, and the last one of each peer."""
 
-    roster: Roster
+    holdings: Holdings
+    were_behind: set[str] = field(factory=set)
+    """Peers that, at some time in this run, may have lacked writes that they had acknowledged."""
     _runs_ms: tuple[int, ...] = ()
     """As in `History`; empty until the store is open. New data begins with 0."""
+    _met_ms: dict[str, int] = field(factory=dict)
+    """When the last run of each peer began that this node has met, also in earlier runs."""
+    _gone_back: set[str] = field(factory=set)
+    """Peers whose data did not know the run that this node had met before."""
 
-    def begin(self, stored: Mapping[str, Any], *, is_own: bool) -> None:
+    def begin(self, stored: Mapping[str, Any], now_ms: int, *, is_own: bool) -> None:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
-        self._runs_ms = (*earlier_ms, max(self.roster.turn.now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
-        for name, started_ms in stored.get("peers_started_ms", {}).items():
-            if name in self.roster.peers:
-                self.roster.peers[name].started_ms = started_ms
+        self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
+        self._met_ms = dict(stored.get("peers_started_ms", {}))
 
-    def stored(self) -> dict[str, Any]:
-        """The runs in the form that `begin` reads."""
-        started_ms = {peer.name: peer.started_ms for peer in self.roster.peers.values() if peer.started_ms}
-        return {"runs_ms": self._runs_ms, "peers_started_ms": started_ms}
+    def stored(self, peers: Collection[str]) -> dict[str, Any]:
+        """The runs of this node and these peers, in the form that `begin` reads."""
+        met_ms = {name: self._met_ms[name] for name in peers if name in self._met_ms}
+        return {"runs_ms": self._runs_ms, "peers_started_ms": met_ms}
+
+    def forget(self, name: str) -> None:
+        """Forget the runs under a name, which a new member has now."""
+        self._met_ms.pop(name, None)
+        self._gone_back.discard(name)
+        self.were_behind.discard(name)
 
     def caught_up(self) -> None:
         """Note that the data has the writes of all earlier runs, also of those that it does not know."""
-        self.roster.holdings.is_behind, self.roster.holdings.has_caught_up = False, True
+        self.holdings.is_behind, self.holdings.has_caught_up = False, True
         self._runs_ms = self._runs_ms[-1:]
 
-    def history(self, caller: Peer | None) -> History:
+    def history(self, caller: Node | None, members: Collection[str]) -> History:
         """This node's history; for a caller, also what this node knows of that one."""
-        history = History(self._runs_ms, self.roster.holdings.is_behind)
+        history = History(self._runs_ms, self.holdings.is_behind)
         if caller is not None:
-            history.saw_later_run, history.elders = caller.has_gone_back, self._elders_of(caller)
+            history.saw_later_run = caller.name in self._gone_back
+            history.elders = self._elders_of(caller, members)
         return history
 
-    def _elders_of(self, peer: Peer) -> tuple[str, ...]:
-        """The nodes of the former ring, if `peer` is new. Of those that were removed, only its rack's."""
-        former, rack = self.roster.holdings.former_nodes, (peer.node.datacenter, peer.node.rack)
-        if peer.name in former:
+    def _elders_of(self, node: Node, members: Collection[str]) -> tuple[str, ...]:
+        """The nodes of the former ring, if `node` is new. Of those that were removed, only its rack's."""
+        former, rack = self.holdings.former_nodes, (node.datacenter, node.rack)
+        if node.name in former:
             return ()
-        present = self.roster.own.view.nodes
-        return tuple(n.name for n in former.values() if n.name in present or (n.datacenter, n.rack) == rack)
+        return tuple(n.name for n in former.values() if n.name in members or (n.datacenter, n.rack) == rack)
 
-    def hear(self, peer: Peer, history: History) -> bool:
+    def hear(self, name: str, history: History) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
-        holdings, runs_ms = self.roster.holdings, history.runs_ms
-        before = peer.started_ms, holdings.is_behind, len(holdings.elders)
-        if self._runs_ms and runs_ms and runs_ms[-1] != peer.started_ms:
-            peer.has_gone_back = peer.started_ms not in runs_ms and peer.started_ms > min(runs_ms)
-            peer.started_ms = runs_ms[-1]
-        peer.was_behind |= history.is_behind or peer.has_gone_back
+        holdings, runs_ms, met_ms = self.holdings, history.runs_ms, self._met_ms.get(name, 0)
+        before = met_ms, holdings.is_behind, len(holdings.elders)
+        if self._runs_ms and runs_ms and runs_ms[-1] != met_ms:
+            has_gone_back = met_ms not in runs_ms and met_ms > min(runs_ms)
+            (self._gone_back.add if has_gone_back else self._gone_back.discard)(name)
+            met_ms = self._met_ms[name] = runs_ms[-1]
+        if history.is_behind or name in self._gone_back:
+            self.were_behind.add(name)
         holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
         holdings.elders.update(history.elders)
-        return before != (peer.started_ms, holdings.is_behind, len(holdings.elders))
+        return before != (met_ms, holdings.is_behind, len(holdings.elders))
