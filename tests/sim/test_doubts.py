@@ -7,6 +7,7 @@ import pytest
 from attrs import define
 
 from trio_dynomite.admin.health import why_not_ready
+from trio_dynomite.cluster.peers import deltas
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.replication.terms import Terms
@@ -368,18 +369,19 @@ def test_a_replica_that_looks_for_a_missed_element_merges_all_of_each_transactio
     with monkeypatch.context() as patch:
         own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
         patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
-        cluster.write(first, "HSET {t}h missed 100")
+        cluster.write(first, "HSET {t}h x 100 y 100 z 100")
 
+    monkeypatch.setattr(deltas, "CELLS_A_STEP", 40)  # so that it gets them in different steps
     simulation.network.cut(first, third)
-    simulation.network.distances[second, first] = 0.04
-    for _ in range(20):
-        cluster.send(first, "HINCRBY {t}h missed 1; INCR {t}a")
+    simulation.network.distances[second, first] = 0.02
+    held = record_on(simulation.nodes[second].engine)
+    for _ in range(30):
+        cluster.send(first, "HINCRBY {t}h x 1; HINCRBY {t}h y 1; HINCRBY {t}h z 1; INCR {t}a")
         simulation.run_for(0.012)
         simulation.nodes[first].turn(simulation.nodes[first].engine.send_batches)
-        held = record_on(simulation.nodes[second].engine)
-        missed = dict(contents(held(b"{t}h"), 0)).get(b"missed", b"100")
-        assert missed == contents(held(b"{t}a"), 0)
-    assert missed != b"100"
+        fields = dict(contents(held(b"{t}h"), 0))
+        assert {fields.get(name, b"100") for name in (b"x", b"y", b"z")} == {contents(held(b"{t}a"), 0)}
+    assert fields[b"x"] != b"100"
 
 
 @pytest.mark.parametrize("size", [1, 2000], ids=["whole", "patches"])

@@ -33,6 +33,7 @@ class TinyServer:
     turn: Callable[[Callable[[], None]], None] = lambda act: act()
     now_ms: Callable[[], int] = lambda: 0
     _life: int = 0
+    _has_requests: bool = False
 
     def open_store(self, partitioner: Partitioner) -> PassthroughStore:
         """A life begins, with nothing."""
@@ -49,6 +50,7 @@ class TinyServer:
     def send_all(self, data: bytes, count: int, on_replies: Callable[[Any], None]) -> None:
         """Several."""
         reader, life = hiredis.Reader(), self._life
+        self._has_requests = True
         reader.feed(data)
         requests = [reader.gets() for _ in range(count)]
         assert not reader.has_data(), "more was sent than was said"
@@ -59,6 +61,11 @@ class TinyServer:
                 self.later(lambda: self.turn(lambda: on_replies(replies)) if life == self._life else None)
 
         self.later(run)
+
+    def flush(self) -> bool:
+        """As `SimServer.flush`."""
+        has_requests, self._has_requests = self._has_requests, False
+        return has_requests
 
     def close(self, reason: str = "") -> None:
         """It is given up."""
