@@ -34,6 +34,17 @@ class Gather(enum.Enum):
     ALL_BUT_LAST = "all but last"  # it writes the last of its keys: SORT … STORE
 
 
+TO_LIST, TO_SORTED_SET, TO_STREAM, MESSAGE, OTHER_WRITE = 1, 2, 4, 8, 16
+"""Kinds of writes and messages. They are combined as plain numbers, because every write needs them."""
+ANNOUNCING = {
+    **dict.fromkeys(["lpush", "rpush", "lpushx", "rpushx", "linsert"], TO_LIST),
+    **dict.fromkeys(["lmove", "blmove", "rpoplpush", "brpoplpush"], TO_LIST),
+    **dict.fromkeys(["zadd", "zincrby"], TO_SORTED_SET),
+    "xadd": TO_STREAM,
+    **dict.fromkeys(["publish", "spublish"], MESSAGE),
+}
+"""The commands that give a waiting client something: pushes and messages."""
+
 Handler = Callable[[Keyspace, list[bytes]], bytes]
 """Runs a command: (keyspace, arguments with the name first) → encoded reply. May raise CommandError."""
 
@@ -72,6 +83,10 @@ class Row:
     own_arity: int = 0
     """The number of arguments with an option that Valkey lacks. COMMAND reports only Valkey's arity."""
     write: bool = field(init=False)
+    announces: int = field(init=False)
+    """Its kind in `ANNOUNCING`, or 0."""
+    write_kind: int = field(init=False)
+    """The same, or OTHER_WRITE."""
     fixed_arity: int = field(init=False)
     """The arity if it is exact, otherwise 0. Comparing numbers saves a call on the hot path."""
     least_arity: int = field(init=False)
@@ -83,6 +98,8 @@ class Row:
 
     def __attrs_post_init__(self) -> None:
         self.write = "write" in self.flags
+        self.announces = ANNOUNCING.get(self.name, 0)
+        self.write_kind = self.announces or OTHER_WRITE
         self.is_module = "module" in self.flags
         self.fixed_arity = max(self.arity, 0)
         self.least_arity = -self.arity if self.arity < 0 else 1 << 30

@@ -38,6 +38,7 @@ from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.replication.comparison import Comparing
 from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.coordinator.replication.messages import HeldMessages
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
@@ -117,6 +118,7 @@ class Engine:
     read_repair: ReadRepair | None = None
     """Compares some reads at DC_ONE, with `repair.read_chance`."""
     read_your_writes: ReadYourWrites = field(factory=ReadYourWrites)
+    messages: HeldMessages = field(factory=HeldMessages)
     counters: Counters = field(init=False)
     expired_keys: int = 0
     """Keys that were found to have expired on this node's copy."""
@@ -181,6 +183,8 @@ class Engine:
         self.unsettled.end_turn()
         self.store.commit()
         self.sender.end_turn()
+        if self.messages.waiting:
+            self.messages.publish()
         self.roster.flush()
 
     def tick(self) -> None:

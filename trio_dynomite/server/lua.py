@@ -150,7 +150,7 @@ def _merge(host: ScriptHost, received: Entries) -> int:
 
 def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
     """Return the commands without keys that scripts may run. Commands on all keys would not be atomic."""
-    broadcasts, pubsub = server.engine.broadcasts, server.pubsub
+    pubsub = server.pubsub
     match row.name:
         case "time":
             now_ms = server.engine.turn.now_ms
@@ -163,11 +163,20 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK
         case "publish":
-            server.scripts.undo.hold(partial(broadcasts.send_all, Publish(args[1], args[2])))
-            server.scripts.undo.hold(partial(pubsub.publish, args[1], args[2]))
+            _publish_later(server, Publish(args[1], args[2]), pubsub.publish)
             return integer(pubsub.receivers_of(args[1]))
         case "spublish":
-            server.scripts.undo.hold(partial(broadcasts.send_all, PublishToShard(args[1], args[2])))
-            server.scripts.undo.hold(partial(pubsub.publish_to_shard, args[1], args[2]))
+            _publish_later(server, PublishToShard(args[1], args[2]), pubsub.publish_to_shard)
             return integer(len(pubsub.shards.get(args[1], ())))
     raise CommandError(NOT_ALLOWED)
+
+
+def _publish_later(server: Server, call: Publish, deliver: Callable[[bytes, bytes], int]) -> None:
+    """Publish a script's message on all nodes, when the script has ended and its writes can be read."""
+    engine = server.engine
+
+    def publish() -> None:
+        engine.broadcasts.send_all(call)
+        deliver(call.channel, call.message)
+
+    server.scripts.undo.hold(partial(engine.messages.add, engine.executor.route, publish))

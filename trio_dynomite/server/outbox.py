@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.coordinator.requests.announcements import Unanswered
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.server.statistics.tallies import FAILURES
 
@@ -39,6 +40,8 @@ class Outbox:
     """This client's requests to other nodes, in order."""
     pending_reads: dict[Route, int] = field(factory=dict, init=False)
     """Routes on which reads are unanswered: a later write waits, so that they cannot see it."""
+    unanswered: Unanswered = field(factory=Unanswered, init=False)
+    """The writes in the queue, for which pushes and messages wait."""
     share: Callable[[Route], bool] | None = field(default=None, init=False)
     """The routes that commands on all keys cover; None: all."""
     client: Client | None = field(default=None, init=False)
@@ -121,7 +124,7 @@ class Outbox:
             if not place.is_blocked:
                 late.append((now_s - place.asked_s, len(place.promised) or place.requests))
         if not queue:
-            self._queued_pushes = 0
+            self._queued_pushes = self.unanswered.kinds = 0
         if out:
             self.pipe.write(b"".join(out))
 

@@ -21,6 +21,8 @@ from trio_dynomite.server.modes import GATED, SUBSCRIBED
 from trio_dynomite.server.names import weight
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.broadcast import Reply
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.session import Session
 
@@ -63,10 +65,18 @@ class PubSub:
 
     def listen(self, engine: Engine) -> None:
         """Handle messages and questions of peers."""
-        listen = engine.broadcasts.listen
-        listen(Publish, lambda call: self.publish(call.channel, call.message))
-        listen(PublishToShard, lambda call: self.publish_to_shard(call.channel, call.message))
-        listen(AskPubSub, lambda call: self.ask(call.subcommand, *call.names))
+
+        def heard(acceptor: Acceptor, call: Publish, answer: Reply) -> None:
+            deliver = self.publish_to_shard if isinstance(call, PublishToShard) else self.publish
+            receivers = deliver(call.channel, call.message)
+            for route in engine.table.routes if receivers else ():
+                if route.primary is acceptor.peer and not route.is_replica:  # they may read what it wrote
+                    engine.read_your_writes.read_at_primary(route, engine.turn.mono_s)
+            answer(receivers)
+
+        engine.broadcasts.listen_late(Publish, heard)
+        engine.broadcasts.listen_late(PublishToShard, heard)
+        engine.broadcasts.listen(AskPubSub, lambda call: self.ask(call.subcommand, *call.names))
 
     # Subscribing
 

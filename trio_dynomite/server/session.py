@@ -22,7 +22,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import guards, permission
+from trio_dynomite.server import announcing, guards, permission
 from trio_dynomite.server.lua import RUNS_SCRIPTS, for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, QUIET, TRACKING
 from trio_dynomite.server.outbox import Place
@@ -204,6 +204,7 @@ class Session(Paced):
                 row is not None
                 and ((size := len(args)) == row.fixed_arity or size >= row.least_arity)
                 and not (is_special or (row.write and self.pending_reads))
+                and not (queue and row.announces and self.unanswered.kinds & ~row.announces)
             ):
                 if args[row.first] >= first_renamed:
                     args = self.with_name(row, args)
@@ -226,6 +227,8 @@ class Session(Paced):
                 reply = self.run(args)
                 is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
             if reply is None:
+                if last is not None and last.write:
+                    self.unanswered.add(last.write_kind, route)
                 if self._stall is not None or len(queue) > QUEUE_MAX or engine.load.is_high:
                     self._put_off(commands[number + 1 :])
                     break
@@ -240,14 +243,19 @@ class Session(Paced):
             if self.is_closing:
                 break
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
+        self._send_replies(out, has_refusals=engine.counters.refused != refused)
+        return rest
+
+    def _send_replies(self, out: list[bytes], *, has_refusals: bool) -> None:
+        """Send the replies that were there immediately."""
         if out:
-            server.statistics.durations.answered += len(out)
-            if engine.counters.refused != refused:
-                tallies.look_for_failures(out)
+            statistics = self.server.statistics
+            statistics.durations.answered += len(out)
+            if has_refusals:
+                statistics.tallies.look_for_failures(out)
             self.pipe.write(out[0] if len(out) == 1 else b"".join(out))
         if self.is_closing:
             self.end()
-        return rest
 
     def _count_run(
         self,
@@ -325,6 +333,8 @@ class Session(Paced):
             else:
                 reply = self.server.engine.submit(row, args, self)
             self._is_apart = was_apart
+            if reply is None and row.write:
+                announcing.note(self, [(row, args)])
         self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
         return reply
 
@@ -375,6 +385,8 @@ class Session(Paced):
             if row is not None and row.takes(len(args)) and pause.holds(self, row, args):
                 held = row
                 return lambda: pause.holds(self, held, args)
+        if self.unanswered.kinds and self._queue and self._announces_too_early(args):
+            return lambda: self._queue
         if self.lanes or self.pending_reads or (self._queue and self.is_fetched_for):
             row = find(args)
             if row is None:
@@ -390,6 +402,15 @@ class Session(Paced):
             if writes and self.pending_reads:
                 return lambda: self.pending_reads
         return None
+
+    def _announces_too_early(self, args: list[bytes]) -> bool:
+        """Whether a command is a push or a message that would overtake earlier writes."""
+        row = find(args)
+        if row is None or not row.takes(len(args)):
+            return False
+        if self.transaction is None:
+            return announcing.must_wait(self, [(row, args)])
+        return row.name == "exec" and announcing.must_wait(self, self.transaction.requests)
 
     @property
     def is_blocked(self) -> bool:

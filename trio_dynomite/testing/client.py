@@ -8,6 +8,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.commands.row import Row
+from trio_dynomite.coordinator.requests.announcements import Unanswered
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.model import Level
@@ -30,6 +31,7 @@ class Client:
     """The database for commands on all keys. Names of other keys contain theirs."""
     share: Callable[[Route], bool] | None = None
     replies: int = 0
+    unanswered: Unanswered = field(factory=Unanswered)
 
     def note(self, reading: Route | None, change: int) -> None:
         """Do nothing: a single request waits for no other."""

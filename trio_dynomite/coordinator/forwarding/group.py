@@ -106,6 +106,8 @@ class Group:
             source, clock, outcome.clock = (self.peer.node.id, self.route.number), outcome.clock, 0
             sender.read_your_writes.when_here(source, clock, sender.turn.mono_s, lambda: self.end(outcome))
             return
+        if isinstance(outcome, Replied) and outcome.clock:
+            sender.read_your_writes.read_at_primary(self.route, sender.turn.mono_s)
         self.is_over = True
         del self.on_replies, self.on_failure  # its deadline keeps this object for a while
         if self.count:

@@ -20,6 +20,7 @@ from trio_dynomite.coordinator.requests.request import Caller
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
+    from trio_dynomite.coordinator.requests.announcements import Unanswered
     from trio_dynomite.coordinator.requests.lanes import Lane, Lanes
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
@@ -33,6 +34,10 @@ class Client(Caller, Protocol):
     @property
     def lanes(self) -> Lanes:
         """Its requests on other nodes."""
+
+    @property
+    def unanswered(self) -> Unanswered:
+        """Its writes without a reply."""
 
     def with_name(self, row: Row, args: list[bytes]) -> list[bytes]:
         """Return the arguments with the key's name in the client's database."""
@@ -124,7 +129,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
     """Run or forward a client's next requests together, as many as possible.
 
     Return their rows; none if the first request must go by itself."""
-    lanes, locate = client.lanes, forwarder.router.table.locate
+    lanes, unanswered, locate = client.lanes, client.unanswered, forwarder.router.table.locate
     if lanes.former or not forwarder.load.has_room:
         return ()
     pipeline: Pipeline | None = None
@@ -136,6 +141,8 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
             break
         named = client.with_name(row, args)
         route = locate(named[row.first])
+        if row.announces and unanswered.hold(row.announces, route):
+            break
         part = parts.get(route)
         if part is None:
             goes_away = row.write and route.is_away
@@ -162,6 +169,8 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
             part.requests.append(named)
         else:
             part.run(forwarder.router, route, row, named)  # type: ignore[union-attr]
+        if row.write:
+            unanswered.add(row.write_kind, route)
         pipeline.order.append(part.at)
         done.append(row)
     for part in parts.values():

@@ -1,16 +1,25 @@
 """Answer a forwarded write only when this node's own copy has it.
 
 The primary's reply and its effect use different connections. Without this, a client could get OK and then
-read an older value from the node that it is connected to.
+read an older value from the node that it is connected to. A node without a copy cannot know when a replica
+has the write, so it sends its reads to the primary for a moment.
 """
+
+from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.routing.routes import Route
+
 PATIENCE_S = 0.1
 """How long a reply waits at most. A later effect comes as a hint or by a sync."""
+AT_PRIMARY_S = 0.5
+"""How long reads go to the primary after a write: longer than it holds a batch back."""
 Source = tuple[int, int]
 """The primary's node id and the number of the route. Effects from one source arrive in order."""
 
@@ -22,6 +31,15 @@ class ReadYourWrites:
     _seen: dict[Source, int] = field(factory=dict)
     _waiting: dict[Source, deque[tuple[int, float, Callable[[], None]]]] = field(factory=dict)
     """The clock, the monotonic time at which waiting ends, and what to call then."""
+    _at_primary: dict[Route, float] = field(factory=dict)
+    """Until when the reads of a route go to its primary."""
+
+    def read_at_primary(self, route: Route, now_s: float) -> None:
+        """Send the next reads of a route without a copy here to its primary, which has just written."""
+        self._at_primary[route] = now_s + AT_PRIMARY_S
+        if not route.is_read_at_primary:
+            route.is_read_at_primary = True
+            route.note()
 
     def note(self, source: Source, clock: int) -> None:
         """Note that the effects up to `clock` were merged."""
@@ -52,7 +70,11 @@ class ReadYourWrites:
                 act()
 
     def expire(self, now_s: float) -> None:
-        """Release the replies that have waited long enough."""
+        """Release the replies that have waited long enough, and let reads go to the nearest replica again."""
+        for route in [route for route, until_s in self._at_primary.items() if until_s <= now_s]:
+            del self._at_primary[route]
+            route.is_read_at_primary = False
+            route.note()
         for waiting in self._waiting.values():
             while waiting and waiting[0][1] <= now_s:
                 waiting.popleft()[2]()

@@ -114,6 +114,8 @@ class Route:
     read_shortfall: list[str | None] = field(factory=list)
     is_away: bool = False
     """Whether another node is primary and accepts groups of requests."""
+    is_read_at_primary: bool = False
+    """Whether the other replicas may still lack a write that a client of this node knows of."""
     native: Native | None = None
     """The native core's copy of this route, if there is one."""
     new_effects: Callable[[], Flat] = list
@@ -332,4 +334,6 @@ class Route:
     def nearest_reader(self, rack: str, tried: Sequence[Peer] = ()) -> Peer | None:
         """Return the peer for a read: first one in `rack`, then in the route's order."""
         ready = [peer for peer in self.readers() if peer not in tried]
+        if self.is_read_at_primary and self.primary in ready:
+            return self.primary
         return min(ready, key=lambda peer: peer.node.rack != rack, default=None)

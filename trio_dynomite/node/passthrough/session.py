@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 import hiredis
 from attrs import define, field
 
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.row import OTHER_WRITE, Row
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.node.passthrough.engine import PassthroughEngine
 from trio_dynomite.node.passthrough.outcomes import builds, probe
@@ -252,6 +252,7 @@ class PassthroughSession(Session):
         store, size = engine.passthrough, len(data)
         group = Group(self, engine, size, replicated, count)
         self._queue.append(group)
+        self.unanswered.add(OTHER_WRITE, None)
         engine.load.begin(size)
         store.speak(self.resp)
         store.passed += count

@@ -83,16 +83,26 @@ def _changes(session: Session, word: bytes, change: Change, names: Iterable[byte
 
 def publish(session: Session, args: list[bytes]) -> bytes | None:
     """PUBLISH channel message: how many subscribers got it, on all nodes that are up."""
+    _follow_scripts(session)
     receivers = session.server.pubsub.publish(args[1], args[2])
     return ask_everybody(session, Publish(args[1], args[2]), lambda others: integer(receivers + sum(others)))
 
 
 def spublish(session: Session, args: list[bytes]) -> bytes | None:
     """SPUBLISH shardchannel message: like PUBLISH."""
+    _follow_scripts(session)
     receivers = session.server.pubsub.publish_to_shard(args[1], args[2])
     return ask_everybody(
         session, PublishToShard(args[1], args[2]), lambda others: integer(receivers + sum(others))
     )
+
+
+def _follow_scripts(session: Session) -> None:
+    """Publish the messages of scripts first, which may have been answered earlier in this turn."""
+    engine = session.server.engine
+    if engine.messages.waiting:
+        engine.send_batches()
+        engine.messages.publish()
 
 
 def _ask(session: Session, question: list[bytes], finish: Callable[[list[list[Any]]], bytes]) -> bytes | None:

@@ -81,7 +81,7 @@ def test_a_script_that_fails_by_itself_keeps_its_writes_and_events(subject: Nati
 
     assert ask(subject, wire, "EVAL", script, "1", "{k}1").startswith(b"-ERR")
     assert ask(subject, wire, "GET", "{k}1") == b"$1\r\n1\r\n"
-    assert re.findall(rb"news|:new|:set", heard(subscriber)) == [b"news", b":new", b":set"]
+    assert re.findall(rb"news|:new|:set", heard(subscriber)) == [b":new", b":set", b"news"]
 
 
 @pytest.mark.parametrize("call", ["redis.call(", "redis.pcall(", "return pcall(redis.call, "])

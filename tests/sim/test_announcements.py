@@ -1,0 +1,175 @@
+"""What a push or a message announces can be read, with the native core and without."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from trio_dynomite.model import Level
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+HERE, SLOW, THIRD = "d1r1n1", "d1r2n1", "d1r3n1"
+ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
+STORES = [
+    "SET JOB 1",
+    "HSET JOB f 1",
+    "MSET JOB 1 other 1",
+    "MULTI; SET JOB 1; EXEC",
+    "EVAL redis.call('SET',KEYS[1],1) 1 JOB",
+]
+ANNOUNCEMENTS = {
+    "RPUSH QUEUE x": "BLPOP QUEUE 0",
+    "ZADD QUEUE 1 x": "BZPOPMIN QUEUE 0",
+    "XADD QUEUE * f v": "XREAD BLOCK 0 STREAMS QUEUE $",
+    "MULTI; RPUSH QUEUE x; EXEC": "BLPOP QUEUE 0",
+    "EVAL redis.call('rpush',KEYS[1],1) 1 QUEUE": "BLPOP QUEUE 0",
+    "EVAL redis.call(ARGV[1],KEYS[1],1) 1 QUEUE RPUSH": "BLPOP QUEUE 0",
+    "PUBLISH QUEUE x": "SUBSCRIBE QUEUE",
+    "MULTI; PUBLISH QUEUE x; EXEC": "SUBSCRIBE QUEUE",
+}
+WRITE_AND_PUBLISH = "EVAL redis.call('SET',KEYS[1],1)redis.call('PUBLISH',ARGV[1],1) 1 JOB QUEUE"
+
+
+def start(racks: list[int], *, has_core: bool = True) -> Simulation:
+    simulation = Simulation(layout(racks), 1)
+    for node in simulation.nodes.values():
+        node.has_core = has_core
+    simulation.start()
+    return simulation
+
+
+@pytest.fixture(params=[True, False], ids=["core", "Python"])
+def cluster(request: pytest.FixtureRequest) -> Simulation:
+    return start([1, 1, 1], has_core=request.param)
+
+
+def key_of(cluster: Simulation, primary: str, prefix: str) -> str:
+    keys = (f"{prefix}:{number}" for number in range(1000))
+    return next(key for key in keys if cluster.nodes[primary].engine.table.of_key(key.encode()).is_primary)
+
+
+def send(connection: Connection, text: str, job: str, queue: str, then: Callable[[Any], None]) -> None:
+    requests = [
+        line.split() for line in text.replace("JOB", job).replace("QUEUE", queue).encode().split(b";")
+    ]
+    connection.send(requests, [then] * len(requests))
+
+
+def worker(cluster: Simulation, name: str, waits: str, job: str, queue: str) -> list[int]:
+    """Start a client that looks for the job at DC_ONE when it is announced. Return what it finds."""
+    found: list[int] = []
+
+    def look(_: object) -> None:
+        send(Connection.open(cluster.nodes[name], ONE), "EXISTS JOB", job, queue, found.append)
+
+    connection = Connection.open(
+        cluster.nodes[name], ONE, lambda push: look(push) if b"message" in push else None
+    )
+    connection.session.resp = 3
+    send(connection, waits, job, queue, look)
+    cluster.run_for(0.03)
+    return found
+
+
+@pytest.mark.parametrize("level", [ONE, QUORUM])
+def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: Simulation, level: Level) -> None:
+    cluster.network.distances[HERE, SLOW] = 0.02
+    cases = [(store, push, HERE) for store in STORES for push in ANNOUNCEMENTS]
+    cases += [(STORES[0], push, THIRD) for push in ANNOUNCEMENTS] + [("ZADD JOB 1 x", "RPUSH QUEUE x", THIRD)]
+    for number, (store, push, primary) in enumerate(cases):
+        job, queue = key_of(cluster, SLOW, f"job{number}"), key_of(cluster, primary, f"queue{number}")
+        found = worker(cluster, HERE, ANNOUNCEMENTS[push], job, queue)
+
+        send(Connection.open(cluster.nodes[HERE], level), f"{store}; {push}", job, queue, lambda reply: None)
+        cluster.run_for(0.1)
+
+        assert found == [1], (store, push, primary)
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "RPUSH JOB x; LPUSH QUEUE x",
+        "SET JOB 1; HSET QUEUE f v",
+        "SET JOB 1; EVAL redis.call('SET',KEYS[1],1) 1 QUEUE",
+    ],
+)
+def test_other_writes_stay_parallel(text: str) -> None:
+    cluster = start([1, 1, 1], has_core=False)
+    job, queue = key_of(cluster, SLOW, "job"), key_of(cluster, THIRD, "queue")
+    cluster.nodes[SLOW].pause()
+
+    send(Connection.open(cluster.nodes[HERE], ONE), text, job, queue, lambda reply: None)
+    cluster.run_for(0.05)
+
+    assert cluster.ask(THIRD, ONE, b"EXISTS", queue.encode()) == b":1\r\n"
+
+
+def test_pushes_do_not_wait_for_writes_on_their_own_route(cluster: Simulation) -> None:
+    job, replies = key_of(cluster, SLOW, "job"), []
+    text = "; ".join(["HSET JOB f v; RPUSH QUEUE x"] * 100)
+
+    send(Connection.open(cluster.nodes[HERE], QUORUM), text, job, f"{{{job}}}", replies.append)
+    cluster.run_for(0.05)
+
+    assert len(replies) == 200
+
+
+@pytest.mark.parametrize("level", [ONE, QUORUM, Level.DC_EACH_SAFE_QUORUM])
+def test_the_message_of_a_script_follows_its_write_to_every_node(level: Level) -> None:
+    cluster = start([2, 2, 2])
+    job = key_of(cluster, SLOW, "job")
+    found = [worker(cluster, name, "SUBSCRIBE QUEUE", job, "news") for name in cluster.nodes]
+    cluster.network.distances[SLOW, HERE] = cluster.network.distances[SLOW, "d1r3n2"] = 0.05
+    cluster.ask(SLOW, ONE, b"SET", b"{%b}" % job.encode(), b"holds the next batch back")
+
+    send(Connection.open(cluster.nodes[SLOW], level), WRITE_AND_PUBLISH, job, "news", lambda reply: None)
+    cluster.run_for(0.3)
+
+    assert found == [[1]] * 6
+
+
+def test_messages_of_scripts_and_commands_keep_their_order(cluster: Simulation) -> None:
+    job, heard = key_of(cluster, HERE, "job"), []
+    subscriber = Connection.open(cluster.nodes[THIRD], ONE, heard.append)
+    subscriber.session.resp = 3
+    send(subscriber, "SUBSCRIBE news", "", "", heard.append)
+
+    text = f"{WRITE_AND_PUBLISH}; PUBLISH QUEUE 2; {WRITE_AND_PUBLISH}"
+    send(Connection.open(cluster.nodes[HERE], ONE), text, job, "news", lambda reply: None)
+    cluster.run_for(0.05)
+
+    assert [push[2] for push in heard[1:]] == [b"1", b"2", b"1"]
+
+
+def test_a_script_without_a_quorum_publishes_nothing(cluster: Simulation) -> None:
+    job, replies = key_of(cluster, HERE, "job"), []
+    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, "news")
+    cluster.isolate([HERE])
+
+    send(Connection.open(cluster.nodes[HERE], QUORUM), WRITE_AND_PUBLISH, job, "news", replies.append)
+    cluster.run_for(3)
+
+    assert str(replies[0]).startswith("UNKNOWN")
+    assert found == []
+    assert not cluster.nodes[HERE].engine.messages.waiting
+
+
+def test_a_node_without_a_copy_returns_what_was_written_through_it() -> None:
+    cluster = start([2, 2, 2])
+    job, replies = key_of(cluster, SLOW, "job"), []
+    route = cluster.nodes[SLOW].engine.table.of_key(job.encode())
+    name = next(name for name in (HERE, "d1r1n2") if name not in route.placement.all)
+    for peer in route.copies:
+        cluster.network.distances[SLOW, peer.name] = 0.2
+    connection = Connection.open(cluster.nodes[name], ONE)
+
+    for text in ("SET JOB 1", "GET JOB"):
+        send(connection, text, job, "", replies.append)
+        cluster.run_for(0.02)
+
+    assert replies == [b"OK", b"1"]
+    cluster.run_for(2.5)
+    assert not cluster.nodes[name].engine.table.of_key(job.encode()).is_read_at_primary
