@@ -11,7 +11,14 @@ from attrs import define
 from trio_dynomite.commands.dump.dump import decode
 
 OURS_ALONE = frozenset(
-    ["dyno_config:conn_consistency", "dyno_config:conn_deadline", "xackdel", "xdelex", "cluster|repair"]
+    [
+        "dyno_config:conn_consistency",
+        "dyno_config:conn_deadline",
+        "xackdel",
+        "xdelex",
+        "cluster|repair",
+        "sentinel",
+    ]
 )
 """Commands that Valkey 9.1 does not know."""
 ONE_PROTOCOL = pytest.mark.parametrize("resp", [2], indirect=True, ids=["RESP2"])

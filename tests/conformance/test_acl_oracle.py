@@ -22,6 +22,7 @@ from hypothesis import strategies as st
 
 from tests.conformance.acl_requests import GOOD_RULES, NAMES, REQUESTS, RULES
 from tests.conformance.acl_subject import AclServer, AclSession
+from tests.conformance.oracle import OURS_ALONE
 from tests.search import settings_for
 from tests.servers import VALKEY, connected, started
 from trio_dynomite.commands.table import find
@@ -199,10 +200,7 @@ def test_categories_have_the_same_commands(administrators: Pair) -> None:
             {line for line in side("ACL", "CAT", category).split(b"\r\n") if line[:1].isalpha()}
             for side in (administrators.ours, administrators.theirs)
         )
-        assert (
-            ours - {b"dyno_config:conn_consistency", b"dyno_config:conn_deadline", b"cluster|repair"}
-            <= theirs
-        )
+        assert ours - {name.encode() for name in OURS_ALONE} <= theirs
 
 
 LOGINS = st.one_of(

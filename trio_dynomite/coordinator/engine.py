@@ -108,6 +108,8 @@ class Engine:
     look_at_clock: Callable[[], None] = lambda: None
     """Called before a request with a deadline: begins the turn again if the process was paused."""
     on_state: Callable[[NodeState], None] = lambda state: None
+    on_routes: Callable[[], None] = lambda: None
+    """Called after a peer, a primary or the ring has changed."""
     blocking: Blocking = field(init=False)
     written_keys: WrittenKeys = field(init=False)
     common: Common = field(init=False)
@@ -342,6 +344,7 @@ class Engine:
         if primaries != self.own.primaries:
             self._primaries_changed(primaries)
         self._retry_all()
+        self.on_routes()
 
     def _primaries_changed(self, primaries: list[str]) -> None:
         self.own.view_number += 1

@@ -142,10 +142,20 @@ class PubSub:
                 receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message), database)
         return receivers
 
+    def tell(self, channel: bytes, message: bytes, *, is_secure: bool) -> None:
+        """Deliver a message only to the subscribers with TLS, or only to those without."""
+        patterns = self._patterns_of(channel)
+        heard: list[tuple[Listeners, tuple[bytes, ...]]] = [(self.channels.get(channel, {}), (b"message",))]
+        for listeners, head in heard + [(self.patterns[one], (b"pmessage", one)) for one in patterns]:
+            _send({one: None for one in listeners if one.is_secure is is_secure}, (*head, channel, message))
+
     def receivers_of(self, channel: bytes) -> int:
         """Return how many subscribers on this node would get a message."""
-        patterns = [pattern for pattern, glob in self._globs.items() if glob.fullmatch(channel) is not None]
+        patterns = self._patterns_of(channel)
         return len(self.channels.get(channel, ())) + sum([len(self.patterns[one]) for one in patterns])
+
+    def _patterns_of(self, channel: bytes) -> list[bytes]:
+        return [pattern for pattern, glob in self._globs.items() if glob.fullmatch(channel) is not None]
 
     def publish_to_shard(self, channel: bytes, message: bytes) -> int:
         """Deliver a message to this node's subscribers of a shard channel, and return their number."""

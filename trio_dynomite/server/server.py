@@ -38,6 +38,7 @@ from trio_dynomite.server.pubsub import PubSub
 from trio_dynomite.server.report import report
 from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.server.report.work import Work
+from trio_dynomite.server.sentinel import Sentinel
 from trio_dynomite.server.session import Session
 from trio_dynomite.server.statistics.clients import Statistics
 from trio_dynomite.server.tracking import TrackingTable
@@ -104,6 +105,7 @@ class Server:
     """CONFIG REWRITE: writes the configuration file, and calls what it is given with the reply."""
     gate: Gate = permission.refusal
     pubsub: PubSub = field(factory=PubSub)
+    sentinel: Sentinel = field(init=False)
     tracking: TrackingTable = field(init=False)
     pause: Pause = field(init=False)
     idle: IdleClients = field(init=False)
@@ -129,6 +131,7 @@ class Server:
         share(self)
         self.scripts = host_scripts(self)
         self.pubsub.listen(self.engine)
+        self.sentinel = Sentinel(self.engine, self.pubsub)
         self.notifications = Notifications(self.engine, self.pubsub)
         self.notifications.listen()
         self.tracking = TrackingTable(self)

@@ -1,6 +1,7 @@
 """The rows of the commands without a handler, which the server or the coordinator answers.
 
-Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO), except DYNO_CONFIG's.
+Flags, arities, key positions and categories are Valkey 9.1's own (its COMMAND INFO), except those of
+DYNO_CONFIG and SENTINEL.
 """
 
 from attrs import evolve
@@ -104,6 +105,7 @@ SESSION_ROWS = (
     _row("cluster|repair", -3, "admin stale", "admin slow dangerous"),
     _row("cluster|shards", 2, "loading stale", "slow"),
     _row("cluster|slots", 2, "loading stale", "slow"),
+    _row("sentinel", -2, "noscript loading stale", "slow connection"),
     _row("time", 1, "loading stale fast", "fast"),
     _row("wait", 3, "blocking", "slow blocking connection"),
     _row("lolwut", -1, "readonly fast", "read fast"),

@@ -32,6 +32,7 @@ from trio_dynomite.server.answers.cluster import cluster
 from trio_dynomite.server.answers.config import config
 from trio_dynomite.server.answers.debug import debug
 from trio_dynomite.server.answers.info.command import info
+from trio_dynomite.server.answers.sentinel import sentinel
 
 ANSWERS: Mapping[str, Answer] = MappingProxyType(
     {
@@ -54,6 +55,7 @@ ANSWERS: Mapping[str, Answer] = MappingProxyType(
         **transaction.ANSWERS,
         **scripts.ANSWERS,
         "info": info,
+        "sentinel": sentinel,
     }
 )
 """The answers by the name of the row."""

@@ -1,0 +1,66 @@
+"""SENTINEL names a serving node, and every node announces a change."""
+
+import pytest
+from attrs import evolve
+
+from tests.unit.server.answers_subject import decoded
+from tests.unit.server.cluster_subject import Cluster
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+FIRST, SECOND, THIRD = "d1r1n1", "d1r2n1", "d1r3n1"
+
+
+def pairs(flat: list[bytes]) -> dict[bytes, bytes]:
+    return dict(zip(flat[::2], flat[1::2], strict=True))
+
+
+def test_all_nodes_name_one_master_and_list_the_others() -> None:
+    cluster = Cluster()
+    for name in cluster.names:
+        client = cluster.client(name)
+        assert client("SENTINEL", "get-master-addr-by-name", "any") == [FIRST.encode(), b"1"]
+        masters = [pairs(master) for master in client("SENTINEL", "MASTERS")]
+        assert [master[b"name"] for master in masters] == [b"mymaster", b"trio-dynomite"]
+        assert masters[0] == pairs(client("SENTINEL", "PRIMARY", "mymaster"))
+        assert [masters[0][field] for field in (b"flags", b"num-other-sentinels")] == [b"master", b"2"]
+        for word, left_out in (("SLAVES", FIRST), ("SENTINELS", name)):
+            hosts = {pairs(one)[b"ip"].decode() for one in client("SENTINEL", word, "mymaster")}
+            assert hosts == set(cluster.names) - {left_out}
+    assert client.raw("SENTINEL", "FAILOVER", "mymaster").startswith(b"-ERR unknown subcommand 'FAILOVER'")
+    assert client.raw("SENTINEL", "MASTER").startswith(b"-ERR wrong number of arguments")
+
+
+def test_a_change_is_announced_under_the_names_that_clients_use() -> None:
+    cluster = Cluster()
+    client, subscriber = cluster.client(THIRD), cluster.client(THIRD)
+    client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop")
+    subscriber("SUBSCRIBE", "+switch-master")
+    subscriber.wire.sent.clear()
+
+    cluster.crash(FIRST)
+    cluster.pass_time(0.3)
+
+    change = f"{FIRST} 1 {SECOND} 1".encode()
+    heard = [decoded(message)[2] for message in subscriber.wire.sent]
+    assert heard == [name + b" " + change for name in (b"mymaster", b"trio-dynomite", b"shop")]
+    assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop") == [SECOND.encode(), b"1"]
+    assert client.raw("SENTINEL", "CKQUORUM", "shop").startswith(b"+OK 2 usable")
+    cluster.crash(SECOND)
+    cluster.pass_time(0.3)
+    assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop") == [THIRD.encode(), b"1"]
+    assert client.raw("SENTINEL", "CKQUORUM", "shop").startswith(b"-NOQUORUM")
+
+
+def test_clients_with_tls_get_the_port_for_tls() -> None:
+    cluster = Cluster()
+    peer = cluster.servers[THIRD].engine.roster.peers[SECOND]
+    peer.node = evolve(peer.node, client_tls_port=7)
+    client, subscriber = cluster.client(THIRD), cluster.client(THIRD)
+    client.session.is_secure = subscriber.session.is_secure = True
+    subscriber("PSUBSCRIBE", "*")
+
+    cluster.crash(FIRST)
+
+    assert subscriber.heard().count(f" {SECOND} 7\r\n".encode()) == 2
+    assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster") == [SECOND.encode(), b"7"]

@@ -1,0 +1,78 @@
+"""Choose the node that clients of Sentinel use as their master, and announce when it changes.
+
+Any node serves any key, so nodes need not agree. They usually do: each names the primary of the ring's first
+position in its datacenter. With `cluster.primaries = "one rack"`, requests then need no forwarding.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.model import Node, NodeState
+from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.server.pubsub import PubSub
+
+CHANNEL = b"+switch-master"
+_USUAL_NAME = b"mymaster"
+_NAMES_MAX = 100
+_NAME_BYTES_MAX = 256
+
+
+@define(eq=False)
+class Sentinel:
+    """The part of a node that acts as a Sentinel."""
+
+    engine: Engine
+    pubsub: PubSub
+    master: Node | None = None
+    """The node to use. If none serves, the last one that did."""
+    _names: dict[bytes, None] = field(factory=dict)
+    """The names that clients have asked for, the latest last."""
+
+    def __attrs_post_init__(self) -> None:
+        self.engine.on_routes = self.look
+
+    @property
+    def listed_names(self) -> list[bytes]:
+        """The names that SENTINEL MASTERS lists."""
+        return list(dict.fromkeys([_USUAL_NAME, self.engine.roster.settings.cluster.encode()]))
+
+    def note_name(self, name: bytes) -> None:
+        """Announce changes under this name, too: clients ignore those of other names."""
+        if len(name) <= _NAME_BYTES_MAX:
+            self._names[name] = self._names.pop(name, None)
+            if len(self._names) > _NAMES_MAX:
+                del self._names[next(iter(self._names))]
+
+    def serving(self) -> list[Node]:
+        """Return the nodes of this datacenter that serve clients, the best master first."""
+        engine = self.engine
+        nodes = {peer.name: peer.node for peer in engine.roster.peers.values() if peer.is_serving}
+        if engine.own.state is NodeState.NORMAL:
+            nodes[engine.node.name] = engine.node
+        best = [node.name for node in replicas_of(engine.table.of_position(0), engine.roster)]
+        ordered = [nodes[name] for name in dict.fromkeys([*best, *sorted(nodes)]) if name in nodes]
+        return [node for node in ordered if node.datacenter == engine.node.datacenter]
+
+    @property
+    def quorum(self) -> int:
+        """A majority of the nodes of this datacenter."""
+        here = self.engine.node.datacenter
+        return sum([node.datacenter == here for node in self.engine.table.view.nodes.values()]) // 2 + 1
+
+    def look(self) -> None:
+        """Choose the master again, and announce a change to the subscribers on this node."""
+        old = self.master
+        new = self.master = next(iter(self.serving()), old)
+        if old is None or new is None or old == new:
+            return
+        asked = dict.fromkeys([*self.listed_names, *self._names])
+        for is_secure in (False, True):
+            ends = [f"{node.host} {as_replica(node).reached(with_tls=is_secure)}" for node in (old, new)]
+            for name in asked:
+                self.pubsub.tell(CHANNEL, b"%b %b" % (name, " ".join(ends).encode()), is_secure=is_secure)
