@@ -5,7 +5,7 @@ from uuid import uuid4
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, Sections, wait_until
 
 PATIENT: Sections = {
-    "timeouts": {"down_after": "20s", "request": "10s"},
+    "timeouts": {"down_after": "20s", "request": "10s", "script": "10s"},
     "redis": {"silent_after": "20s"},
     "memcached": {"silent_after": "20s"},
 }
@@ -25,8 +25,6 @@ class PatientCluster(LocalCluster):
         merged = {
             name: {**PATIENT.get(name, {}), **sections.get(name, {})} for name in {**PATIENT, **sections}
         }
-        if "down_after" not in sections.get("timeouts", {}):  # a script's limit must be below it
-            merged["timeouts"].setdefault("script", "10s")
         super().configure(merged)
 
     def start(self, timeout_s: float = PATIENCE_S) -> None:

@@ -38,12 +38,6 @@ def check_timeouts(timeouts: Timeouts) -> Iterator[Problem]:
             ("timeouts", "down_after"),
             f"must be longer than timeouts.heartbeat ({timeouts.heartbeat:g}s), not {timeouts.down_after:g}s",
         )
-    if timeouts.script >= timeouts.down_after:
-        yield (
-            ("timeouts", "script"),
-            f"must be shorter than timeouts.down_after ({timeouts.down_after:g}s), not {timeouts.script:g}s:"
-            " a node is silent while it runs a script",
-        )
 
 
 def check_gossip(gossip: Gossip) -> Iterator[Problem]:

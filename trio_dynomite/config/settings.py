@@ -96,7 +96,7 @@ class Timeouts:
     """A peer silent for this long is down."""
     max_clock_drift: kinds.Seconds = 1.0
     """A node whose clock differs more from most others is not primary and serves no reads."""
-    script: kinds.Seconds = 0.5
+    script: kinds.Seconds = 5.0
     """A script that runs longer is stopped: nothing else happens on its node meanwhile."""
     stop: kinds.SecondsOrZero = 3.0
     """How long a stopping node may finish what it began."""

@@ -96,6 +96,7 @@ class Kind(enum.IntEnum):
     GROUPS = 21
     ANSWERS = 22
     DELTAS = 23
+    BUSY = 24
 
 
 _EFFECTS, _RELAY = int(Kind.EFFECTS), int(Kind.RELAY)

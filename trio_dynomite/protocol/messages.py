@@ -132,6 +132,12 @@ class Pong(Report):
         return cls(*astuple(report))
 
 
+class Busy(Message):
+    """Replaces `Pong` while a script runs. It needs no ability: older nodes take any frame for one."""
+
+    kind = Kind.BUSY
+
+
 class Hello(Message):
     """The first message of a peer: who it is, and the fields of its report."""
 
@@ -460,7 +466,7 @@ def _by_kind(*forms: type[Message]) -> Mapping[int, type[Message]]:
 
 _REQUESTS = _by_kind(Hello, AskMembers, Ping, Digest, Fetch, Deltas, SyncSlots, Groups, Run, Goodbye)
 _ANSWERS = _by_kind(
-    Welcome, MemberList, Refuse, Pong, Report, Gap, Digests, Records, Slots, Answers, Results, Goodbye
+    Welcome, MemberList, Refuse, Pong, Busy, Report, Gap, Digests, Records, Slots, Answers, Results, Goodbye
 )
 _EFFECTS, _RELAY, _ACK = int(Kind.EFFECTS), int(Kind.RELAY), int(Kind.ACK)
 

@@ -39,6 +39,10 @@ class Pipe(Protocol):
 class PeerPipe(Pipe, Protocol):
     """For connections between nodes."""
 
+    def send_ahead(self, frame: bytes) -> None:
+        """Send a heartbeat during a turn, before the turn's output. If earlier output is half sent, send more
+        of that instead."""
+
     @property
     def room_made(self) -> int:
         """How often the socket accepted more of a long output. A change shows that the other end is alive."""

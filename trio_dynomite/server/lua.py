@@ -10,7 +10,6 @@ that user.
 
 from __future__ import annotations
 
-import time
 from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -25,13 +24,15 @@ from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, OutOfReac
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.shared import Change
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.coordinator.all_keys.in_scripts import LISTING, list_keys, tagged_key
 from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.coordinator.multi_key.atomic import may_touch
-from trio_dynomite.coordinator.requests.internal_commands import AS, IN
+from trio_dynomite.coordinator.requests.internal_commands import AS, IN, PROBE
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Publish, PublishToShard
 from trio_dynomite.protocol.replies import OK, PONG, array, bulk, integer
+from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.topology.partitioner import SLOTS
 
@@ -58,6 +59,8 @@ def host_scripts(server: Server) -> ScriptHost:
         return None if refusal is None else refusal.reply
 
     def touch(row: Row, args: list[bytes]) -> str | None:
+        if row.name in LISTING and (key := tagged_key(engine.table.view.partitioner, row, args)) is not None:
+            row, args = PROBE, [PROBE.name.encode(), key]
         if (refusal := may_touch(engine, row, args) or _why_not_fetched(engine.store, row, args)) is not None:
             raise OutOfReachError(refusal)
         # As in Redis, a script that has begun to write may finish.
@@ -78,7 +81,7 @@ def host_scripts(server: Server) -> ScriptHost:
             server.script_runs,
             server.databases.number_of,
         ),
-        clock=time.thread_time,  # a machine that stands still for a moment ends no script
+        clock=ScriptClock(engine.roster).read,
         begin_undo=Undo,
         sources_max=server.settings.limits.scripts,
         time_max_s=server.settings.timeouts.script,
@@ -149,7 +152,7 @@ def _merge(host: ScriptHost, received: Entries) -> int:
 
 
 def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
-    """Return the commands without keys that scripts may run. Commands on all keys would not be atomic."""
+    """Answer the commands without keys that scripts may run."""
     pubsub = server.pubsub
     match row.name:
         case "time":
@@ -159,6 +162,8 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
             return PONG if len(args) == 1 else bulk(args[1])
         case "echo":
             return bulk(args[1])
+        case "keys" | "scan":
+            return list_keys(server.engine.walker.surveyor, row, args, server.scripts.calls.database)
         case "select":
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK

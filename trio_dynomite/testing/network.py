@@ -43,7 +43,7 @@ class Timeline:
             self.now_s, _, act = heapq.heappop(self._events)
             self.steps += 1
             act()
-        self.now_s = end_s
+        self.now_s = max(self.now_s, end_s)  # an event may have taken time
 
 
 @define(eq=False)
@@ -81,6 +81,11 @@ class SimPipe:
             if not self._out:
                 self.network.touched.append(self)
             self._out.append(data)
+
+    def send_ahead(self, frame: bytes) -> None:
+        """Send a frame now, before the output of the turn."""
+        if not self.is_closed:
+            self._send(frame)
 
     def flush(self) -> None:
         """Send the output at the end of the turn."""

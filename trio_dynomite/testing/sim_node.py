@@ -44,7 +44,7 @@ _CONNECT_TIMEOUT_S = 0.5
 _ASK_S = 0.3
 _ROUNDED_S = 1e-6
 """Added to alarms, since rounding could make them ring too early."""
-_SCRIPT_LOOK_S = 1.0
+_SCRIPT_LOOK_S = 10.0
 """Seconds that pass between two checks of a script's time."""
 _PAUSE_MAX_S, _TURNS_MAX_S = 0.9, 0.06
 _FLUSHES_MAX = 100

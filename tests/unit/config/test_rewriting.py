@@ -100,6 +100,6 @@ def test_a_folder_that_cannot_be_written_is_named(tmp_path: Path, monkeypatch: p
 def test_a_change_that_makes_the_file_wrong_is_not_written(tmp_path: Path) -> None:
     path = tmp_path / "cluster.toml"
     path.write_bytes(REFERENCE.read_bytes())
-    with pytest.raises(ConfigError, match=r"would be wrong: timeouts.script: must be shorter"):
-        ConfigFile(path).change([Edit("timeouts.script", "1h")])
+    with pytest.raises(ConfigError, match=r"would be wrong: timeouts.down_after: must be longer"):
+        ConfigFile(path).change([Edit("timeouts.heartbeat", "1h")])
     assert [each.name for each in tmp_path.iterdir()] == ["cluster.toml"]

@@ -33,6 +33,7 @@ from trio_dynomite.protocol.messages import (
     AnswerEntry,
     Answers,
     AskMembers,
+    Busy,
     Claim,
     Deltas,
     Digest,
@@ -62,7 +63,7 @@ from trio_dynomite.protocol.messages import (
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
-    from trio_dynomite.protocol.pipe import Pipe
+    from trio_dynomite.protocol.pipe import PeerPipe
 
 
 @define(eq=False)
@@ -90,7 +91,7 @@ class Acceptor:
     """One peer's connection to this node."""
 
     roster: Roster
-    pipe: Pipe
+    pipe: PeerPipe
     caller: str = ""
     """The address from which it was opened."""
     peer: Peer | None = None
@@ -373,6 +374,11 @@ class Acceptor:
         """Report the new ring; later answers are based on it."""
         if self.peer is not None and not self.is_closed:
             self.pipe.write(self.roster.report().encoded())
+
+    def send_busy(self) -> None:
+        """Tell the peer during a long script that this node is alive."""
+        if self.pinged_s:  # so it has the WELCOME
+            self.pipe.send_ahead(Busy().encoded())
 
     @property
     def is_full(self) -> bool:

@@ -36,6 +36,7 @@ from trio_dynomite.protocol.messages import (
     Ack,
     AnswerEntry,
     Answers,
+    Busy,
     Claim,
     Digest,
     Digests,
@@ -361,6 +362,9 @@ class Link:
         self.roster.renew_lease(self.peer, asked_s)
         self.roster.peer_reported(self.peer, pong, asked_s=asked_s)
 
+    def _on_busy(self, busy: Busy) -> None:
+        self.peer.busy_s = self.roster.turn.mono_s
+
     def _on_report(self, report: Report) -> None:
         self.roster.peer_reported(self.peer, report)
 
@@ -466,6 +470,7 @@ _HANDLERS: dict[type[Fields], Callable[[Link, Any], None]] = {
     Slots: Link._on_records,
     Gap: Link._on_gap,
     Pong: Link._on_pong,
+    Busy: Link._on_busy,
     Report: Link._on_report,
     Welcome: Link._on_welcome,
     Refuse: Link._on_end,

@@ -43,6 +43,8 @@ class Peer:
     changed_ms: int = 0
     """Wall-clock time at which its liveness or state last changed; 0: never."""
     link: Link | None = None
+    busy_s: float = -inf
+    """Monotonic time at which it last said that it runs a long script."""
     was_refused: bool = False
     """The last attempt to connect was refused, so data that it kept in memory is lost."""
     is_unnamed: bool = False

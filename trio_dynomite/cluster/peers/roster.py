@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.own_state import OwnState
     from trio_dynomite.cluster.peers.replica import Replica
     from trio_dynomite.protocol.messages import Report
-    from trio_dynomite.protocol.pipe import LinkPipe, Pipe
+    from trio_dynomite.protocol.pipe import LinkPipe, PeerPipe
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
@@ -147,7 +147,7 @@ class Roster:
         peer.link.start()
         return peer.link
 
-    def accept(self, pipe: Pipe, caller: str = "") -> Acceptor:
+    def accept(self, pipe: PeerPipe, caller: str = "") -> Acceptor:
         """Serve a new connection to the peer port, opened from the address `caller`."""
         acceptor = Acceptor(self, pipe, caller)
         self.strangers.came(acceptor, self.turn.mono_s)

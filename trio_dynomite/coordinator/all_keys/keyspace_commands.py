@@ -39,7 +39,6 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
 
-_BAD_CURSOR = replies.error("ERR invalid cursor")
 _SYNTAX = replies.error(SYNTAX)
 _COUNT_DEFAULT = 10
 _FLUSHES = frozenset(["flushall", "flushdb"])
@@ -147,12 +146,9 @@ def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:
 
 
 def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
-    cursor = cursor_argument(args[1])
-    pattern, count, kind = _scan_options(args[2:])
+    cursor = place_of(args[1])
+    pattern, count, kind = scan_options(args[2:])
     partitioner = walker.surveyor.table.view.partitioner
-    if cursor >= _END or not args[1].isdigit():
-        return _BAD_CURSOR
-    cursor = _place_of(cursor)
     found: list[bytes] = []
     begin = survey.cursor_position(partitioner, cursor)
     ring = _shared(stretches(walker.surveyor.table, SLOTS, begin), caller)
@@ -195,16 +191,19 @@ def _shown(walker: Walker, place: int) -> int:
     return place if is_mixed else place >> survey.FINE_BITS
 
 
-def _place_of(cursor: int) -> int:
+def place_of(text: bytes) -> int:
     """Return the place that a client's cursor means. Cursors of released versions are larger, with few
-    exceptions."""
+    exceptions. Raises CommandError."""
+    cursor = cursor_argument(text)
+    if cursor >= _END or not text.isdigit():
+        raise CommandError("ERR invalid cursor")
     return cursor << survey.FINE_BITS if cursor < _END >> survey.FINE_BITS else cursor
 
 
 _TYPES = frozenset([b"string", b"list", b"set", b"zset", b"hash", b"stream"])
 
 
-def _scan_options(options: list[bytes]) -> tuple[bytes | None, int, bytes | None]:
+def scan_options(options: list[bytes]) -> tuple[bytes | None, int, bytes | None]:
     """Return the pattern, count and type. Raises CommandError."""
     pattern, count, kind = None, _COUNT_DEFAULT, None
     if len(options) % 2:

@@ -148,10 +148,11 @@ def _live_names(
             yield name, kind
 
 
-def _keys(surveyor: Surveyor, survey: ListKeys) -> list[bytes]:
+def list_keys(surveyor: Surveyor, survey: ListKeys) -> list[bytes]:
+    """Return the keys of a stretch that match. Its slots must be open."""
     first, last, database = survey.first, survey.last, survey.database
     matches = compile_glob(survey.pattern).fullmatch
-    slots = _slots(surveyor, first, last)
+    slots = surveyor.store.filled(_slots(surveyor, first, last))
     names = (name for slot in slots for name, _ in _live_names(surveyor, slot, first, last, database))
     return [key for key in map(key_of, names) if matches(key)]
 
@@ -175,7 +176,8 @@ def _random(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
     return []
 
 
-def _scan(surveyor: Surveyor, survey: Scan) -> ScanPage:
+def scan(surveyor: Surveyor, survey: Scan) -> ScanPage:
+    """Do one step of SCAN. Its slots must be open."""
     first, last, database = survey.first, survey.last, survey.database
     count, pattern, wanted = survey.count, survey.pattern, survey.type
     cursor = survey.cursor >> FINE_BITS << FINE_BITS
@@ -243,10 +245,10 @@ def _empty(surveyor: Surveyor, first: int, last: int, level: Level, database: in
 
 
 _LOOKS: dict[type[Survey], Callable[..., Any]] = {
-    ListKeys: _keys,
+    ListKeys: list_keys,
     CountKeys: _count,
     RandomKey: _random,
-    Scan: _scan,
+    Scan: scan,
 }
 
 

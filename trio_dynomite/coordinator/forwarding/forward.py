@@ -7,6 +7,7 @@ back undone, it is tried elsewhere until its deadline (`group.py`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.turn import Turn
 
+_ROUNDING_S = 1e-6
+
 
 @define(eq=False)
 class Forward(Request):
@@ -49,6 +52,7 @@ class Forward(Request):
     _group: Group | None = field(default=None, init=False)
     """Its attempt on another node, while there is one."""
     _stays: bool = field(default=False, init=False)
+    _is_renewed: bool = field(default=False, init=False)
 
     def end(self) -> None:
         """Stop waiting, and let the next request go."""
@@ -63,7 +67,7 @@ class Forward(Request):
         """Run it here, or send it to the node that serves it. False: it must wait."""
         lane, route = self.lane, self.route
         assert lane is not None
-        if self.forwarder.turn.mono_s >= self.deadline_s:
+        if self.forwarder.turn.mono_s >= self.deadline_s and not self._renews():
             self.expire()
             return True
         if route.is_retired:
@@ -170,8 +174,20 @@ class Forward(Request):
         """Answer with an error: the deadline has passed."""
         if self._group is not None:
             self._group.expire()
-        elif self.is_waiting:
+        elif self.is_waiting and not self._renews():
             self._failed(NotRun("no primary became ready in time", is_late=True))
+
+    def _renews(self) -> bool:
+        """Whether it has a second deadline, because a long script of its primary has used up the first."""
+        deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.route.primary
+        if (
+            not self._is_renewed
+            and primary is not None
+            and turn.mono_s < primary.busy_s + deadlines.patience_s
+        ):
+            self._is_renewed = True
+            self.deadline_s = deadlines.watch(self, turn.mono_s, deadlines.within(self.until_ms, turn))
+        return self._is_renewed and turn.mono_s + _ROUNDING_S < self.deadline_s
 
 
 @define(eq=False)
@@ -290,6 +306,7 @@ class Forwarder:
                     row, args, *terms, Member(apart, number, args), route=lane.route, forwarder=self
                 )
                 request.deadline_s, request.order, request.lane = deadline_s, order + number, lane
+                request.until_ms = lane.client.until_ms if row.write else inf
                 request.begin(self.load, self.deadlines, self.turn.mono_s)
                 lane.put(request)
         return apart

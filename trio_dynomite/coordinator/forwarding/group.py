@@ -93,8 +93,13 @@ class Group:
             self.end(REFUSED if answer is None else Replied(answer, clock))
 
     def expire(self) -> None:
-        """End the group at its deadline."""
-        if not self.is_over:
+        """End the group at its deadline. That is later while the peer runs a long script."""
+        if self.is_over:
+            return
+        deadlines, now_s = self.sender.deadlines, self.sender.turn.mono_s
+        if now_s < (later_s := self.peer.busy_s + deadlines.patience_s):
+            deadlines.watch(self, now_s, later_s)
+        else:
             self.end(Unknown(f"{self.peer.name} did not answer in time", is_late=True))
 
     def end(self, outcome: Replied | Failure) -> None:

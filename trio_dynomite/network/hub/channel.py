@@ -131,6 +131,19 @@ class Channel:
         self._out.append(data)
         self._waiting += len(data)
 
+    def send_ahead(self, frame: bytes) -> None:
+        """See `PeerPipe`."""
+        data = frame if self._pending is None else self._pending
+        if self.is_closed or not data:
+            return
+        try:
+            sent = self.sock.send(data)
+        except OSError:  # the end of the turn finds out what is wrong
+            sent = 0
+        self.traffic.sent += sent
+        self._pending = memoryview(data)[sent:] if sent < len(data) else None
+        self.write(b"")  # so that the rest is sent
+
     def flush(self) -> None:
         """Send as much as the socket accepts."""
         self._is_touched = False

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import ssl
 from collections.abc import Callable
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -139,6 +140,15 @@ class TlsPipe:
         self._out.append(data)
         self._waiting += len(data)
         self._touch()
+
+    def send_ahead(self, frame: bytes) -> None:
+        """See `PeerPipe`. Nothing can overtake output that is encrypted already."""
+        if self.is_secure and not (self.is_closed or self.channel.unsent):
+            with suppress(ssl.SSLError):  # the next flush fails, too
+                self.tls.write(frame)
+            self.channel.send_ahead(self.outgoing.read())
+        else:
+            self.channel.send_ahead(b"")
 
     def _touch(self) -> None:
         if not self._is_touched and self.is_secure:

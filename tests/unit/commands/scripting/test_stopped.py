@@ -38,6 +38,7 @@ def subject(request: pytest.FixtureRequest) -> Iterator[NativeSubject]:
     if request.param and why_missing():
         pytest.skip(f"no native core: {why_missing()}")
     subject = NativeSubject(request.param)
+    subject.server.scripts.time_max_s = 0.05
     yield subject
     subject.close()
 

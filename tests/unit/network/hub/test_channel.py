@@ -46,6 +46,23 @@ def test_what_the_socket_does_not_take_at_once_follows_in_order(line: Line) -> N
     assert line.channel.room_made > 0
 
 
+def test_a_heartbeat_goes_ahead_of_the_turn_but_not_into_a_frame(line: Line) -> None:
+    long = bytes(4_000_000)
+    line.channel.write(long)
+    line.channel.send_ahead(b"first")
+    assert line.read() == b"first"
+    line.turn()
+    found = line.read()
+    line.channel.send_ahead(b"second")
+    assert (more := line.read())
+    found += more
+    while line.channel.unsent:
+        line.turn()
+        found += line.read()
+
+    assert found == long
+
+
 def test_a_held_channel_is_not_read_until_it_is_let_go(line: Line) -> None:
     line.channel.hold(True)
     line.send(b"hello")

@@ -224,3 +224,12 @@ def test_who_speaks_no_tls_is_left(hub: Hub, said: bytes) -> None:
     assert len(handler.ends) == 1
     assert handler.ends[0].startswith("TLS: ")
     other.close()
+
+
+def test_a_heartbeat_goes_ahead_of_the_turn(line: Line) -> None:
+    line.turn()
+    line.far.write(b"later")
+    line.far.send_ahead(b"first ")
+    line.turn()
+
+    assert line.here.got == b"first later"

@@ -1,0 +1,51 @@
+"""KEYS and SCAN in scripts."""
+
+import pytest
+from attrs import evolve
+
+from trio_dynomite.model import Level
+from trio_dynomite.testing.contents import parsed
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+KEYS = b"return redis.call('KEYS', ARGV[1])"
+SCAN = b"""
+local cursor, found = '0', {}
+repeat
+    local page = redis.call('SCAN', cursor, 'MATCH', ARGV[1], 'COUNT', 3)
+    cursor = page[1]
+    for _, key in ipairs(page[2]) do found[#found + 1] = key redis.call('DEL', key) end
+until cursor == '0'
+return found"""
+TAGGED = [b"page:{a}:%d" % number for number in range(10)]
+OTHERS = [b"page:{b}:1", b"page:1", b"page:2", b"x{c}{a}"]
+
+
+def start(primaries: str) -> Simulation:
+    settings = layout([1, 1, 1])
+    cluster = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries=primaries)), 1)
+    cluster.start()
+    cluster.ask("d1r1n1", Level.DC_ONE, b"MSET", *[word for key in TAGGED + OTHERS for word in (key, b"v")])
+    return cluster
+
+
+@pytest.mark.parametrize("script", [KEYS, SCAN], ids=["KEYS", "SCAN"])
+def test_a_script_lists_any_keys_where_one_node_is_primary(script: bytes) -> None:
+    reply = start("one rack").ask("d1r3n1", Level.DC_QUORUM, b"EVAL", script, b"0", b"page:*")
+    assert sorted(parsed(reply)) == sorted(TAGGED + OTHERS[:3])
+
+
+def test_a_script_lists_the_keys_of_a_hash_tag() -> None:
+    cluster = start("spread")
+    for script in (KEYS, SCAN):
+        reply = cluster.ask("d1r3n1", Level.DC_QUORUM, b"EVAL", script, b"1", b"{a}", b"page:\\{a}:*")
+        assert sorted(parsed(reply)) == TAGGED
+
+
+def test_a_pattern_that_may_match_keys_of_other_primaries_is_refused() -> None:
+    cluster = start("spread")
+    for pattern in (b"page:*", b"*{a}", b"page:{[ab]}:*", b"page:{}{a}*"):
+        reply = cluster.ask("d1r3n1", Level.DC_QUORUM, b"EVAL", KEYS, b"1", b"{a}", pattern)
+        assert reply.startswith(b"-ERR scripts can list keys only if")

@@ -1,0 +1,63 @@
+"""KEYS and SCAN in a script, which must find all keys on its own node, in the same turn.
+
+That holds if the pattern has a hash tag of this node, or if this node is primary for all keys.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import TYPE_CHECKING
+
+from trio_dynomite.commands.patterns import pattern_argument
+from trio_dynomite.coordinator.all_keys import keyspace_commands, survey
+from trio_dynomite.errors import CommandError
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import ListKeys, Scan
+from trio_dynomite.protocol.replies import array, bulk, bulk_array
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.all_keys.survey import Surveyor
+    from trio_dynomite.topology.partitioner import Partitioner
+
+LISTING = frozenset(["keys", "scan"])
+_ON_SERVER = "ERR scripts cannot list keys that are stored in a Redis or memcached: call KEYS or SCAN outside"
+_SPREAD = (
+    "ERR scripts can list keys only if the pattern has a hash tag before any wildcard, or if one node is"
+    " primary for all keys (cluster.primaries)"
+)
+_LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
+_ESCAPED = re.compile(rb"\\(.)", re.DOTALL)
+
+
+def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes | None:
+    """Return a key with the hash tag of all keys that KEYS or SCAN can find; None if there is none."""
+    pattern = args[1] if row.name == "keys" else keyspace_commands.scan_options(args[2:])[0]
+    literal = _LITERAL.match(pattern or b"")
+    if literal is None or not partitioner.hash_tag:
+        return None
+    prefix, (opening, closing) = _ESCAPED.sub(rb"\1", literal[0]), partitioner.hash_tag.encode()
+    start = prefix.find(opening) + 1
+    end = prefix.find(closing, start)
+    return prefix[start - 1 : end + 1] if 0 < start < end else None
+
+
+def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int) -> bytes:
+    """Return the reply to KEYS or SCAN. The caller has checked the `tagged_key`. Raises CommandError."""
+    table = surveyor.table
+    partitioner = table.view.partitioner
+    if surveyor.store.capabilities.is_remote:
+        raise CommandError(_ON_SERVER)
+    if (key := tagged_key(partitioner, row, args)) is not None:
+        first = last = partitioner.position(key)
+    elif all([route.is_ready or route is surveyor.router.executor.route for route in table.routes]):
+        first, last = 0, partitioner.ring_size - 1
+    else:
+        raise CommandError(_SPREAD)
+    if row.name == "keys":
+        asked = ListKeys(first, last, Level.DC_ONE, pattern_argument(args[1]), database)
+        return bulk_array(survey.list_keys(surveyor, asked))
+    place = keyspace_commands.place_of(args[1])
+    pattern, count, kind = keyspace_commands.scan_options(args[2:])
+    page = survey.scan(surveyor, Scan(first, last, Level.DC_ONE, place, count, pattern, kind, database))
+    return array([bulk(b"%d" % ((page.cursor or 0) >> survey.FINE_BITS)), bulk_array(page.keys)])
