@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from trio_dynomite.model import Level
+from trio_dynomite.native import why_missing
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -96,8 +97,7 @@ def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: Simulation
         "SET JOB 1; EVAL redis.call('SET',KEYS[1],1) 1 QUEUE",
     ],
 )
-def test_other_writes_stay_parallel(text: str) -> None:
-    cluster = start([1, 1, 1], has_core=False)
+def test_other_writes_stay_parallel(cluster: Simulation, text: str) -> None:
     job, queue = key_of(cluster, SLOW, "job"), key_of(cluster, THIRD, "queue")
     cluster.nodes[SLOW].pause()
 
@@ -105,6 +105,22 @@ def test_other_writes_stay_parallel(text: str) -> None:
     cluster.run_for(0.05)
 
     assert cluster.ask(THIRD, ONE, b"EXISTS", queue.encode()) == b":1\r\n"
+
+
+@pytest.mark.skipif(why_missing() is not None, reason="there is no native core here")
+def test_the_core_itself_runs_a_push_that_has_waited() -> None:
+    cluster = start([1, 1, 1])
+    job, queue, node = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), cluster.nodes[HERE]
+    cluster.nodes[SLOW].keep_busy(0.2)
+
+    send(Connection.open(node, ONE), "HSET JOB f v; RPUSH QUEUE x", job, queue, lambda reply: None)
+
+    for exists in (b":0\r\n", b":1\r\n"):
+        cluster.run_for(0.15)
+        assert cluster.ask(HERE, ONE, b"EXISTS", queue.encode()) == exists
+    node.front.catch_up()
+    assert node.front.native is not None
+    assert node.front.native.commands == 2
 
 
 def test_pushes_do_not_wait_for_writes_on_their_own_route(cluster: Simulation) -> None:

@@ -21,6 +21,9 @@ cdef class Core:
     cdef list unshown  # the arguments for those calls
     cdef public double read_chance  # `repair.read_chance`
     cdef readonly list sampled  # the keys of each read that chance has chosen
+    cdef public object script_announces  # `announcements.of_script`, for the arguments that nodes run
+    cdef int unanswered  # the kinds of the writes that wait, among the bytes that are being served
+    cdef Route unanswered_route  # that of all of them; None if they have several
     cdef object turn, on_slow, failure_of
     cdef list answered  # clients with unsent replies
     cdef readonly list resumed  # clients with requests that have to go on
@@ -44,6 +47,8 @@ cdef class Core:
     cdef int run(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int _queue(self, Client client) except -1
     cdef int _need(self, Client client, Route route, Request* request) except? -100
+    cdef bint _announces_too_early(self, Route route) except -1
+    cdef int _note_unanswered(self, Route route) except -1
     cdef int _need_on(self, Client client, Route route, Request* request) except? -100
     cdef int _need_of_write(self, Client client, Route route) noexcept
     cdef int _need_of_read(self, Client client, Route route, Request* request) except? -100

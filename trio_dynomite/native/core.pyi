@@ -18,6 +18,7 @@ class Core:
     is_on: bool
     pauses_writes: bool
     show: Callable[[Any, bytes], None] | None
+    script_announces: Callable[[list[bytes]], int]
     read_chance: float
     sampled: list[list[bytes]]
     resumed: list[Client]

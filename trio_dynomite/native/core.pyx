@@ -26,8 +26,10 @@ from trio_dynomite.native.records cimport IS_OBJECT, Entry
 from trio_dynomite.native.requests cimport Request, pack_request, read_packed, read_request
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.running cimport Runner
-from trio_dynomite.native.table cimport MULTI, Command
+from trio_dynomite.native.table cimport EXEC, MULTI, Command
 from trio_dynomite.native.tallies cimport Tallies
+
+from trio_dynomite.commands.row import MESSAGE, TO_STREAM
 
 cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request
@@ -38,6 +40,7 @@ cdef enum:
     UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
     GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
 
+cdef int _MESSAGE = MESSAGE, _TO_STREAM = TO_STREAM
 cdef int64_t _AHEAD_NS = 10_000_000
 """How long after the beginning of Python's turn the core may go on. Only Python checks the node's leases."""
 cdef int64_t _DRIFT_MS = 2
@@ -138,7 +141,7 @@ cdef class Core:
         cdef Command asked
         cdef int need = DECLINED
         cdef bint is_alone
-        self.end, self.last_write = data + size, NULL
+        self.end, self.last_write, self.unanswered = data + size, NULL, 0
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
         while at < self.end and _reply_bytes(client) <= LONG_BYTES and read_request(at, self.end, &request):
             route = self.placer.place(client, &request)
@@ -160,6 +163,8 @@ cdef class Core:
                 self._split(client, &request)
             else:
                 self._take(client, route, need, &request)
+            if need and (<Command>request.command).writes:
+                self._note_unanswered(route)
             at = request.end
             if is_alone:
                 tallies.lap(client, lap, at - lap)
@@ -199,9 +204,43 @@ cdef class Core:
             return DECLINED  # a pause holds PFCOUNT, too
         if client.division is not None and len(client.division.lists) > PARTS_MAX - 2:
             return LATER
+        if self.unanswered and command.writes and self._announces_too_early(route):
+            return LATER
         if route is self.placer.several:
             return self._need_of_pieces(client, request) if command.many else DECLINED
         return self._need_on(client, route, request)
+
+    cdef bint _announces_too_early(self, Route route) except -1:
+        """Whether the placed write must wait for earlier ones, as in `coordinator/requests/announcements.py`."""
+        cdef Command command = self.placer.asked
+        cdef int announces = command.announces
+        cdef bint runs_script = command.runs_script
+        if command.form == EXEC:
+            for command in self.placer.queued:
+                runs_script |= command.runs_script
+                announces |= _MESSAGE if command.runs_script else command.announces
+        elif runs_script:
+            announces = self.script_announces(self.placer.words)
+        if not announces or not self.unanswered & ~(_MESSAGE if announces & _MESSAGE else announces):
+            return False
+        if route is not self.unanswered_route or (runs_script and len(self.placer.routes) > 1):
+            return True
+        return announces & (_TO_STREAM | _MESSAGE) and route.is_away
+
+    cdef int _note_unanswered(self, Route route) except -1:
+        """Note that the reply to the placed write comes later."""
+        cdef Command command = self.placer.asked
+        cdef int kinds = command.write_kind
+        cdef bint runs_script = command.runs_script
+        if command.form == EXEC:
+            for command in self.placer.queued:
+                runs_script |= command.runs_script
+                kinds |= command.write_kind
+        if route is self.placer.several or (runs_script and len(self.placer.routes) > 1):
+            route = None
+        self.unanswered_route = route if route is self.unanswered_route or not self.unanswered else None
+        self.unanswered |= kinds
+        return 0
 
     cdef int _need_on(self, Client client, Route route, Request* request) except? -100:
         cdef Command command = <Command>request.command

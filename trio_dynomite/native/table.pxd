@@ -24,7 +24,9 @@ cdef class Command:
     cdef int least, most  # arguments, including the name
     cdef int first, last, step  # the places of its keys, as in its row
     cdef bint writes
+    cdef int announces, write_kind
     cdef bint has_one_key
+    cdef bint runs_script
     cdef bint is_internal  # only nodes may send it
     cdef bint is_quick  # nodes of all versions take it in a group, if it has one key
     cdef Many many

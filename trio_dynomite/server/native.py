@@ -24,6 +24,7 @@ from trio_dynomite.coordinator.forwarding.bundles import Bundles
 from trio_dynomite.coordinator.forwarding.parts import row_of
 from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
+from trio_dynomite.coordinator.requests.announcements import of_script
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.data.databases import MARK, prefix_of
 from trio_dynomite.errors import CommandError
@@ -294,6 +295,7 @@ def native_server(server: Server) -> NativeServer | None:
     placer = Placer(store.strings, core_commands(), partial(_prepare, server), server.limits, ARGUMENT_BYTES)
     runner = Runner(placer, engine.executor, engine.sender, engine.written_keys.notice, NOT_READ)
     core = Core(runner, Tallies(perf_counter_ns), engine.turn, partial(_log_slow, server), failure_of)
+    core.script_announces = partial(of_script, engine)
     core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance
     native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
     engine.serving.bundles = native.for_groups

@@ -142,7 +142,7 @@ class PubSub:
                 receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message), database)
         return receivers
 
-    def tell(self, channel: bytes, message: bytes, *, is_secure: bool) -> None:
+    def tell(self, channel: bytes, message: bytes, is_secure: bool) -> None:
         """Deliver a message only to the subscribers with TLS, or only to those without."""
         patterns = self._patterns_of(channel)
         heard: list[tuple[Listeners, tuple[bytes, ...]]] = [(self.channels.get(channel, {}), (b"message",))]

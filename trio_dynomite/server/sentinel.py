@@ -6,6 +6,7 @@ position in its datacenter. With `cluster.primaries = "one rack"`, requests then
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -15,7 +16,6 @@ from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
-    from trio_dynomite.server.pubsub import PubSub
 
 CHANNEL = b"+switch-master"
 _USUAL_NAME = b"mymaster"
@@ -28,7 +28,8 @@ class Sentinel:
     """The part of a node that acts as a Sentinel."""
 
     engine: Engine
-    pubsub: PubSub
+    tell: Callable[[bytes, bytes, bool], None]
+    """`PubSub.tell`."""
     master: Node | None = None
     """The node to use. If none serves, the last one that did."""
     _names: dict[bytes, None] = field(factory=dict)
@@ -75,4 +76,4 @@ class Sentinel:
         for is_secure in (False, True):
             ends = [f"{node.host} {as_replica(node).reached(with_tls=is_secure)}" for node in (old, new)]
             for name in asked:
-                self.pubsub.tell(CHANNEL, b"%b %b" % (name, " ".join(ends).encode()), is_secure=is_secure)
+                self.tell(CHANNEL, b"%b %b" % (name, " ".join(ends).encode()), is_secure)

@@ -131,7 +131,7 @@ class Server:
         share(self)
         self.scripts = host_scripts(self)
         self.pubsub.listen(self.engine)
-        self.sentinel = Sentinel(self.engine, self.pubsub)
+        self.sentinel = Sentinel(self.engine, self.pubsub.tell)
         self.notifications = Notifications(self.engine, self.pubsub)
         self.notifications.listen()
         self.tracking = TrackingTable(self)

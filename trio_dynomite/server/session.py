@@ -22,7 +22,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import announcing, guards, permission
+from trio_dynomite.server import guards, permission
 from trio_dynomite.server.lua import RUNS_SCRIPTS, for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, QUIET, TRACKING
 from trio_dynomite.server.outbox import Place
@@ -334,7 +334,7 @@ class Session(Paced):
                 reply = self.server.engine.submit(row, args, self)
             self._is_apart = was_apart
             if reply is None and row.write:
-                announcing.note(self, [(row, args)])
+                self.unanswered.add_requests(self.server.engine, [(row, args)])
         self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)
         return reply
 
@@ -409,8 +409,10 @@ class Session(Paced):
         if row is None or not row.takes(len(args)):
             return False
         if self.transaction is None:
-            return announcing.must_wait(self, [(row, args)])
-        return row.name == "exec" and announcing.must_wait(self, self.transaction.requests)
+            return self.unanswered.hold_requests(self.server.engine, [(row, args)])
+        return row.name == "exec" and self.unanswered.hold_requests(
+            self.server.engine, self.transaction.requests
+        )
 
     @property
     def is_blocked(self) -> bool:

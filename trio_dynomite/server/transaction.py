@@ -24,7 +24,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import array, error, is_error
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
-from trio_dynomite.server import announcing, permission
+from trio_dynomite.server import permission
 from trio_dynomite.server.deferred import intercept
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MULTI
@@ -113,7 +113,7 @@ def _submit(
     commands = [_for_nodes(session, *request) for request in zip(requests, databases, strict=True)]
     reply = atomic.submit_transaction(session.server.engine, commands, watched, session)
     if reply is None:
-        announcing.note(session, requests)
+        session.unanswered.add_requests(session.server.engine, requests)
     _count(session, requests, perf_counter() - started)
     return reply
 

@@ -138,12 +138,12 @@ class ScriptHost:
         count = _key_count(args)
         return self._run(self.libraries.machine, function.key, function.flags, ks, args, count, readonly)
 
-    def source_of(self, command: str, name: bytes) -> bytes | None:
-        """Return the Lua that "eval", "evalsha" or "fcall" runs with this first argument; None if unknown."""
-        if command == "fcall":
+    def source_of(self, command: bytes, name: bytes) -> bytes | None:
+        """Return the Lua that a command in lower case runs with this first argument; None if unknown."""
+        if command == b"fcall":
             function = self.libraries.function(name)
             return None if function is None else self.libraries.by_name[function.library].code
-        return name if command == "eval" else self.scripts.sources.get(name.lower())
+        return name if command == b"eval" else self.scripts.sources.get(name.lower())
 
     def refuse_too_many(self, new: Iterable[bytes], *, without: Collection[bytes] = ()) -> None:
         """Raise CommandError if new sources would exceed the maximum size, `without` some libraries."""

@@ -37,9 +37,7 @@ class ReadYourWrites:
     def read_at_primary(self, route: Route, now_s: float) -> None:
         """Send the next reads of a route without a copy here to its primary, which has just written."""
         self._at_primary[route] = now_s + AT_PRIMARY_S
-        if not route.is_read_at_primary:
-            route.is_read_at_primary = True
-            route.note()
+        route.is_read_at_primary = True
 
     def note(self, source: Source, clock: int) -> None:
         """Note that the effects up to `clock` were merged."""
@@ -74,7 +72,6 @@ class ReadYourWrites:
         for route in [route for route, until_s in self._at_primary.items() if until_s <= now_s]:
             del self._at_primary[route]
             route.is_read_at_primary = False
-            route.note()
         for waiting in self._waiting.values():
             while waiting and waiting[0][1] <= now_s:
                 waiting.popleft()[2]()

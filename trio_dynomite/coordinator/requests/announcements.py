@@ -6,14 +6,28 @@ different routes run in parallel, so an announcement waits until the earlier wri
 
 from __future__ import annotations
 
+import re
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from attrs import define
 
-from trio_dynomite.commands.row import MESSAGE, TO_STREAM
+from trio_dynomite.commands.row import ANNOUNCING, MESSAGE, TO_STREAM, Row, Spread
+from trio_dynomite.coordinator.requests.internal_commands import AS, IN
+from trio_dynomite.data.databases import name_of
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
+
+Requests = Sequence[tuple[Row, list[bytes]]]
+"""One request, or those of a transaction, as their client sent them."""
+
+_WRAPPERS = (AS.name.encode(), IN.name.encode())
+_MAY_ANNOUNCE = re.compile(
+    rb"""call(?!\s*\(\s*["'](?!(?:%b)["'])\w+["']\s*[,)])""" % "|".join(ANNOUNCING).encode(), re.IGNORECASE
+)
+"""Finds `redis.call` and `pcall`, except with the literal name of a command that announces nothing."""
 
 
 @define
@@ -41,3 +55,43 @@ class Unanswered:
         if route is None or route is not self.route:
             return True
         return bool(announces & (TO_STREAM | MESSAGE)) and not route.is_primary
+
+    def add_requests(self, router: Router, requests: Requests) -> None:
+        """Like `add`, for any requests that have run together."""
+        kinds = 0
+        for row, _ in requests:
+            kinds |= row.write_kind if row.write else 0
+        if kinds:
+            self.add(kinds, _route_of(router, requests))
+
+    def hold_requests(self, router: Router, requests: Requests) -> bool:
+        """Like `hold`, for any requests that run together."""
+        kinds = 0
+        for row, args in requests:
+            kinds |= of_script(router, args) if row.write and _runs_script(row) else row.announces
+        return bool(kinds) and self.hold(kinds, _route_of(router, requests))
+
+
+def of_script(router: Router, args: list[bytes]) -> int:
+    """Return what a request that runs a script announces: MESSAGE if it may push or publish, else 0."""
+    while args[0] in _WRAPPERS:
+        args = args[2:]
+    source = router.keyspace.scripts.source_of(args[0].lower(), args[1])
+    return MESSAGE if source is None or _MAY_ANNOUNCE.search(source) else 0
+
+
+def _runs_script(row: Row) -> bool:
+    return row.spread is Spread.KEY and "scripting" in row.categories
+
+
+def _route_of(router: Router, requests: Requests) -> Route | None:
+    """Return the route of all that the requests use; None if there may be several."""
+    table = router.table
+    if any([row.spread is Spread.SESSION for row, _ in requests]):
+        return None
+    if len(table.routes) == 1:
+        return table.routes[0]
+    if any([_runs_script(row) for row, _ in requests]):
+        return None  # it may use keys that it does not declare
+    routes = {table.of_key(name_of(0, key)) for row, args in requests for key in row.keys(args)}
+    return routes.pop() if len(routes) == 1 else None

@@ -54,7 +54,8 @@ def test_a_heartbeat_goes_ahead_of_the_turn_but_not_into_a_frame(line: Line) -> 
     line.turn()
     found = line.read()
     line.channel.send_ahead(b"second")
-    assert (more := line.read())
+    more = line.read()
+    assert more
     found += more
     while line.channel.unsent:
         line.turn()
