@@ -61,9 +61,9 @@ def test_a_key_expires_while_its_node_rests() -> None:
     name, engine = only(simulation).name, only(simulation).engine
     assert simulation.ask(name, Level.DC_ONE, b"SET", b"k", b"v", b"PX", b"4500") == b"+OK\r\n"
     simulation.run_for(4.4)
-    assert engine.expired_keys == 0
+    assert engine.expiry.expired == 0
     simulation.run_for(0.25)
-    assert engine.expired_keys == 1
+    assert engine.expiry.expired == 1
 
 
 def test_a_blocked_command_ends_in_time_while_its_node_rests() -> None:

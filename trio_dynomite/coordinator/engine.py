@@ -33,7 +33,9 @@ from trio_dynomite.coordinator.forwarding.parking import Parking
 from trio_dynomite.coordinator.forwarding.serving import Serving
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.eviction import Eviction
+from trio_dynomite.coordinator.limits.expiry import Expiry
 from trio_dynomite.coordinator.limits.full_disk import FullDisk
+from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.multi_key import atomic, scatter
 from trio_dynomite.coordinator.replication.comparison import Comparing
@@ -53,7 +55,6 @@ from trio_dynomite.data.effect import last_clock, newest_clock
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
-from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.view import View
 
@@ -75,7 +76,6 @@ LAPSE_S = 0.2
 LEAP_MS = 50
 """If the wall clock gains this much on the monotonic one, it leapt or the machine slept: peers are
 notified."""
-EXPIRED_A_TICK = 2000
 
 
 @define(eq=False, repr=False)
@@ -122,8 +122,7 @@ class Engine:
     read_your_writes: ReadYourWrites = field(factory=ReadYourWrites)
     messages: HeldMessages = field(factory=HeldMessages)
     counters: Counters = field(init=False)
-    expired_keys: int = 0
-    """Keys that were found to have expired on this node's copy."""
+    expiry: Expiry = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         roster = self.roster
@@ -151,8 +150,12 @@ class Engine:
         )
         self.common = Common(self.broadcasts, self.keyspace.clock)
         self.common.topics[b"terms"] = Topic(self.terms.written, self.terms.merge)
-        self.eviction = Eviction(self.keyspace, self.turn, self.table, self.executor, self.broadcasts)
         self.repair = AntiEntropy(roster)
+        garbage = EarlyCollection(roster, self.table, self.repair.tombstones)
+        self.eviction = Eviction(
+            self.keyspace, self.turn, self.table, self.executor, self.broadcasts, garbage
+        )
+        self.expiry = Expiry(self.keyspace, self.turn)
         self.disk = FullDisk(roster, self.sender, self.eviction, self.counters)
         surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk)
         self.walker = Walker(surveyor, groups, self.parking, roster.peers)
@@ -193,7 +196,7 @@ class Engine:
         """Do the periodic work. Called a few times a second, inside a turn."""
         self.deadlines.tick(self.turn.mono_s)
         if self.store.expires_actively and self.roster.has_served:
-            self.expire_keys(EXPIRED_A_TICK)
+            self.expire_keys()
         self.disk.tick()
         self.eviction.tick()
         self.roster.tick()
@@ -205,9 +208,9 @@ class Engine:
         self.read_your_writes.expire(self.turn.mono_s)
         self.blocking.tick()
 
-    def expire_keys(self, limit: int) -> None:
-        """Remove the values of up to `limit` expired keys."""
-        expire(self.store, self.keyspace.now_ms, limit)
+    def expire_keys(self) -> None:
+        """Remove the values of expired keys."""
+        self.expiry.tick()
 
     @property
     def due_s(self) -> float:
@@ -287,7 +290,7 @@ class Engine:
 
     def _expired(self, event: str, key: bytes) -> None:
         """Count an expired key or field. Its primary publishes the event."""
-        self.expired_keys += event == "expired"
+        self.expiry.expired += event == "expired"
         if self.keyspace.wants_events and self.table.of_key(key).is_primary:
             self.keyspace.event(event, key)
 

@@ -28,6 +28,7 @@ from trio_dynomite.data.record import (
     merge_cells,
 )
 from trio_dynomite.data.sequence import LIST, ListBody, unpack_list
+from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.data.stream import StreamBody
 
 STREAM = "stream"
@@ -114,7 +115,8 @@ def drop_collected(theirs: Record, mine: Record, cutoff: int) -> None:
     if not isinstance(body, Cells) or not isinstance(known, Cells):
         return
     for element, cell in list(body.cells.items()):
-        is_old = max(cell[STAMP], cell[EXPIRY]) <= cutoff and not is_from_nothing(cell)
+        may_be_new = is_from_nothing(cell) and not (is_partial(cutoff) and cell[STAMP] < cutoff)
+        is_old = max(cell[STAMP], cell[EXPIRY]) <= cutoff and not may_be_new
         if is_old and known.cells.get(element) is None:
             body.forget(element, cell)
 

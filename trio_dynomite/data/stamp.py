@@ -8,6 +8,10 @@ it has seen. A full counter carries into the milliseconds.
 A stamp without a node belongs to no write. It is a **cutoff** (`storage/tombstones.py`), up to which every
 replica of a slot knows all writes.
 
+A **partial** cutoff was decided without some replicas. In the place of the node it has MAJORITY or MINORITY.
+Unlike a cutoff, it deletes older counts, as the stamp of a tombstone does: a replica that was left out may
+have those of a deleted key.
+
 If clocks differ, all nodes use the one that is furthest ahead. So a node that replaces another gives newer
 stamps than that one could, even for writes that reached no other node. To keep this true after a wrong clock
 is corrected, stamps that are ahead of the time advance slightly more slowly until the time catches up.
@@ -20,6 +24,8 @@ COUNTER_BITS = 16
 TICK = 1 << NODE_BITS
 NODE_MASK = TICK - 1
 STAMP_BYTES = 12
+MAJORITY, MINORITY = 0xFFFF_FF80, 0xFFFF_FFC0
+"""No node has these ids. With the second, the other replicas may have decided on a cutoff of their own."""
 CLOCKS_MS = 5_000
 """The clocks of nodes that serve differ by less."""
 _HEARD_MAX = 1 << 95
@@ -91,6 +97,16 @@ def cutoff_at(ms: int) -> int:
 def is_cutoff(stamp: int) -> bool:
     """Whether it is a cutoff, not the stamp of a write."""
     return stamp > 0 and not stamp & NODE_MASK
+
+
+def partial_cutoff(ms: int, node: int, kind: int) -> int:
+    """Return a partial cutoff just before a moment. Different nodes make different ones."""
+    return cutoff_at(ms - 1) | (node % (1 << COUNTER_BITS)) << NODE_BITS | kind
+
+
+def is_partial(cutoff: int) -> bool:
+    """Whether a cutoff was decided without some replicas."""
+    return cutoff & NODE_MASK in (MAJORITY, MINORITY)
 
 
 def milliseconds(stamp: int) -> int:

@@ -27,6 +27,7 @@ cdef class Route:
     cdef bint is_dirty  # there are unsent writes
     cdef list bundles  # those that wait for the acknowledgements of that batch
     cdef list guarded  # that batch's; None if unknown
+    cdef bint is_ready(self) noexcept
     cdef Py_ssize_t batch_size(self) except -1
     cdef int guard(self, Py_ssize_t first) except -1
 

@@ -49,6 +49,10 @@ cdef class Route:
         self.effects, self.guarded, self.is_dirty = None, None, False
         self.bundles.clear()
 
+    cdef bint is_ready(self) noexcept:
+        """Whether this node may act as primary. Then it can write at the lowest level."""
+        return self.acks[0] >= 0
+
     cdef Py_ssize_t batch_size(self) except -1:
         """Return the number of values in the batch's effects."""
         return len(self.owner.batch.effects) if self.effects is None else self.effects.count

@@ -39,6 +39,13 @@ cdef inline int _count_read(Keyspace ks, Entry* entry) noexcept nogil:
     return 1
 
 
+cdef inline int _count_use(Keyspace ks, Entry* entry) except -1:
+    """Count a read of a key's value, also for eviction."""
+    if ks.usage is not None and entry != NULL:
+        ks.usage.was_read(entry, ks.now_ms)
+    return _count_read(ks, entry)
+
+
 cdef inline int _event(Keyspace ks, int event_class, str name, Request* request) except -1:
     return ks.event(event_class, name, request.args[1], request.sizes[1])
 
@@ -68,7 +75,7 @@ cdef int _add_value(Entry* entry, Buffer* out, int resp) except -1:
 
 cdef int get(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
     cdef Entry* entry
-    return _find(ks, slot, request, &entry) and _add_value(entry, out, resp) and _count_read(ks, entry)
+    return _find(ks, slot, request, &entry) and _add_value(entry, out, resp) and _count_use(ks, entry)
 
 
 cdef int strlen(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
@@ -76,7 +83,7 @@ cdef int strlen(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
     if not _find(ks, slot, request, &entry) or (entry != NULL and entry.form & IS_COUNTED):
         return 0
     add_integer(out, 0 if entry == NULL else entry.value_size)
-    return _count_read(ks, entry)
+    return _count_use(ks, entry)
 
 
 cdef int exists(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
@@ -265,7 +272,7 @@ cdef int getex(Keyspace ks, int slot, Request* request, Buffer* out, int resp) e
         return 0
     if not _find(ks, slot, request, &entry) or not _add_value(entry, out, resp):
         return 0
-    _count_read(ks, entry)
+    _count_use(ks, entry)
     if entry != NULL and (expires_ms or (persists and date_of(entry).expires_ms)):
         _move_expiry(ks, slot, request, entry, expires_ms)
     return 1

@@ -249,6 +249,8 @@ cdef class Core:
         )
         if need == AWAY and not route.takes_all and not (command.is_quick and request.last < 1 + request.step):
             return DECLINED
+        if command.writes and need >= 0 and not self.runner.make_room(request):
+            return DECLINED
         return need
 
     cdef int _need_of_write(self, Client client, Route route) noexcept:
@@ -568,7 +570,7 @@ cdef class Core:
                 if not read_packed(&data, &request) or self.placer.place(None, &request) is not route:
                     return
                 writes = (<Command>request.command).writes
-                if writes and need < 0:
+                if writes and (need < 0 or not self.runner.make_room(&request)):
                     return
                 first = route.batch_size() if writes and need else 0
                 self._reply_to(route, &request, resp)

@@ -5,16 +5,18 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from trio_dynomite.native.buffers cimport Packed
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.records cimport Date, Entry, Stamp, Table
+from trio_dynomite.native.usage cimport Usage
 
 cdef enum:  # the classes of key-space events that concern the core's commands
     GENERIC = 1
     STRING = 2
     NEW = 4
     EXPIRED = 8
+    EVICTED = 16
 
 cdef class Keyspace:
     cdef readonly Table table
-    cdef public object calendar
+    cdef Usage usage  # the store's; None unless `maxmemory` or its policy needs it
     cdef Effects effects  # those of the running command; None if no other node has a replica
     cdef int64_t now_ms
     cdef uint64_t clock  # of the newest timestamp

@@ -88,6 +88,10 @@ cdef inline void _add(Table table, int slot, const uint8_t* key, size_t size, Su
     table.sums[slot] = plus(table.sums[slot], times(change, weight_of(key, size)))
 
 
+cdef inline int _wrote(Keyspace keyspace, int slot, Entry* entry) except -1:
+    return 0 if keyspace.usage is None else keyspace.usage.wrote(slot, entry, keyspace.now_ms)
+
+
 cdef bint _has_value(Table table, Entry* entry) except -1:
     if entry.form & IS_OBJECT:
         return table.record(entry)[1] is not None
@@ -98,9 +102,8 @@ cdef bint _has_value(Table table, Entry* entry) except -1:
 cdef class Keyspace:
     """The strings in a table, with the clock for their timestamps."""
 
-    def __init__(self, Table table not None, object calendar) -> None:
+    def __init__(self, Table table not None) -> None:
         self.table = table
-        self.calendar = calendar
         self.events = []
 
     def count_as(self, origin) -> None:
@@ -110,8 +113,8 @@ cdef class Keyspace:
     # Clients that watch keys
 
     cdef int look_at_watchers(self, object store) except -1:
-        """Read which keys are watched. Only Python code changes that."""
-        watched = store.watched
+        """Read which keys are watched, and who counts their uses. Only Python code changes that."""
+        watched, self.usage = store.watched, store.usage
         self.written, self.lent = store.written, watched.lent
         if self.written is not None:
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
@@ -230,7 +233,9 @@ cdef class Keyspace:
         _add(self.table, slot, key, size, minus(digest_of(entry), before))
         if expires_ms:
             table.date(slot, entry, 1)
-            self.calendar.plan(key[:size], expires_ms)
+            table.plan(slot, entry, expires_ms)
+        if value != NULL:
+            _wrote(self, slot, entry)
         return 0
 
     cdef int patch(
@@ -251,6 +256,7 @@ cdef class Keyspace:
             set_date(entry, Date(self.clock, self.node, date.expires_ms))
         memcpy(value_of(entry), <const uint8_t*>value, len(value))
         _add(self.table, slot, key, size, minus(digest_of(entry), before))
+        _wrote(self, slot, entry)
         if self.effects is not None:
             self.effects.head(PATCH, slot, key, size, self.clock)
             content = &self.effects.buffer
@@ -303,6 +309,7 @@ cdef class Keyspace:
             entry.clock, entry.node = stamp.clock, stamp.node
         set_count(entry, count)
         table.dead[slot] -= was_dead
+        _wrote(self, slot, entry)
         _add(self.table, slot, key, size, plus(change, sum_of(self._weight(self.origin))))
         self._stamp(key, size)
         if self.effects is not None:
@@ -353,7 +360,8 @@ cdef class Keyspace:
         self.table.date(slot, entry, 1)
         _add(self.table, slot, key, size, minus(digest_of(entry), before))
         if date.expires_ms:
-            self.calendar.plan(key[:size], date.expires_ms)
+            self.table.plan(slot, entry, date.expires_ms)
+        _wrote(self, slot, entry)
         return 0
 
     cdef Entry* _dated(self, int slot, const uint8_t* key, size_t size, Entry* old, Date date) except NULL:
@@ -390,6 +398,8 @@ cdef class Keyspace:
         cdef int64_t expires_ms = 0
         cdef list gaps = []
         self.look_at_watchers(store)
+        if self.usage is not None:
+            self.now_ms = self.usage.clock.now_ms
         while data.at < data.end:
             read_unsigned(&data, &kind)
             read_unsigned(&data, &slot)
@@ -491,6 +501,7 @@ cdef class Keyspace:
             entry.clock, entry.node = stamp.clock, stamp.node
         set_count(entry, count)
         table.dead[slot] -= was_dead
+        _wrote(self, slot, entry)
         _add(self.table, slot, key, size, plus(change, times(sum_of(count.sequence - steps), self._weight(origin))))
         return 1
 

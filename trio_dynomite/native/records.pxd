@@ -9,6 +9,7 @@ cdef extern from *:
         unsigned int node;
         unsigned int key_size;
         unsigned int value_size;
+        unsigned int listed;
         unsigned char form;
         unsigned char data[];
     } Entry;
@@ -18,6 +19,7 @@ cdef extern from *:
         uint32_t node  # of the value's timestamp
         uint32_t key_size
         uint32_t value_size
+        uint32_t listed  # its index in `Table.listed`, if that item points back
         uint8_t form
         uint8_t* data  # the parts that `form` lists, then the key, then the value
 
@@ -82,12 +84,30 @@ cdef struct Stamp:
     uint64_t clock
     uint32_t node
 
+cdef enum:  # tags of places without an entry
+    EMPTY = 0
+    DELETED = 1
+
 cdef struct Places:
     Entry** entries
     uint8_t* tags
     uint32_t size  # a power of two, or 0
     uint32_t used
     uint32_t filled  # including the places of deleted entries
+
+cdef struct Item:
+    Entry* entry
+    uint64_t word  # a number of 48 bits, then the entry's slot
+
+cdef struct Items:
+    Item* items
+    uint32_t count
+    uint32_t size
+
+cdef enum:
+    SLOT_BITS = 16
+    SLOT_MASK = 0xFFFF
+    MOMENT_MS = 100  # as in `storage/expiry_index.py`
 
 cdef class Table:
     cdef readonly int slot_count
@@ -98,6 +118,13 @@ cdef class Table:
     cdef uint64_t* dates
     cdef Stamp* absent_at
     cdef readonly bint is_numbered  # whether any name has ever had a database in it
+    cdef int64_t used  # bytes of the records with a value
+    cdef int64_t garbage  # bytes of tombstones, and of what is left of expired records
+    cdef int64_t strings  # the number of records with a value that are not stored as tuples
+    cdef Items listed  # the keys with a value, and their worth, if a policy evicts (`usage.pyx`)
+    cdef uint32_t eligible  # how many of them may be evicted; they come first
+    cdef Items due  # a heap of the keys that expire, by the moment of their next check (`expiry.pyx`)
+    cdef int64_t next_moment  # the first one that has not been checked
 
     cdef int checked(self, int slot) except -1
     cdef Entry* find(self, int slot, const uint8_t* key, size_t size) noexcept
@@ -107,7 +134,15 @@ cdef class Table:
     cdef void forget(self, int slot, const uint8_t* key, size_t size) noexcept
     cdef object record(self, Entry* entry)
     cdef int date(self, int slot, Entry* entry, int change) except -1
+    cdef void forget_at(self, int slot, uint32_t at) noexcept
+    cdef void resize(self, Entry* entry, uint64_t size, uint64_t garbage) noexcept
+    cdef Item* enlist(self, int slot, Entry* entry, bint is_eligible) except NULL
+    cdef void unlist(self, Entry* entry) noexcept
+    cdef void unlist_all(self) noexcept
+    cdef int plan(self, int slot, Entry* entry, int64_t expires_ms) except -1
+    cdef void unplan(self, Entry* entry) noexcept
 
+cdef uint32_t planned_at(Entry* entry) noexcept nogil
 cdef const uint8_t* key_of(Entry* entry) noexcept nogil
 cdef uint8_t* value_of(Entry* entry) noexcept nogil
 cdef Date date_of(Entry* entry) noexcept nogil
@@ -119,6 +154,18 @@ cdef int read_sum(object number, Sum* total) except -1
 cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept
 cdef object stamp_as_int(uint64_t clock, uint32_t node)
 cdef Stamp stamp_from_int(object stamp)
+
+
+cdef inline Item* item_of(Table table, Entry* entry) noexcept:
+    """Return the item of an entry in `Table.listed`, or NULL."""
+    if entry.listed < table.listed.count and table.listed.items[entry.listed].entry == entry:
+        return &table.listed.items[entry.listed]
+    return NULL
+
+
+cdef inline uint64_t word_of(int64_t number, int slot) noexcept nogil:
+    """Make the word of an item. A number that is out of range becomes the nearest one."""
+    return <uint64_t>min(max(number, 0), 0xFFFFFFFFFFFFLL) << SLOT_BITS | <uint64_t>slot
 
 
 # Inline, because a sum that is passed through memory stalls the processor until earlier stores are done.

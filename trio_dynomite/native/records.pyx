@@ -5,6 +5,9 @@ record (`data/record.py`). Beside it are the digest sums, the numbers of tombsto
 max(floor, cutoff) of the slots (`absent_at`). Strings, tombstones, and counters with one origin need no
 Python object. Any other record is stored as its tuple.
 
+Two arrays point to entries, and the entries know their indexes there: the keys that may be evicted, and those
+that expire. So a key leaves both in the moment in which it is deleted, and neither copies its name.
+
 The tables use Python's own hash of bytes. Its secret prevents attackers from choosing keys that collide.
 """
 
@@ -14,7 +17,9 @@ from cpython.mem cimport PyMem_RawCalloc, PyMem_RawFree, PyMem_RawMalloc, PyMem_
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_DECREF, Py_INCREF
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
-from libc.string cimport memcmp, memcpy
+from libc.string cimport memcmp, memcpy, memset
+
+from trio_dynomite.data.stamp import MAJORITY, MINORITY
 
 from trio_dynomite.native.keys cimport mark_size, weight_of
 
@@ -31,10 +36,16 @@ cdef extern from *:
     size_t ENTRY_SIZE
 
 cdef enum:
-    EMPTY = 0
-    DELETED = 1
     LEAST_SIZE = 4
+    LEAST_ITEMS = 1024
+    # The first part of a dated entry has the clock, the expiry time and the node. That of a tuple has the
+    # pointer, the size and the garbage. Both end with the index in `Table.due` plus 1, or 0.
+    PLANNED_AT = 20
+    FIRST_PART = 24
+    PLACE_BYTES = 20  # an entry's average share of its hash table
+    CHILDREN = 4  # of an item in the heap
 
+cdef uint32_t _MAJORITY = MAJORITY, _MINORITY = MINORITY
 cdef object _MASK = (1 << 64) - 1
 cdef object _SUM_MASK = (1 << 192) - 1
 cdef object _to_bytes = int.to_bytes, _from_bytes = int.from_bytes
@@ -56,8 +67,8 @@ cdef Stamp stamp_from_int(object stamp):
 cdef inline size_t _size_of_parts(uint8_t form) noexcept nogil:
     """Return the number of bytes between the head of an entry and its key."""
     if form & IS_OBJECT:
-        return sizeof(PyObject*)
-    return (sizeof(Date) if form & IS_DATED else 0) + (sizeof(Count) if form & IS_COUNTED else 0)
+        return FIRST_PART
+    return (FIRST_PART if form & IS_DATED else 0) + (sizeof(Count) if form & IS_COUNTED else 0)
 
 
 cdef const uint8_t* key_of(Entry* entry) noexcept nogil:
@@ -72,24 +83,28 @@ cdef Date date_of(Entry* entry) noexcept nogil:
     """Return the expiry time of an entry with its timestamp; both are 0 if there is none."""
     cdef Date date = Date(0, 0, 0)
     if entry.form & IS_DATED:
-        memcpy(&date, entry.data, sizeof(Date))
+        memcpy(&date.clock, entry.data, 8)
+        memcpy(&date.expires_ms, entry.data + 8, 8)
+        memcpy(&date.node, entry.data + 16, 4)
     return date
 
 
 cdef void set_date(Entry* entry, Date date) noexcept nogil:
-    memcpy(entry.data, &date, sizeof(Date))
+    memcpy(entry.data, &date.clock, 8)
+    memcpy(entry.data + 8, &date.expires_ms, 8)
+    memcpy(entry.data + 16, &date.node, 4)
 
 
 cdef Count count_of(Entry* entry) noexcept nogil:
     """Return the running total of the only origin that has counted the key."""
     cdef Count count = Count(0, 0, 0, 0)
     if entry.form & IS_COUNTED:
-        memcpy(&count, entry.data + (sizeof(Date) if entry.form & IS_DATED else 0), sizeof(Count))
+        memcpy(&count, entry.data + (FIRST_PART if entry.form & IS_DATED else 0), sizeof(Count))
     return count
 
 
 cdef void set_count(Entry* entry, Count count) noexcept nogil:
-    memcpy(entry.data + (sizeof(Date) if entry.form & IS_DATED else 0), &count, sizeof(Count))
+    memcpy(entry.data + (FIRST_PART if entry.form & IS_DATED else 0), &count, sizeof(Count))
 
 
 cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept:
@@ -139,9 +154,11 @@ cdef class Table:
 
     def __dealloc__(self) -> None:
         cdef int slot
+        self.unlist_all()
         if self.places != NULL:
             for slot in range(self.slot_count):
-                _clear(&self.places[slot])
+                _clear(self, &self.places[slot])
+        PyMem_RawFree(self.due.items)
         PyMem_RawFree(self.places)
         PyMem_RawFree(self.sums)
         PyMem_RawFree(self.dead)
@@ -181,7 +198,9 @@ cdef class Table:
         entry = <Entry*>PyMem_RawMalloc(wanted)
         if entry == NULL:
             raise MemoryError
-        entry.form = form
+        entry.form, entry.listed = form, 0
+        if form & (IS_DATED | IS_OBJECT):
+            memset(entry.data, 0, FIRST_PART)
         entry.key_size = <uint32_t>size
         entry.value_size = <uint32_t>value_size
         memcpy(entry.data + _size_of_parts(form), key, size)
@@ -191,28 +210,94 @@ cdef class Table:
         if old != NULL:
             at = _look_up(places, key, size, hashed)
             places.entries[at] = entry
-            _free(old)
+            _take_over(self, old, entry)
+            _count(self, entry, 1)
+            _free(self, old)
             return entry
         if 8 * (places.filled + 1) > 7 * places.size and not _grow(places):
             PyMem_RawFree(entry)
             raise MemoryError
         _place(places, entry, hashed)
         places.used += 1
+        _count(self, entry, 1)
         return entry
 
     cdef void forget(self, int slot, const uint8_t* key, size_t size) noexcept:
         """Remove the entry of a key."""
         cdef Places* places = &self.places[slot]
         cdef uint32_t at = _look_up(places, key, size, <size_t>hash_of_bytes(key, size))
-        cdef Entry* entry
         if at != places.size:
-            entry = places.entries[at]
-            places.tags[at] = DELETED
-            places.used -= 1
-            if not places.used:
-                _clear(places)
-            else:
-                _free(entry)
+            self.forget_at(slot, at)
+
+    cdef void forget_at(self, int slot, uint32_t at) noexcept:
+        """Remove the entry at an index of a slot's table. The other entries stay where they are."""
+        cdef Places* places = &self.places[slot]
+        cdef Entry* entry = places.entries[at]
+        places.tags[at] = DELETED
+        places.used -= 1
+        if not places.used:
+            _clear(self, places)
+        _free(self, entry)
+
+    # Memory
+
+    cdef void resize(self, Entry* entry, uint64_t size, uint64_t garbage) noexcept:
+        """Count the bytes of a record that is stored as its tuple."""
+        cdef uint32_t capped = <uint32_t>min(garbage, 0xFFFFFFFFULL)
+        _count(self, entry, -1)
+        memcpy(entry.data + 8, &size, 8)
+        memcpy(entry.data + 16, &capped, 4)
+        _count(self, entry, 1)
+
+    cdef Item* enlist(self, int slot, Entry* entry, bint is_eligible) except NULL:
+        """Return the item of an entry, in the right part of `listed`. The number of a new one is 0."""
+        if item_of(self, entry) == NULL:
+            entry.listed = _append(&self.listed, Item(entry, slot))
+        if is_eligible and entry.listed >= self.eligible:
+            _swap(&self.listed, entry, self.eligible)
+            self.eligible += 1
+        elif not is_eligible and entry.listed < self.eligible:
+            self.eligible -= 1
+            _swap(&self.listed, entry, self.eligible)
+        return &self.listed.items[entry.listed]
+
+    cdef void unlist(self, Entry* entry) noexcept:
+        """Remove an entry from `listed`, if it is there."""
+        if item_of(self, entry) == NULL:
+            return
+        if entry.listed < self.eligible:
+            self.eligible -= 1
+            _swap(&self.listed, entry, self.eligible)
+        _swap(&self.listed, entry, self.listed.count - 1)
+        _drop_last(&self.listed)
+
+    cdef void unlist_all(self) noexcept:
+        PyMem_RawFree(self.listed.items)
+        self.listed, self.eligible = Items(NULL, 0, 0), 0
+
+    # Expiry
+
+    cdef int plan(self, int slot, Entry* entry, int64_t expires_ms) except -1:
+        """Check a key at this time, unless it is planned earlier: that check finds the new time."""
+        cdef Item item = Item(entry, word_of(max(expires_ms // MOMENT_MS + 1, self.next_moment), slot))
+        cdef uint32_t planned = planned_at(entry)
+        if not _may_expire(entry) or (planned and self.due.items[planned - 1].word <= item.word):
+            return 0
+        _settle(&self.due, planned - 1 if planned else _append(&self.due, item), item)
+        return 0
+
+    cdef void unplan(self, Entry* entry) noexcept:
+        """Remove an entry from `due`, if it is there."""
+        cdef uint32_t planned = planned_at(entry)
+        cdef Item last
+        if planned:
+            last = self.due.items[self.due.count - 1]
+            _drop_last(&self.due)
+            _set_planned(entry, 0)
+            if last.entry != entry:
+                _settle(&self.due, planned - 1, last)
+
+    # Records
 
     cdef int date(self, int slot, Entry* entry, int change) except -1:
         """Add (1) or subtract (-1) a record in the counts of values that expire (`Store.dated`)."""
@@ -264,6 +349,24 @@ cdef class Table:
                     found.append(PyBytes_FromStringAndSize(<char*>key_of(entry), entry.key_size))
         return found
 
+    def collect(self, list slots not None, cutoff, list cutoffs not None, set skipped not None):
+        """As `Store.collect_plain`. The slots in `skipped` are left to Python."""
+        cdef Stamp stamp = stamp_from_int(cutoff)
+        cdef int64_t gone = 0
+        cdef list rest = []
+        cdef int slot
+        for number in slots:
+            slot = self.checked(number)
+            if cutoff <= cutoffs[slot]:
+                continue
+            if number in skipped or not _collect(self, slot, stamp, &gone):
+                rest.append(number)
+                continue
+            cutoffs[slot] = cutoff
+            if not _is_past(stamp.clock, stamp.node, self.absent_at[slot]):
+                self.absent_at[slot] = stamp
+        return gone, rest
+
     def tally(self, slots, int64_t now_ms) -> dict[int, tuple[int, int, int]]:
         """As `Listing.tally`."""
         cdef dict found = {}
@@ -271,6 +374,48 @@ cdef class Table:
         for slot in slots if self.is_numbered else ():
             _tally(self, &self.places[self.checked(slot)], now_ms, found)
         return found
+
+
+cdef inline bint _is_past(uint64_t clock, uint32_t node, Stamp cutoff) noexcept nogil:
+    return clock < cutoff.clock or (clock == cutoff.clock and node <= cutoff.node)
+
+
+cdef bint _collect(Table table, int slot, Stamp cutoff, int64_t* gone) except -1:
+    """Remove and count the tombstones of a slot, as `storage/tombstones.py` does. Return False if there are
+    records that Python must look at."""
+    cdef Places* places = &table.places[slot]
+    cdef int64_t cutoff_ms = <int64_t>(cutoff.clock >> 16)
+    cdef bint is_done = True
+    cdef uint32_t at = 0
+    cdef Entry* entry
+    cdef Date date
+    if not table.dead[slot] and not table.dated[slot]:
+        return True
+    for at in range(places.size):
+        prefetch(places.entries[at])
+    at = 0
+    while at < places.size:  # which is 0 after the last entry has gone
+        if places.tags[at] > DELETED:
+            entry = places.entries[at]
+            date = date_of(entry)
+            if entry.form & IS_OBJECT:
+                record = table.record(entry)
+                is_done &= record[1] is not None and not 0 < record[3] <= cutoff_ms
+            elif entry.form & HAS_VALUE:
+                is_done &= not 0 < date.expires_ms <= cutoff_ms
+            elif (
+                _is_past(entry.clock, entry.node, cutoff)
+                and _is_past(date.clock, date.node, cutoff)
+                and date.expires_ms <= cutoff_ms
+            ):
+                table.sums[slot] = minus(
+                    table.sums[slot], times(digest_of(entry), weight_of(key_of(entry), entry.key_size))
+                )
+                table.dead[slot] -= 1
+                table.forget_at(slot, at)
+                gone[0] += 1
+        at += 1
+    return is_done
 
 
 cdef int _tally(Table table, Places* places, int64_t now_ms, dict found) except -1:
@@ -304,22 +449,126 @@ cdef int _tally(Table table, Places* places, int64_t now_ms, dict found) except 
     return 0
 
 
-cdef void _free(Entry* entry) noexcept:
+cdef inline void _count(Table table, Entry* entry, int sign) noexcept:
+    """Add (1) or subtract (-1) the memory of an entry, as the C library allocates it."""
+    cdef int64_t size
+    cdef uint32_t garbage
+    if entry.form & IS_OBJECT:
+        memcpy(&size, entry.data + 8, 8)
+        memcpy(&garbage, entry.data + 16, 4)
+        table.used += sign * size
+        table.garbage += sign * <int64_t>garbage
+        return
+    size = ENTRY_SIZE + _size_of_parts(entry.form) + entry.key_size + entry.value_size
+    size = ((size + 8 + 15) & ~15) + PLACE_BYTES
+    if entry.form & HAS_VALUE:
+        table.used += sign * (size + <int64_t>sizeof(Item) * (2 if entry.form & IS_DATED else 1))
+        table.strings += sign
+    else:
+        table.garbage += sign * size
+
+
+cdef uint32_t _append(Items* array, Item item) except? 0xFFFFFFFF:
+    """Add an item, and return its index."""
+    cdef uint32_t size = max(2 * array.size, LEAST_ITEMS)
+    cdef void* items
+    if array.count == array.size:
+        items = PyMem_RawRealloc(array.items, size * sizeof(Item)) if size > array.size else NULL
+        if items == NULL:
+            raise MemoryError
+        array.items, array.size = <Item*>items, size
+    array.items[array.count] = item
+    array.count += 1
+    return array.count - 1
+
+
+cdef void _drop_last(Items* array) noexcept:
+    cdef void* items
+    array.count -= 1
+    if array.size > LEAST_ITEMS and array.count < array.size // 4:
+        items = PyMem_RawRealloc(array.items, array.size // 2 * sizeof(Item))
+        if items != NULL:
+            array.items, array.size = <Item*>items, array.size // 2
+
+
+cdef inline void _swap(Items* listed, Entry* entry, uint32_t at) noexcept nogil:
+    """Move a listed entry to an index, and the one from there to its old place."""
+    cdef Item other = listed.items[at]
+    listed.items[at] = listed.items[entry.listed]
+    listed.items[entry.listed] = other
+    other.entry.listed = entry.listed
+    entry.listed = at
+
+
+cdef inline bint _may_expire(Entry* entry) noexcept nogil:
+    return entry.form & IS_OBJECT or (entry.form & IS_DATED and entry.form & HAS_VALUE)
+
+
+cdef uint32_t planned_at(Entry* entry) noexcept nogil:
+    """Return the index of an entry in `Table.due` plus 1; 0 if it is not there."""
+    cdef uint32_t planned = 0
+    if _may_expire(entry):
+        memcpy(&planned, entry.data + PLANNED_AT, 4)
+    return planned
+
+
+cdef inline void _set_planned(Entry* entry, uint32_t planned) noexcept nogil:
+    memcpy(entry.data + PLANNED_AT, &planned, 4)
+
+
+cdef void _settle(Items* heap, size_t at, Item item) noexcept nogil:
+    """Put an item into the heap, whose index `at` is free. Items of the same moment do not pass each other,
+    so most stay near."""
+    cdef Item* items = heap.items
+    cdef uint64_t moment = item.word >> SLOT_BITS
+    cdef size_t to, child
+    while True:
+        to = (at - 1) // CHILDREN
+        if not at or items[to].word >> SLOT_BITS <= moment:
+            to = CHILDREN * at + 1
+            for child in range(to + 1, min(to + CHILDREN, <size_t>heap.count)):
+                if items[child].word < items[to].word:
+                    to = child
+            if to >= heap.count or items[to].word >> SLOT_BITS >= moment:
+                break
+        items[at] = items[to]
+        _set_planned(items[at].entry, <uint32_t>at + 1)
+        at = to
+    items[at] = item
+    _set_planned(item.entry, <uint32_t>at + 1)
+
+
+cdef inline void _take_over(Table table, Entry* old, Entry* entry) noexcept:
+    """Give the new entry of a key the items of the old one, as far as it needs them."""
+    cdef Item* item = item_of(table, old)
+    cdef uint32_t planned = planned_at(old)
+    if item != NULL and entry.form & (HAS_VALUE | IS_OBJECT):
+        item.entry, entry.listed = entry, old.listed
+    if planned and _may_expire(entry):
+        table.due.items[planned - 1].entry = entry
+        _set_planned(entry, planned)
+        _set_planned(old, 0)
+
+
+cdef void _free(Table table, Entry* entry) noexcept:
     cdef PyObject* kept
+    _count(table, entry, -1)
+    table.unlist(entry)
+    table.unplan(entry)
     if entry.form & IS_OBJECT:
         memcpy(&kept, entry.data, sizeof(PyObject*))
         Py_DECREF(<object>kept)
     PyMem_RawFree(entry)
 
 
-cdef void _clear(Places* places) noexcept:
+cdef void _clear(Table table, Places* places) noexcept:
     """Remove all entries of a slot."""
     cdef Places old = places[0]
     cdef uint32_t at
     places[0] = Places(NULL, NULL, 0, 0, 0)
     for at in range(old.size):
         if old.tags[at] > DELETED:
-            _free(old.entries[at])
+            _free(table, old.entries[at])
     PyMem_RawFree(old.entries)
 
 
@@ -465,7 +714,7 @@ cdef class Slot:
 
     def clear(self) -> None:
         """Remove all records."""
-        _clear(&self.table.places[self.slot])
+        _clear(self.table, &self.table.places[self.slot])
 
     def __iter__(self):
         return iter(self._keys())
@@ -511,13 +760,16 @@ cdef class Sums:
         """As `Store.slot_digests`."""
         cdef int slot
         cdef Sum total
-        cdef Stamp floor
+        cdef Stamp floor, absent_at
         cdef list found = []
         for slot in slots:
             total = self.table.sums[self.table.checked(slot)]
             if floors[slot]:
                 floor = stamp_from_int(floors[slot])
                 total = plus(total, times(sum_of_stamp(floor.clock, floor.node), self.table.slot_count))
+            absent_at = self.table.absent_at[slot]
+            if absent_at.node == _MAJORITY or absent_at.node == _MINORITY:
+                total = plus(total, sum_of_stamp(absent_at.clock, absent_at.node))
             found.append(mixed(total) if is_mixed else total.low)
         return found
 

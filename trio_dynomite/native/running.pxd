@@ -4,6 +4,7 @@ from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer
 from trio_dynomite.native.clients cimport Route
+from trio_dynomite.native.eviction cimport Evictor
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.requests cimport Request
@@ -12,6 +13,7 @@ from trio_dynomite.native.table cimport Command
 cdef class Runner:
     cdef Keyspace keyspace
     cdef Placer placer
+    cdef Evictor evictor
     cdef object executor, sender, notice, not_read
     cdef object host, clock  # those of the Python code
     cdef object event_letters  # those from which the keyspace has its classes of events
@@ -26,6 +28,7 @@ cdef class Runner:
     cdef int leave(self) except -1
     cdef int to_python(self) except -1
     cdef int to_core(self) except -1
+    cdef int make_room(self, Request* request) except -1
     cdef int run(self, Route route, Request* request, Buffer* out, int resp) except -1
     cdef int wake(self) except -1
     cdef int _run_transaction(self, Route route, Request* request, Buffer* out, int resp) except -1

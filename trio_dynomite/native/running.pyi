@@ -10,6 +10,7 @@ class Runner:
         placer: Placer,
         executor: object,
         sender: object,
+        eviction: object,
         notice: Callable[[], None],
         not_read: object,
     ) -> None: ...

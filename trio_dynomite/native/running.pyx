@@ -11,7 +11,8 @@ from libc.stdint cimport uint8_t, uint64_t
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
 from trio_dynomite.native.clients cimport Route
 from trio_dynomite.native.commands cimport ALL, ARRAY, SUM
-from trio_dynomite.native.keyspace cimport EXPIRED, GENERIC, NEW, STRING, Keyspace
+from trio_dynomite.native.eviction cimport Evictor
+from trio_dynomite.native.keyspace cimport EVICTED, EXPIRED, GENERIC, NEW, STRING, Keyspace
 from trio_dynomite.native.placing cimport Placer, open_transaction
 from trio_dynomite.native.records cimport IS_OBJECT, Entry, Stamp, stamp_as_int, stamp_from_int
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request, arguments_of, read_packed
@@ -23,11 +24,12 @@ from trio_dynomite.native.table cimport IRREGULAR, TRANSACTION, Command
 cdef class Runner:
     """Runs the requests of one core, between `enter` and `leave`."""
 
-    def __init__(self, Placer placer not None, executor, sender, notice, not_read) -> None:
+    def __init__(self, Placer placer not None, executor, sender, eviction, notice, not_read) -> None:
         """`executor` runs commands in Python on the same store, and `sender` sends the batches of routes.
         `notice` calls the blocked commands that wait for written keys. `not_read` is `storage.reads.NOT_READ`."""
         self.keyspace, self.placer, self.executor, self.sender = placer.keyspace, placer, executor, sender
         self.notice, self.not_read = notice, not_read
+        self.evictor = Evictor(placer, eviction, sender)
         self.host, self.clock = executor.keyspace, executor.keyspace.clock
 
     cdef int enter(self) except -1:
@@ -42,7 +44,7 @@ cdef class Runner:
             self.event_letters, self.wants_events = letters, bool(letters)
             keyspace.event_classes = (
                 GENERIC * ("g" in letters) | STRING * ("$" in letters) | NEW * ("n" in letters)
-                | EXPIRED * ("x" in letters)
+                | EXPIRED * ("x" in letters) | EVICTED * ("e" in letters)
             )
         self.is_pythons, self.least_clock, self.has_news = True, 0, False
         self.noticed = 0 if keyspace.written is None else len(keyspace.written)
@@ -77,6 +79,18 @@ cdef class Runner:
             last = stamp_from_int(self.clock.last)
             self.keyspace.clock, self.keyspace.node = last.clock, last.node
         return 0
+
+    cdef int make_room(self, Request* request) except -1:
+        """Evict keys before a write that runs here. Return 0 if memory is full and no key could be evicted:
+        then Python decides about the write."""
+        cdef Keyspace keyspace = self.keyspace
+        if keyspace.usage is None or keyspace.usage.excess() <= 0:
+            return 1
+        self.to_core()
+        keyspace.clock = max(keyspace.clock, self.least_clock)
+        cdef int evicted = self.evictor.make_room(request)
+        self.has_news |= self.evictor.has_effects
+        return evicted
 
     cdef int run(self, Route route, Request* request, Buffer* out, int resp) except -1:
         """Run a request and append its reply. The effects of a write are added to the route's batch."""

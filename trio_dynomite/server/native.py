@@ -137,7 +137,7 @@ class NativeServer:
 
     def for_groups(self) -> Bundles | None:
         """Return what runs the groups of peers, if the core may run any."""
-        if self._counts_memory():
+        if self._has_trouble():
             return None
         self._learn_ring()
         return self.bundles
@@ -149,19 +149,18 @@ class NativeServer:
         core.pauses_writes = pause.is_on
         core.tallies.times_each = bool(modes & TIMED)
         core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
-        core.is_on = not ((pause.is_on and pause.is_for_all) or self._counts_memory())
+        core.is_on = not ((pause.is_on and pause.is_for_all) or self._has_trouble())
         return core.is_on
 
     def _show(self, session: Session, data: bytes) -> None:
         for args in RequestReader(Limits()).feed(data):
             self.server.monitors.show(session, lookup(args), args, session.database)
 
-    def _counts_memory(self) -> bool:
-        engine = self.server.engine
-        return (
-            engine.store.usage is not None
-            or engine.keyspace.accesses is not None
-            or engine.eviction.is_limited
+    def _has_trouble(self) -> bool:
+        """Whether storage may refuse writes."""
+        engine, store = self.server.engine, self.server.engine.store
+        return engine.eviction.is_limited and bool(
+            not engine.eviction.limit or store.failure or store.shortage
         )
 
     # Turns
@@ -293,7 +292,9 @@ def native_server(server: Server) -> NativeServer | None:
 
     store.count_as(engine.keyspace.origin)
     placer = Placer(store.strings, core_commands(), partial(_prepare, server), server.limits, ARGUMENT_BYTES)
-    runner = Runner(placer, engine.executor, engine.sender, engine.written_keys.notice, NOT_READ)
+    runner = Runner(
+        placer, engine.executor, engine.sender, engine.eviction, engine.written_keys.notice, NOT_READ
+    )
     core = Core(runner, Tallies(perf_counter_ns), engine.turn, partial(_log_slow, server), failure_of)
     core.script_announces = partial(of_script, engine)
     core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance

@@ -64,6 +64,15 @@ class ExpiryIndex:
             heapq.heappush(self._order, moment)
         keys.add(key)
 
+    def discard(self, key: bytes) -> None:
+        """Do not check `key`."""
+        planned = self.planned.pop(key, None)
+        if planned is not None:
+            keys = self.due[planned]
+            keys.discard(key)
+            if not keys:
+                keys.clear()  # which frees its table
+
     @property
     def next_ms(self) -> float:
         """The earliest time at which a key is due."""

@@ -26,7 +26,6 @@ from trio_dynomite.data.effect import (
 )
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import (
-    ABSENT,
     COUNTS,
     EXPIRES,
     FLAGS_ORIGIN,
@@ -51,7 +50,6 @@ from trio_dynomite.data.record import (
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, milliseconds, pack
 from trio_dynomite.errors import CommandError
-from trio_dynomite.storage.accesses import Accesses
 from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import expire_key, sweep
 from trio_dynomite.storage.inverses import Replaced
@@ -59,6 +57,7 @@ from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView
 from trio_dynomite.storage.sizes import size_of
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.views import HashView, SetView, SortedSetView
 
 _TOUCHED_MAX = 4096
@@ -95,7 +94,7 @@ class StoreKeyspace(Reads):
     """The letters of the events that are published. The native core makes no others."""
     touched: dict[bytes, int] = field(factory=dict)
     """For the latest few thousand keys, the wall-clock milliseconds of their last TOUCH."""
-    accesses: Accesses | None = None
+    accesses: Usage | None = None
     """Tracks reads, if a policy of `maxmemory` needs them."""
     key: bytes | None = None
     """The last key that was located: its slot need not be computed again."""
@@ -156,7 +155,7 @@ class StoreKeyspace(Reads):
             raise CommandError(WRONG_TYPE)
         body = record[4]
         if self.accesses is not None:
-            self.accesses.note_read(key, record)
+            self.accesses.note_read(slot, key)
         if wanted is HASH and 0 < body.due_ms <= self.clock.now_ms:
             return sweep(self.store, slot, key, record, self.clock.now_ms)[4]
         return body
@@ -208,7 +207,7 @@ class StoreKeyspace(Reads):
         elif self.looked is not NOT_READ:
             self._count(key, True)
         if self.accesses is not None:
-            self.accesses.note_read(key, record)
+            self.accesses.note_read(slot, key)
         return record[1] if record[4] is None else text(record)
 
     def kind(self, key: bytes) -> str | None:
@@ -232,14 +231,14 @@ class StoreKeyspace(Reads):
             return 0
         fresh_ms = max(milliseconds(newest(record)), self.touched.get(key, 0))
         if self.accesses is not None:
-            fresh_ms = max(fresh_ms, self.accesses.last_ms(key, record))
+            fresh_ms = max(fresh_ms, self.accesses.last_ms(self.store.slot_of(key), key))
         return max(0, self.clock.now_ms - fresh_ms) // 1000
 
     def frequency(self, key: bytes) -> int | None:
         """Return Redis's counter of uses; None if the policy does not need it."""
         if self.accesses is None or not self.accesses.by_frequency:
             return None
-        return self.accesses.frequency(key, self._live(key) or ABSENT)
+        return self.accesses.frequency(self.store.slot_of(key), key)
 
     def put(self, key: bytes, value: bytes, expires_ms: int = 0) -> None:
         """Set `key` to the string `value`."""
@@ -260,7 +259,7 @@ class StoreKeyspace(Reads):
         if record is None or record[1] is None or 0 < record[3] <= self.clock.now_ms:
             return None
         if self.accesses is not None:
-            self.accesses.note_read(key, record)
+            self.accesses.note_read(slot, key)
         if record[4] is None and type(record[1]) is bytes:
             return record[1], 0, version(record), record[3], 0
         width = len(record[1]) if is_counted(record[4]) else 0
@@ -369,7 +368,7 @@ class StoreKeyspace(Reads):
         self._count(key, record is not None)
         if record is not None:
             if self.accesses is not None:
-                self.accesses.note_read(key, record)
+                self.accesses.note_read(self.store.slot_of(key), key)
             self.touched[key] = self.clock.now_ms
             if len(self.touched) > _TOUCHED_MAX:
                 del self.touched[next(iter(self.touched))]

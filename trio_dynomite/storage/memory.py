@@ -10,16 +10,21 @@ from typing import TYPE_CHECKING, ClassVar
 
 from attrs import define, field
 
+from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.record import Record
+from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.expiry_index import ExpiryIndex
 from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.usage import Usage
 
 if TYPE_CHECKING:
+    from trio_dynomite.native.expiry import Calendar
     from trio_dynomite.native.keyspace import Keyspace
     from trio_dynomite.native.records import Table
 
@@ -30,10 +35,16 @@ class MemoryStore(Store):
 
     capabilities: ClassVar[Capabilities] = ENGINES["memory"]
     records: list[dict[bytes, Record]] = field(init=False)
+    expiry_index: ExpiryIndex = field(factory=ExpiryIndex)
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
         self.records = [{} for _ in range(SLOTS)]
+
+    def forget(self, slot: int, key: bytes) -> None:
+        """As in `Store`. An evicted key must not stay in the calendar until it would have expired."""
+        self.expiry_index.discard(key)
+        super().forget(slot, key)
 
     def freeze(self) -> None:
         """Hide the slots' dictionaries from the garbage collector.
@@ -59,9 +70,11 @@ class NativeStore(MemoryStore):
     """The native core's view of the store."""
     _table: "Table" = field(init=False)
     _bodies: NativeBodies = field(factory=NativeBodies, init=False)
+    _calendar: "Calendar" = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
+        from trio_dynomite.native.expiry import Calendar  # compiled, or not
         from trio_dynomite.native.keyspace import Keyspace  # compiled, or not
         from trio_dynomite.native.records import (
             AbsentAt,
@@ -77,7 +90,8 @@ class NativeStore(MemoryStore):
         self.records = [Slot(table, slot) for slot in range(SLOTS)]
         self.sums, self.dead, self.absent_at = Sums(table), Dead(table), AbsentAt(table)
         self.dated, self.dates = Dated(table), Dates(table)
-        self.strings = Keyspace(table, self.expiry_index)
+        self.strings = Keyspace(table)
+        self.expiry_index = self._calendar = Calendar(self.strings, self.slot_of)
 
     @property
     def is_numbered(self) -> bool:
@@ -95,6 +109,22 @@ class NativeStore(MemoryStore):
     def count_as(self, origin: int) -> None:
         """As in `Store`."""
         self.strings.count_as(origin)
+
+    def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
+        """As in `Store`."""
+        from trio_dynomite.native import usage  # compiled, or not
+
+        return usage.Usage(self._table, clock, rng)
+
+    def collect_plain(self, slots: list[int], cutoff: int) -> tuple[int, list[int]]:
+        """As in `Store`."""
+        return self._table.collect(slots, cutoff, self.cutoffs, self.with_dead_cells)
+
+    def strip_expired(self, now_ms: int, strings_max: int, others_max: int) -> tuple[int, list[bytes]]:
+        """As in `Store`."""
+        if not strings_max:
+            return super().strip_expired(now_ms, 0, others_max)
+        return self._calendar.strip(self, now_ms, strings_max, others_max)
 
     def marked(self, slot: int) -> list[bytes]:
         """Return the names in a slot that may contain a database."""
@@ -116,11 +146,11 @@ class NativeStore(MemoryStore):
 
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""
-        return self.sums.mark(), list(self.floors)  # type: ignore[attr-defined]
+        return self.sums.mark(), list(self.floors), list(self.cutoffs)  # type: ignore[attr-defined]
 
     def apply(self, origin: int, effects: Flat) -> list[bytes]:
         """Merge effects; those in bytes are merged by the native core."""
-        if type(effects) is list or self.on_new is not None or self.usage is not None:
+        if type(effects) is list or self.on_new is not None:
             return super().apply(origin, effects)
         return self.strings.join(effects, origin, self, self._apply)
 

@@ -17,6 +17,7 @@ from typing import Any, ClassVar
 
 from attrs import define, field
 
+from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data import effect, elements
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
@@ -48,7 +49,7 @@ from trio_dynomite.data.record import (
     newest,
     tombstone,
 )
-from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial
 from trio_dynomite.model import Capabilities
 from trio_dynomite.protocol.frames import decode_effects
 from trio_dynomite.storage.contract import SLOTS, hash_of
@@ -165,6 +166,10 @@ class Store(Listing):
     def count_as(self, origin: int) -> None:
         """Tell the native core, if there is one, the origin of this node's counts."""
 
+    def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
+        """Make an object for `usage`."""
+        return Usage(clock, rng)
+
     def recover(self, now_s: float) -> None:
         """Check whether storage accepts writes again. Called a few times a second."""
 
@@ -205,8 +210,8 @@ class Store(Listing):
         records = self.records[slot]
         old = records.get(key)
         if expires_ms:
-            self.expiry_index.plan(key, expires_ms)
             records[key] = new = (stamp, value, stamp, expires_ms, None)
+            self.expiry_index.plan(key, expires_ms)
             change = digest(new)
             self._date(slot, new, 1)
         else:
@@ -222,7 +227,7 @@ class Store(Listing):
             self.dead[slot] += 1
         self.sums[slot] += hash_of(key) * change
         if self.usage is not None:
-            self.usage.weigh(key, records[key])
+            self.usage.weigh(slot, key, records[key])
         if self.written is not None:
             self.written.append(key)
         if self.on_new is not None and value is not None and (old is None or old[1] is None):
@@ -238,14 +243,6 @@ class Store(Listing):
         old = records.get(key, ABSENT)
         if before is None:
             before = digest(old)
-        has_cells = isinstance(new[COUNTS], Cells)
-        if new[EXPIRES] and (has_cells or new[VALUE] is not None):
-            self.expiry_index.plan(key, new[EXPIRES])
-        if has_cells and new[VALUE] is not None:
-            if new[COUNTS].due_ms:
-                self.expiry_index.plan(key, new[COUNTS].due_ms)
-            if new[COUNTS].dead:
-                self.with_dead_cells.add(slot)
         if key in records and old[VALUE] is None:
             self.dead[slot] -= 1
         self._date(slot, old, -1)
@@ -253,15 +250,27 @@ class Store(Listing):
         if new[VALUE] is None:
             self.dead[slot] += 1
         records[key] = new
+        self._plan(slot, key, new)
         self.sums[slot] += hash_of(key) * (digest(new) - before)
         if self.usage is not None:
-            self.usage.weigh(key, new)
+            self.usage.weigh(slot, key, new)
         if self.written is not None:
             self.written.append(key)
         if self.on_new is not None and new[VALUE] is not None and old[VALUE] is None:
             self.on_new(key)
         if key >= MARK:
             self.note_numbered(key)
+
+    def _plan(self, slot: int, key: bytes, record: Record) -> None:
+        """Note what will expire or can be collected of a stored record."""
+        has_cells = isinstance(record[COUNTS], Cells)
+        if record[EXPIRES] and (has_cells or record[VALUE] is not None):
+            self.expiry_index.plan(key, record[EXPIRES])
+        if has_cells and record[VALUE] is not None:
+            if record[COUNTS].due_ms:
+                self.expiry_index.plan(key, record[COUNTS].due_ms)
+            if record[COUNTS].dead:
+                self.with_dead_cells.add(slot)
 
     def grown(self, slot: int, key: bytes, record: Record, before: int) -> None:
         """Update the sums after elements were added to the body of `record`. `before` was the body's
@@ -272,7 +281,7 @@ class Store(Listing):
         if body.due_ms:
             self.expiry_index.plan(key, body.due_ms)
         if self.usage is not None:
-            self.usage.weigh(key, record)
+            self.usage.weigh(slot, key, record)
         if self.written is not None:
             self.written.append(key)
 
@@ -331,6 +340,9 @@ class Store(Listing):
             del self.records[slot][key]
         else:
             self.records[slot][key] = own
+            self._plan(slot, key, own)
+            if self.usage is not None:
+                self.usage.count(slot, key, own)
 
     def digest_here(self, slot: int, key: bytes) -> int:
         """Return the digest of the record at `key`; 0 if there is none."""
@@ -420,6 +432,16 @@ class Store(Listing):
         self.cutoffs[slot] = cutoff
         self.absent_at[slot] = max(cutoff, self.floors[slot])
 
+    def collect_plain(self, slots: list[int], cutoff: int) -> tuple[int, list[int]]:
+        """Raise the cutoff of those slots whose tombstones the native core can collect. Return how many it
+        has removed, and the other slots."""
+        return 0, slots
+
+    def strip_expired(self, now_ms: int, strings_max: int, others_max: int) -> tuple[int, list[bytes]]:
+        """Take keys that are due from the calendar. Return how many strings the native core has removed
+        among them, and the keys that are left to `expiry.expire_key`."""
+        return 0, list(self.expiry_index.take(now_ms, others_max))
+
     def forget(self, slot: int, key: bytes) -> None:
         """Remove the record at `key` without a tombstone."""
         record = self.records[slot][key]
@@ -444,7 +466,7 @@ class Store(Listing):
         for key, record in list(records.items()):
             records[key] = new = merge(record, flushed)
             if self.usage is not None:
-                self.usage.weigh(key, new)
+                self.usage.weigh(slot, key, new)
         self.set_counted(slot, self.counted(slot))
         self._date_again(slot, list(records.values()) if len(records) else [])
 
@@ -461,12 +483,16 @@ class Store(Listing):
 
     def mark(self) -> object:
         """Return a value that changes when any slot's digest does."""
-        return list(self.sums), list(self.floors)
+        return list(self.sums), list(self.floors), list(self.cutoffs)
 
     def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
-        """Return one number for each slot, equal on replicas with equal records."""
-        sums, floors = self.sums, self.floors
-        return digests_of([sums[slot] + floors[slot] * SLOTS for slot in slots], is_mixed=is_mixed)
+        """Return one number for each slot, equal on replicas with equal records and partial cutoffs."""
+        sums, floors, absent_at = self.sums, self.floors, self.absent_at
+        totals = [
+            sums[slot] + floors[slot] * SLOTS + (at if (at := absent_at[slot]) and is_partial(at) else 0)
+            for slot in slots
+        ]
+        return digests_of(totals, is_mixed=is_mixed)
 
     def digests(self, slot: int) -> Iterator[tuple[bytes, int]]:
         """Iterate over a slot's keys and the digests of their records."""

@@ -8,17 +8,22 @@ so outdated records from a replica with a lower cutoff are recognised.
 Replicas raise a slot's cutoff one after the other. Meanwhile, one may count up from a key's tombstone, and
 another from the cutoff. Both mean "from nothing" and are merged (`data/record.py`).
 
+A **partial** cutoff was decided without some replicas (`coordinator/limits/garbage.py`). These lack
+tombstones that are gone, so they take it only together with all records of the slot (`copy_afresh`).
+
 Source: Riak reaps tombstones when all primaries have answered with them; ScyllaDB's `tombstone_gc = repair`.
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
+from itertools import compress
 
 from attrs import evolve, frozen
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import refresh_value
-from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, newest
-from trio_dynomite.data.stamp import milliseconds
+from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, Record, digest, newest, tombstone
+from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial, milliseconds
+from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.store import Store
 
 _LARGE = 1000
@@ -32,7 +37,8 @@ def has_garbage(store: Store, slot: int) -> bool:
 
 def slots_with_garbage(store: Store) -> set[int]:
     """Return the slots that may have tombstones."""
-    return {slot for slot, count in enumerate(store.dead[:]) if count > 0} | store.with_dead_cells
+    dead = store.dead[:]
+    return set(compress(range(len(dead)), dead)) | store.with_dead_cells
 
 
 @frozen
@@ -51,13 +57,16 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page]]
     Return how many records and elements were removed, and the large collections that are left to `purge`."""
     if cutoff <= store.cutoffs[slot]:
         return 0, []
-    is_clean = not has_garbage(store, slot)
+    is_clean = not has_garbage(store, slot) and not (store.usage is not None and store.dated[slot])
     store.set_cutoff(slot, cutoff)
     if is_clean:
         return 0, []
     store.with_dead_cells.discard(slot)
     gone, pages = 0, []
     for key, record in store.scan(slot):
+        if record[VALUE] is not None and 0 < record[EXPIRES] <= milliseconds(cutoff):
+            expire_key(store, key, milliseconds(cutoff))  # other replicas collect what is left of it
+            record = store.records[slot][key]
         body = record[COUNTS]
         if isinstance(body, Cells) and body.dead and body.live + body.dead > _LARGE:
             pages.append(Page(slot, key, cutoff))
@@ -89,20 +98,63 @@ def drop_until(store: Store, slot: int, cutoff: int) -> int:
 
     This is for a node whose records are older than a collection in which it had no part. Other replicas send
     what is still valid."""
-    touched = 0
+    return sum([_drop(store, slot, key, record, cutoff, ABSENT) for key, record in store.scan(slot)])
+
+
+def copy_afresh(store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Record]) -> int:
+    """Take a partial cutoff from a replica that has these records in `slot`. Return how many were changed.
+
+    What is as old, and unknown there, was deleted, or written only here, and is removed. The rest stays,
+    also tombstones, since the other replica may lack them. The caller merges `theirs` afterwards."""
+    own, touched = store.cutoffs[slot], 0
+    if is_partial(own) and MINORITY in (own & NODE_MASK, cutoff & NODE_MASK):
+        touched += _evict_disputed(store, slot, theirs)
     for key, record in store.scan(slot):
-        body, before = record[COUNTS], store.digest_here(slot, key)
-        if newest(record) <= cutoff:
+        other, has_cells = theirs.get(key, ABSENT), isinstance(record[COUNTS], Cells)
+        if other is not ABSENT:
+            if has_cells and isinstance(other[COUNTS], Cells):
+                touched += _drop(store, slot, key, record, cutoff, other)
+        elif has_cells or record[VALUE] is None:
+            touched += _drop(store, slot, key, record, cutoff, ABSENT)
+        elif record[STAMP] < cutoff:  # even if it was counted or got an expiry time since
             store.forget(slot, key)
-        elif isinstance(body, Cells):
-            old = [(element, cell) for element, cell in body.cells.items() if newest(cell) <= cutoff]
-            for element, cell in old:
-                body.forget(element, cell)
-            store.set(slot, key, refresh_value(record), before)
-        else:
-            continue
-        touched += 1
+            touched += 1
+    store.set_cutoff(slot, cutoff)
     return touched
+
+
+def _evict_disputed(store: Store, slot: int, theirs: Mapping[bytes, Record]) -> int:
+    """Delete the keys of which this node may have deleted something, if both sides have collected without
+    the other. That happens only if all keys may be evicted."""
+    evicted = 0
+    for key, other in theirs.items():
+        mine = store.records[slot].get(key, ABSENT)
+        if isinstance(other[COUNTS], Cells):
+            is_disputed = digest(mine) != digest(other)
+        else:
+            is_disputed = mine is ABSENT and other[STAMP] < store.cutoffs[slot]
+        if is_disputed and other[VALUE] is not None:
+            store.set(slot, key, tombstone(max(newest(mine), newest(other)) + 1))
+            evicted += 1
+    return evicted
+
+
+def _drop(store: Store, slot: int, key: bytes, record: Record, cutoff: int, kept: Record) -> bool:
+    """Remove what is as old as `cutoff` of a record, except for the elements that `kept` has. Return whether
+    there was any."""
+    if kept is ABSENT and newest(record) <= cutoff:
+        store.forget(slot, key)
+        return True
+    body, before = record[COUNTS], store.digest_here(slot, key)
+    if not isinstance(body, Cells):
+        return False
+    old = [(element, cell) for element, cell in body.cells.items() if newest(cell) <= cutoff]
+    if kept is not ABSENT:
+        old = [one for one in old if kept[COUNTS].cells.get(one[0]) is None]
+    for element, cell in old:
+        body.forget(element, cell)
+    store.set(slot, key, refresh_value(record), before)
+    return bool(old)
 
 
 def _collect(store: Store, slot: int, key: bytes, record: Record, cutoff: int) -> int:

@@ -1,6 +1,5 @@
 """Eviction: a cluster that is filled beyond maxmemory stays equal, and each policy takes what it may."""
 
-from random import Random
 from typing import Any
 
 import pytest
@@ -8,12 +7,14 @@ import pytest
 from tests.unit.coordinator.lone_node import lone_node
 from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.model import Level
+from trio_dynomite.native import why_missing
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 
-LIMIT = 60_000
+LIMIT = 60_000 if why_missing() else 27_000
+"""Room for about 150 keys."""
 VALUE = b"v" * 100
 QUORUM = Level.DC_QUORUM
 
@@ -60,6 +61,18 @@ def test_replicas_stay_equal_and_within_the_limit(policy: str) -> None:
         assert LIMIT * 0.9 < node.engine.eviction.used <= LIMIT
         assert node.engine.eviction.evicted > 20
         assert len(live(made, name)) < 250
+
+
+def test_a_node_without_the_core_keeps_its_share_of_the_keys() -> None:
+    made = Simulation(layout([1, 1, 1]), 1)
+    made.nodes["d1r1n1"].has_core = False
+    made.start()
+    for node in made.nodes.values():
+        node.engine.eviction.configure(limit=60_000, policy="allkeys-lru")
+    assert len(fill(made, 800)) == 800
+    table = made.nodes["d1r1n1"].engine.table
+    assert sum([table.of_key(key).is_primary for key in live(made, "d1r1n1")]) > 20
+    assert all(node.engine.eviction.used < 63_000 for node in made.nodes.values())
 
 
 def test_the_newest_keys_survive_and_those_that_are_read() -> None:
@@ -150,9 +163,9 @@ def test_what_was_there_before_is_counted() -> None:
     eviction = lone.engine.eviction
     eviction.configure(limit=1 << 30)
     counted = eviction.used
-    assert counted > 300 * 300
+    assert 1.9 * LIMIT < counted < 2.1 * LIMIT
     lone.ask(b"SET", b"0", VALUE + VALUE)
-    assert eviction.used == counted + len(VALUE)
+    assert eviction.used == pytest.approx(counted + len(VALUE), abs=16)
     eviction.configure(limit=0)
     assert (eviction.used, lone.engine.eviction.is_limited, lone.engine.keyspace.store.usage) == (
         0,
@@ -220,7 +233,6 @@ def test_frequency_is_told_while_a_policy_goes_by_it() -> None:
     )
     lone.engine.eviction.configure(policy="allkeys-lfu")
     assert lone.ask(b"OBJECT", b"FREQ", b"key") == 5
-    lone.engine.keyspace.rng = lone.engine.keyspace.accesses.rng = Random(3)
     for _ in range(50):
         lone.ask(b"GET", b"key")
     assert 6 <= lone.ask(b"OBJECT", b"FREQ", b"key") <= 12

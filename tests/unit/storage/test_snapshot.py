@@ -9,7 +9,7 @@ from tests.unit.storage.snapshot_subject import PARTITIONER, known, small
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.node.engine_factory import in_memory
-from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.snapshot import MARK, _frame, load, pieces
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.storms.soundness import unsound
@@ -36,7 +36,8 @@ def test_everything_that_chaos_made_comes_back() -> None:
     for _ in range(25):
         storm.simulation.run_for(0.4)
         store = node.engine.keyspace.store
-        again, facts = loaded(saved(store))
+        again = memory_store(store.slot_of)
+        facts = load(io.BytesIO(saved(store)).read, again, PARTITIONER.fingerprint)
         assert facts["node"] == "n1"
         assert known(again) == known(store)
         assert (again.floors, again.cutoffs) == (store.floors, store.cutoffs)

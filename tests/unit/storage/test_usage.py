@@ -1,23 +1,22 @@
 """What keys take: counted by difference, whatever happens to the store; and when they were used."""
 
 from random import Random
-from types import SimpleNamespace
-from typing import Any
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from trio_dynomite.commands.table import lookup
-from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record
-from trio_dynomite.data.stamp import HybridClock
+from trio_dynomite.data.record import EXPIRES, VALUE, Record
+from trio_dynomite.data.stamp import HybridClock, cutoff_at, milliseconds
 from trio_dynomite.errors import CommandError
-from trio_dynomite.storage.accesses import NEW, Accesses
-from trio_dynomite.storage.expiry import expire
+from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.sizes import size_of, weight
-from trio_dynomite.storage.usage import Usage
+from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.usage import NEW, Usage
+from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import make
 
 pytestmark = pytest.mark.usefixtures("few_slots")
@@ -26,10 +25,11 @@ START_MS = 1_700_000_000_000
 SLOT_OF = make("slots", "{}").slot
 
 
-def keyspace(node: int = 1) -> StoreKeyspace:
+def keyspace(node: int = 1, *, has_core: bool = False) -> StoreKeyspace:
     clock = HybridClock(node)
     clock.advance(START_MS)
-    return StoreKeyspace(MemoryStore(SLOT_OF), clock, origin=clock.next(), rng=Random(1))
+    store = memory_store(SLOT_OF) if has_core else MemoryStore(SLOT_OF)
+    return StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))
 
 
 def run(ks: StoreKeyspace, text: str) -> None:
@@ -42,12 +42,30 @@ def run(ks: StoreKeyspace, text: str) -> None:
         pass
 
 
-def recounted(ks: StoreKeyspace, *, only_volatile: bool) -> tuple[int, set[bytes]]:
-    live = {
-        key: record for slot in ks.store.records for key, record in slot.items() if record[VALUE] is not None
-    }
-    candidates = {key for key, record in live.items() if record[EXPIRES] or not only_volatile}
-    return sum([weight(key, record) for key, record in live.items()]), candidates
+def limit(ks: StoreKeyspace, policy: str) -> Usage:
+    ks.store.usage = ks.accesses = usage = ks.store.new_usage(ks.clock, ks.rng)
+    usage.set_policy(policy)
+    return usage
+
+
+def counted(ks: StoreKeyspace) -> tuple[int, int, set[bytes]]:
+    """The bytes of keys and of garbage, and the keys that are offered for eviction."""
+    usage, offered = ks.store.usage, set[bytes]()
+    assert usage is not None
+    usage.victim(lambda key: bool(offered.add(key)))  # type: ignore[func-returns-value]
+    return usage.used, usage.garbage, offered
+
+
+def recounted(ks: StoreKeyspace, *, has_core: bool, only_volatile: bool) -> tuple[int, int, set[bytes]]:
+    fresh, candidates = keyspace(has_core=has_core), set()
+    usage = limit(fresh, "noeviction")
+    for slot, records in enumerate(ks.store.records):
+        for key, record in records.items():
+            fresh.store.records[slot][key] = record
+            usage.count(slot, key, record)
+            if record[VALUE] is not None and (record[EXPIRES] or not only_volatile):
+                candidates.add(key)
+    return usage.used, usage.garbage, candidates
 
 
 KEYS = ("a", "b", "c")
@@ -78,7 +96,7 @@ REQUESTS = st.one_of(
     ]
 )
 STEPS = st.lists(
-    st.tuples(st.sampled_from("rrrrrrtfs"), st.integers(0, 1), REQUESTS, st.integers(1, 1000)), max_size=40
+    st.tuples(st.sampled_from("rrrrrrtfsc"), st.integers(0, 1), REQUESTS, st.integers(1, 1000)), max_size=40
 )
 
 
@@ -90,6 +108,12 @@ def tell(ks: StoreKeyspace, other: StoreKeyspace) -> None:
         other.store.merge(SLOT_OF(key), key, ks.store.get(SLOT_OF(key), key))
 
 
+def collect(ks: StoreKeyspace, cutoff_ms: int) -> None:
+    slots = [ks.store.slot_of(key.encode()) for key in KEYS]
+    for slot in ks.store.collect_plain(slots, cutoff_at(cutoff_ms))[1]:
+        raise_cutoff(ks.store, slot, cutoff_at(cutoff_ms))
+
+
 def step(nodes: tuple[StoreKeyspace, StoreKeyspace], what: str, at: int, request: str, number: int) -> None:
     ks, other = nodes[at], nodes[1 - at]
     match what:
@@ -99,7 +123,12 @@ def step(nodes: tuple[StoreKeyspace, StoreKeyspace], what: str, at: int, request
         case "t":
             for each in nodes:
                 each.clock.advance(each.now_ms + number)
-                expire(each.store, each.now_ms, 100)
+                for name in each.store.strip_expired(each.now_ms, 100, 100)[1]:
+                    expire_key(each.store, name, each.now_ms)
+        case "c":
+            for each in nodes:
+                each.clock.advance(each.now_ms + 1)
+                collect(each, milliseconds(max(ks.clock.last, other.clock.last)))
         case "f":
             ks.flush(0, number * 16)
             tell(ks, other)
@@ -114,15 +143,14 @@ def step(nodes: tuple[StoreKeyspace, StoreKeyspace], what: str, at: int, request
 def test_the_sum_is_what_counting_anew_gives(
     steps: list[tuple[str, int, str, int]], only_volatile: bool
 ) -> None:
-    nodes = (keyspace(1), keyspace(2))
+    nodes = (keyspace(1), keyspace(2, has_core=True))
     for ks in nodes:
-        ks.store.usage = Usage(only_volatile)
+        limit(ks, "volatile-lfu" if only_volatile else "allkeys-lru")
     for what, at, request, number in steps:
         step(nodes, what, at, request, number)
-        for ks in nodes:
-            usage: Any = ks.store.usage
-            assert (usage.used, set(usage.candidates)) == recounted(ks, only_volatile=only_volatile)
-            assert len(usage.candidates) == len(set(usage.candidates))
+    for ks, has_core in zip(nodes, (False, True), strict=True):
+        assert counted(ks) == recounted(ks, has_core=has_core, only_volatile=only_volatile)
+        assert not list(unsound(ks.store))
 
 
 @pytest.mark.parametrize(
@@ -146,45 +174,61 @@ def test_the_cheap_size_is_near_the_one_of_memory_usage(requests: list[str]) -> 
     assert weight(b"key", record) == pytest.approx(size_of(b"key", record, 0), rel=0.35)
 
 
-def accesses(*, by_frequency: bool, chance: float = 0.0) -> Accesses:
-    rng: Any = SimpleNamespace(random=lambda: chance)
-    return Accesses(HybridClock(1, START_MS), rng, by_frequency)
+BOTH = pytest.mark.parametrize("has_core", [False, True], ids=["python", "core"])
 
 
-def test_a_read_makes_a_key_fresh() -> None:
-    ks = keyspace()
-    run(ks, "SET key 1")
-    run(ks, "RPUSH list 1")
-    ks.accesses = Accesses(ks.clock, ks.rng, by_frequency=False)
+@BOTH
+def test_a_read_or_a_count_makes_a_key_fresh(has_core: bool) -> None:
+    ks = keyspace(has_core=has_core)
+    limit(ks, "allkeys-lru")
+    for request in ("SET key 1", "RPUSH list 1", "SET counter 1", "SET idle 1"):
+        run(ks, request)
     ks.clock.advance(START_MS + 9_000)
     assert (ks.idle_s(b"key"), ks.frequency(b"key")) == (9, None)
-    run(ks, "GET key")
-    run(ks, "LLEN list")
+    for request in ("GET key", "LLEN list", "INCR counter"):
+        run(ks, request)
     ks.clock.advance(START_MS + 10_000)
-    assert (ks.idle_s(b"key"), ks.idle_s(b"list")) == (1, 1)
+    assert [ks.idle_s(key) for key in (b"key", b"list", b"counter", b"idle")] == [1, 1, 1, 10]
 
 
-def test_the_counter_grows_ever_more_slowly() -> None:
-    record: Record = (START_MS << 48, b"v", 0, 0, None)
-    often = accesses(by_frequency=True, chance=0.05)
-    for _ in range(100):
-        often.use(b"key", record)
-    # With 10 per step: counter 6 grows by 1 of 11 uses, 7 by 1 of 21; a chance of 0.05 is just not enough.
-    assert often.frequency(b"key", record) == NEW + 2
+@BOTH
+def test_the_counter_grows_ever_more_slowly(has_core: bool) -> None:
+    ks = keyspace(has_core=has_core)
+    limit(ks, "allkeys-lfu")
+    run(ks, "SET key 1")
+    for reads, least, most in ((100, 8, 13), (900, 15, 24)):  # Redis's table has 10 and 18
+        for _ in range(reads):
+            ks.get(b"key")
+        assert least <= (ks.frequency(b"key") or 0) <= most
 
 
-def test_the_counter_decays_with_time() -> None:
-    counted = accesses(by_frequency=True)
-    counted.use(b"key", ABSENT)
-    assert counted.frequency(b"key", ABSENT) == 1
-    record: Record = (START_MS << 48, b"v", 0, 0, None)
-    for _ in range(20):
-        counted.use(b"hot", record)
-    assert counted.frequency(b"hot", record) == NEW + 20
-    counted.clock.advance(START_MS + 7 * 60_000)
-    assert counted.frequency(b"hot", record) == NEW + 13
-    counted.decay_minutes = 2
-    assert counted.frequency(b"hot", record) == NEW + 17
-    counted.decay_minutes = 0
-    assert counted.frequency(b"hot", record) == NEW + 20
-    assert counted.frequency(b"new", record) == NEW
+@BOTH
+def test_the_counter_decays_with_time(has_core: bool) -> None:
+    ks = keyspace(has_core=has_core)
+    usage = limit(ks, "allkeys-lfu")
+    usage.log_factor = 0
+    for _ in range(21):
+        run(ks, "SET hot 1")
+    assert ks.frequency(b"hot") == NEW + 20
+    ks.clock.advance(START_MS + 7 * 60_000)
+    for usage.decay_minutes, left in ((1, 13), (2, 17), (0, 20)):
+        assert ks.frequency(b"hot") == NEW + left
+
+
+@BOTH
+def test_keys_expire_in_order_whatever_was_deleted_or_moved(has_core: bool) -> None:
+    ks, rng, due = keyspace(has_core=has_core), Random(2), dict[bytes, int]()
+    for _ in range(6000):
+        key = b"%d" % rng.randrange(3000)
+        if rng.random() < 0.3:
+            ks.delete(key)
+            due.pop(key, None)
+        else:
+            due[key] = START_MS + rng.randrange(1, 5000)
+            ks.put(key, b"v" * rng.randrange(3), due[key])
+    for now_ms in range(START_MS, START_MS + 5500, 500):
+        for key in ks.store.strip_expired(now_ms, 10_000, 10_000)[1]:
+            expire_key(ks.store, key, now_ms)
+        left = {key for slot in ks.store.records for key, record in slot.items() if record[VALUE] is not None}
+        assert {key for key in due if due[key] > now_ms} <= left <= {key for key in due if due[key] >= now_ms}
+    assert not len(ks.store.expiry_index)

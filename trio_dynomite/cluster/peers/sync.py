@@ -16,12 +16,12 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.link import LOST, Link
 from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys
-from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.data.stamp import unpack
+from trio_dynomite.data.effect import FIELDS, unpack_record
+from trio_dynomite.data.stamp import is_partial, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS_OPEN
-from trio_dynomite.storage.tombstones import drop_until
+from trio_dynomite.storage.tombstones import copy_afresh, drop_until
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -121,10 +121,14 @@ class Sync:
 
     def _learn_limits(self, page: Slots) -> None:
         cutoffs: dict[int, int] = {}
+        packed: dict[int, list[tuple[bytes, Any]]] = {}
+        if any([is_partial(unpack(one.cutoff)) for one in page.limits]):
+            for _, slot, key, _, record, _ in zip(*[iter(page.effects)] * FIELDS, strict=True):
+                packed.setdefault(slot, []).append((key, record))
         for one in page.limits:
             self.roster.replica.merge_floor(one.slot, unpack(one.floor))
             cutoffs[one.slot] = unpack(one.cutoff)
-            self._raise_cutoff(one.slot, cutoffs[one.slot])
+            self._raise_cutoff(one.slot, cutoffs[one.slot], packed.get(one.slot, []))
         self._learn(page, cutoffs)
 
     def _learn(self, page: Slots, cutoffs: dict[int, int]) -> None:
@@ -149,15 +153,23 @@ class Sync:
             self._named = list(page.named)
         self.roster.turn.soon(self._next)
 
-    def _raise_cutoff(self, slot: int, cutoff: int) -> None:
+    def _raise_cutoff(self, slot: int, cutoff: int, packed: list[tuple[bytes, Any]]) -> None:
         """Apply the peer's cutoff: it has collected the tombstones of this slot up to that time.
 
         If this store was restored, or the slot belonged to other nodes meanwhile, records that are as old may
         be of deleted keys, so they are removed. A cutoff from before the peer knew this node proves nothing:
-        the peer may never have had these records."""
+        the peer may never have had these records.
+
+        A partial cutoff was decided without this node. A higher cutoff comes with all records of its slot,
+        which are `packed`."""
         store = self.roster.store
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
-        if is_old and cutoff > max(store.cutoffs[slot], self._unknown_until):
+        is_proof = cutoff > max(store.cutoffs[slot], self._unknown_until)
+        if is_proof and is_partial(cutoff) and (len(store.records[slot]) or store.cutoffs[slot]):
+            self.roster.keyspace.clock.hear(cutoff)
+            theirs = {key: unpack_record(record) for key, record in packed}
+            self.dropped += copy_afresh(store, slot, cutoff, theirs)
+        elif is_proof and is_old:
             self.dropped += drop_until(store, slot, cutoff)
         self.roster.raise_cutoff(slot, cutoff)
 
@@ -208,6 +220,16 @@ class Syncs:
             for name in roster.holdings.withheld.keys() & roster.peers.keys():
                 roster.holdings.read.discard(name)
                 roster.peers[name].synced = False
+
+    def copy_again(self, peer: Peer, slots: list[int]) -> None:
+        """Read some slots of a peer, unless a sync with it is under way."""
+        if peer.link is not None and peer.is_serving and peer.name not in self.under_way:
+
+            def done(complete: bool) -> None:
+                del self.under_way[peer.name]
+
+            sync = self.under_way[peer.name] = Sync(self.roster, peer, peer.link, sorted(slots), done)
+            sync.start()
 
     def to_copy(self) -> list[Peer]:
         """Return the connected peers that may have missing data, and that no usual sync reads.

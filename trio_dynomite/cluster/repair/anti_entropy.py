@@ -227,7 +227,7 @@ class AntiEntropy:
         send.
 
         The node with the lower cutoff raises it first. The answer is None while this node collects
-        tombstones, or has not yet read the peer's records."""
+        tombstones, or has not yet read the peer's records, or must read them again."""
         page = call.slots[: self.roster.store.slots_at_once(len(call.slots))]
         slots = [one.slot for one in page]
         if not self.roster.store.when_open(slots, lambda: self._on_keys(acceptor, call, answer)):
@@ -236,6 +236,10 @@ class AntiEntropy:
         room = PAGE_BYTES
         store, replica = self.roster.store, self.roster.replica
         if self.tombstones.is_busy or not (acceptor.peer and acceptor.peer.synced):
+            answer(None)
+            return
+        if any([self.tombstones.was_left_out(one.slot, unpack(one.cutoff)) for one in page]):
+            self.roster.syncs.copy_again(acceptor.peer, slots)
             answer(None)
             return
         for one in page:

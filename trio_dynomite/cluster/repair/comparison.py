@@ -215,6 +215,10 @@ class Comparison:
 
     def _keys(self, answer: list[SlotDifference]) -> None:
         roster = self.whole.roster
+        if any([self.whole.tombstones.was_left_out(part.slot, unpack(part.cutoff)) for part in answer]):
+            roster.syncs.copy_again(self.peer, self.left)
+            self._end()
+            return
         keys = [key for part in answer for key in part.effects[2::FIELDS]]
         self._is_waiting = True
         if not roster.store.when_here(keys, lambda: self._keys(answer)):

@@ -10,17 +10,21 @@ If a replica is down, has lost its connection, or has missed more than its hints
 round. So no tombstone is collected while a replica could still bring back the deleted value. The round ends
 after the remaining hints were delivered. A node that may not know its replicas yet begins no round.
 
+With `maxmemory`, there are early rounds as well (`coordinator/limits/garbage.py`).
+
 Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
 """
 
 from __future__ import annotations
 
 from collections import deque
+from itertools import groupby
+from operator import itemgetter
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.data.stamp import cutoff_at, pack, unpack
+from trio_dynomite.data.stamp import cutoff_at, is_partial, pack, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import RaiseCutoff
 from trio_dynomite.storage.tombstones import Page, has_garbage, purge, raise_cutoff, slots_with_garbage
@@ -31,7 +35,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.cluster.repair.comparison import Comparison
 
-_RECORDS_A_TICK, _CELLS_A_TICK = 20_000, 10_000
+RECORDS_A_TURN, _CELLS_A_TURN = 20_000, 10_000
 """The most records and elements that are checked in one turn."""
 _SPACING, _PAUSE = 0.5, 0.25
 """Parts of `grace_s`: how much a slot's cutoff rises at least, and the time between two rounds."""
@@ -116,6 +120,9 @@ class TombstoneCollection:
     """Number of records and elements that were removed."""
     held_by: list[str] = field(factory=list)
     """Replicas that are down, and therefore prevent a collection."""
+    is_hurried: bool = False
+    """Whether memory is limited, so that the removal goes on in every turn, not only in ticks."""
+    _goes_on: bool = False
     _next_s: float = 0.0
     _slots: deque[tuple[int, int]] = field(factory=deque)
     """Slots whose cutoffs will be raised, and the new cutoffs."""
@@ -138,13 +145,19 @@ class TombstoneCollection:
         finished."""
         return bool(self._slots or self._opening or self._pages)
 
+    @property
+    def may_begin(self) -> bool:
+        """Whether tombstones are collected at all, and this node knows its replicas."""
+        roster = self.roster
+        is_calm = roster.own.state is NodeState.NORMAL and not roster.coordinator.is_changing
+        return self.grace_s > 0 and is_calm and not roster.members.may_lack_others
+
     def tick(self) -> None:
         """Do the next step."""
         self._work()
         now_s = self.roster.turn.mono_s
         if self.round is None:
-            is_calm = self.roster.own.state is NodeState.NORMAL and not self.roster.coordinator.is_changing
-            if self.grace_s and now_s >= self._next_s and is_calm and not self.roster.members.may_lack_others:
+            if now_s >= self._next_s and self.may_begin:
                 self._next_s = now_s + self.pause_s
                 self.round = self._begin()
             return
@@ -206,6 +219,7 @@ class TombstoneCollection:
         cutoff = unpack(call.cutoff)
         self.roster.keyspace.clock.hear(cutoff)
         self._slots.extend([(slot, cutoff) for slot in call.slots])
+        self._hurry()
         return True
 
     def adopt(self, slot: int, cutoff: int) -> None:
@@ -217,15 +231,43 @@ class TombstoneCollection:
             self.collected += gone
             self._pages.extend(pages)
 
+    def adopt_all(self, slots: list[int], cutoff: int) -> None:
+        """Like `adopt`, for open slots and a cutoff that the clock has heard."""
+        gone, rest = self.roster.store.collect_plain(slots, cutoff)
+        self.collected += gone
+        for slot in rest:
+            self.adopt(slot, cutoff)
+        self._hurry()
+
+    def was_left_out(self, slot: int, cutoff: int) -> bool:
+        """Whether a peer's cutoff may have been decided without this replica. Only a sync adopts it then."""
+        if not is_partial(cutoff) or cutoff <= self.roster.store.cutoffs[slot]:
+            return False
+        view = self.roster.own.view
+        position = slot * (view.partitioner.ring_size // view.partitioner.slot_count)
+        return self.roster.node.name in view.range_at(position).placement.all
+
+    def _hurry(self) -> None:
+        if self.is_hurried and self.is_busy and not self._goes_on:
+            self._goes_on = True
+            self.roster.turn.soon(self._go_on)
+
+    def _go_on(self) -> None:
+        self._work()
+        self._goes_on = False
+        self._hurry()
+
     def _work(self) -> None:
         if not self._opening and self._slots:
             self._opening = self._next_slots()
-            slots = [slot for slot, _ in self._opening if has_garbage(self.roster.store, slot)]
-            if self.roster.store.when_open(slots, self._adopt_all):
-                self._adopt_all()
+            store = self.roster.store
+            if store.capabilities.is_in_memory or store.when_open(
+                [slot for slot, _ in self._opening if has_garbage(store, slot)], self._adopt_opened
+            ):
+                self._adopt_opened()
         if self._pages and self.roster.store.when_here([self._pages[0].key], lambda: None):
             page = self._pages.popleft()
-            gone, rest = purge(self.roster.store, page, _CELLS_A_TICK)
+            gone, rest = purge(self.roster.store, page, _CELLS_A_TURN)
             self.collected += gone
             if rest is not None:
                 self._pages.appendleft(rest)
@@ -235,13 +277,13 @@ class TombstoneCollection:
         found: list[tuple[int, int]] = []
         looked, records = 0, self.roster.store.records
         most = self.roster.store.slots_at_once(len(self._slots))
-        while self._slots and looked < _RECORDS_A_TICK and len(found) < most:
+        while self._slots and looked < RECORDS_A_TURN and len(found) < most:
             slot, cutoff = self._slots.popleft()
             looked += len(records[slot]) + 1
             found.append((slot, cutoff))
         return found
 
-    def _adopt_all(self) -> None:
+    def _adopt_opened(self) -> None:
         opened, self._opening = self._opening, []
-        for slot, cutoff in opened:
-            self.adopt(slot, cutoff)
+        for cutoff, group in groupby(opened, itemgetter(1)):
+            self.adopt_all([slot for slot, _ in group], cutoff)

@@ -4,8 +4,8 @@ An eviction is a delete by the key's primary, with a timestamp, replicated to al
 equal, and no other replica brings the key back. Each node evicts only keys that it is primary for, and only
 its share of the excess, since other primaries evict the rest.
 
-As in Redis, the victim is the least valuable of a few random keys and of good candidates from earlier rounds.
-Source: https://valkey.io/topics/lru-cache, `evict.c`.
+`storage/usage.py` chooses the victims, and `garbage.py` removes their tombstones. Before its own writes, the
+native core evicts in the same way (`native/eviction.pyx`).
 
 Primaries must know which keys are read on other nodes. Once a second, each node sends them the keys that it
 has read (`RemoteReads`). This is advice and may be lost.
@@ -13,25 +13,26 @@ has read (`RemoteReads`). This is advice and may be lost.
 
 from __future__ import annotations
 
-from bisect import insort
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, may_grow
-from trio_dynomite.data.record import EXPIRES, Record, is_live
+from trio_dynomite.data.record import is_live
 from trio_dynomite.protocol.calls import KeysRead
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
-from trio_dynomite.storage.accesses import Accesses
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry import expire
-from trio_dynomite.storage.usage import Usage
+from trio_dynomite.storage.memory import NativeStore
+from trio_dynomite.storage.usage import NO_EVICTION
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.broadcast import Broadcasts
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
+    from trio_dynomite.coordinator.limits.garbage import EarlyCollection
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
@@ -39,17 +40,18 @@ if TYPE_CHECKING:
 
 
 OOM = "OOM command not allowed when used memory > 'maxmemory'."
-NO_EVICTION = "noeviction"
 _REFUSED = error(OOM)
 _ABORTED = error(f"EXECABORT Transaction discarded because of: {OOM}")
-_BEFORE_A_WRITE = 20
-"""Most keys that are evicted before one write."""
+_BEFORE_A_WRITE, _BYTES_A_KEY = 20, 32
+"""Most keys that are evicted before one write, and the bytes of the request for each further one."""
 _IN_A_TURN = 200
-_COUNTED_IN_A_TURN = 5000
-_KEPT = 16
-"""Candidates that are remembered for the next round."""
-_WALKED = 2000
-"""Keys that are tried in order if no random one can be evicted."""
+_COUNTED_IN_A_TURN = 2000
+_DRAWS_MAX = 256
+_SLACK, _FAIR = 0.25, 0.9
+"""A primary with less than 90 % of its share of the keys lets the others evict, for up to this excess."""
+_SLACK_EVERY_S = 0.25
+_SURCHARGE = 220
+"""About the bytes that a string takes more without the native core."""
 
 
 @define(eq=False)
@@ -61,6 +63,7 @@ class Eviction:
     table: RouteTable
     executor: Executor
     broadcasts: Broadcasts
+    garbage: EarlyCollection
     is_limited: bool = False
     """`maxmemory` is set, or storage cannot write: `FullDisk` is asked before writes."""
     limit: int = 0
@@ -71,17 +74,21 @@ class Eviction:
     decay_minutes: int = 1
     evicted: int = 0
     """Number of evicted keys."""
-    is_full: bool = False
-    """Whether the last write found nothing to evict, above the limit."""
+    share: float = 1.0
+    """The part of its keys that this node is primary for, as of the last tick."""
     remote_reads: RemoteReads = field(init=False)
     _to_free: int = 0
     """Bytes that this node still has to free."""
-    _kept: list[tuple[tuple[int, int], bytes]] = field(factory=list)
-    """Candidates for the next rounds with their value, the least valuable first."""
-    _walk_at: int = 0
+    _slack_s: float = 0.0
+    _stuck_at: int = -1
+    """The number of evicted keys when the last write in Python found no further one."""
+    _counted: int | None = None
+    """The next slot whose existing keys are to be counted."""
 
     def __attrs_post_init__(self) -> None:
         self.remote_reads = RemoteReads(self.keyspace, self.turn, self.table, self.broadcasts)
+        if isinstance(self.store, NativeStore):
+            self.garbage.roster.own.abilities |= int(Ability.SMALL_KEYS)
 
     @property
     def store(self) -> Store:
@@ -94,98 +101,156 @@ class Eviction:
         usage = self.store.usage
         return 0 if usage is None else usage.used
 
+    @property
+    def _excess(self) -> int:
+        usage = self.store.usage
+        return usage.used - usage.limit if usage is not None and usage.limit else 0
+
+    @property
+    def is_full(self) -> bool:
+        """Whether the last write found nothing to evict, above the limit."""
+        return self._stuck_at == self.evicted and self._excess > 0
+
     def configure(self, **changed: Any) -> None:
         """Change some of `limit`, `policy`, `samples`, `log_factor` and `decay_minutes`."""
         for name, value in changed.items():
             setattr(self, name, value)
         store, keyspace = self.store, self.keyspace
-        self.is_limited = self.limit > 0 and store.capabilities.is_in_memory
-        self.is_limited |= store.failure is not None or store.shortage is not None
-        self.is_full = False
-        if not store.capabilities.is_in_memory or not (self.limit or self._tracks):
+        limit = self.limit if store.capabilities.is_in_memory else 0
+        tracks = store.capabilities.is_in_memory and self.policy.endswith(("lru", "lfu"))
+        self.is_limited = limit > 0 or store.failure is not None or store.shortage is not None
+        self._stuck_at = -1
+        self.garbage.configure(limit, self.policy)
+        if not (limit or tracks):
+            if store.usage is not None:
+                store.usage.set_policy(NO_EVICTION)
             store.usage = keyspace.accesses = None
-        elif store.usage is None or "policy" in changed:
-            store.usage = usage = self._new_usage(keyspace.accesses)
-            self._kept, self._walk_at = [], 0
-            self._count(usage, 0)
-            keyspace.accesses = usage.accesses
-        if keyspace.accesses is not None:
-            keyspace.accesses.log_factor = self.log_factor
-            keyspace.accesses.decay_minutes = self.decay_minutes
+            return
+        is_new = store.usage is None or "policy" in changed
+        store.usage = usage = store.usage or store.new_usage(keyspace.clock, keyspace.rng)
+        usage.limit, usage.log_factor, usage.decay_minutes = limit, self.log_factor, self.decay_minutes
+        keyspace.accesses = usage if tracks else None
+        self._look_at_routes()
+        if is_new:
+            usage.set_policy(self.policy)
+            is_counting, self._counted = self._counted is not None, 0
+            if not is_counting:
+                self._count()
 
-    @property
-    def _tracks(self) -> bool:
-        return self.policy.endswith(("lru", "lfu"))
-
-    def _new_usage(self, known: Accesses | None) -> Usage:
-        usage = Usage(self.policy.startswith("volatile"), self.policy != NO_EVICTION)
-        if self._tracks:
-            keyspace, by_frequency = self.keyspace, self.policy.endswith("lfu")
-            usage.accesses = Accesses(keyspace.clock, keyspace.rng, by_frequency)
-            if known is not None and known.by_frequency == by_frequency:
-                usage.accesses.seen = known.seen
-        return usage
-
-    def _count(self, usage: Usage, slot: int) -> None:
+    def _count(self) -> None:
         """Weigh the existing keys, some slots in each turn. New writes are weighed as they come."""
-        store = self.store
-        looked = 0
-        while slot < SLOTS and looked < _COUNTED_IN_A_TURN and store.usage is usage:
-            for key, record in store.records[slot].items():
-                usage.weigh(key, record)
-            looked += len(store.records[slot])
+        store, slot, looked = self.store, self._counted or 0, 0
+        usage, self._counted = store.usage, None
+        while usage is not None and slot < SLOTS:
+            if looked > _COUNTED_IN_A_TURN:
+                self._counted = slot
+                self.turn.soon(self._count)
+                return
+            if len(store.records[slot]):
+                for key, record in store.scan(slot):
+                    usage.count(slot, key, record)
+                looked += len(store.records[slot])
             slot += 1
-        if slot < SLOTS and store.usage is usage:
-            self.turn.soon(lambda: self._count(usage, slot))
+
+    def _look_at_routes(self) -> None:
+        """Follow the primaries, and count as generously as the replicas do.
+
+        A replica with larger keys would otherwise evict all of its own, and still exceed its limit."""
+        usage = self.store.usage
+        if usage is not None:
+            held = [route for route in self.table.routes if route.is_replica]
+            self.share = sum([route.is_ready for route in held]) / max(1, len(held))
+            usage.draws = min(round(self.samples / (self.share or 1)), _DRAWS_MAX)
+            peers = [peer for route in held for peer in route.everywhere() if peer.ring]
+            usage.surcharge = (
+                0 if all([peer.abilities & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
+            )
+
+    def _allow_slack(self) -> None:
+        """Raise this node's limit a little while it is primary for too few keys.
+
+        Primaries evict when they write. Nothing else would stop one from losing all its keys to the others,
+        for example if it counts them a little larger."""
+        usage, store, view = self.store.usage, self.store, self.table.view
+        if usage is None or not usage.limit or self.turn.mono_s < self._slack_s:
+            return
+        self._slack_s, usage.limit = self.turn.mono_s + _SLACK_EVERY_S, self.limit
+        if not self.policy.startswith("allkeys") or usage.used < _FAIR * self.limit or self.share in (0, 1):
+            return
+        keys, slots, slot_of = [0, 0], [0, 0], view.partitioner.slot_of_position
+        for part in view.ranges:
+            route, first, last = self.table.of_position(part.first), slot_of(part.first), slot_of(part.last)
+            if route.is_replica:
+                keys[route.is_ready] += store.key_count(first, last)
+                slots[route.is_ready] += last + 1 - first
+        fairness = keys[True] * sum(slots) / max(1, slots[True] * sum(keys))
+        usage.limit += int(self.limit * _SLACK * max(0.0, _FAIR - fairness))
 
     # When
 
     @property
     def is_due(self) -> bool:
         """Whether keys must be evicted."""
-        return self.is_limited and self.used > self.limit and self.policy != NO_EVICTION
+        return self._excess > 0 and self.policy != NO_EVICTION
 
     def tick(self) -> None:
-        """Start to free this node's share of the excess."""
+        """Start to free this node's share of the excess, and the memory of tombstones."""
+        self._look_at_routes()
+        self._allow_slack()
         self.remote_reads.tick()
-        if self.is_limited and self.used > self.limit and self._to_free <= 0:
-            self._to_free = self._share()
+        self.garbage.tick()
+        if self.is_due and self._to_free <= 0:
+            self._to_free = self._goal()
             self._slice()
 
     def _slice(self) -> None:
         freed = self._free(self._to_free, _IN_A_TURN)
-        self._to_free = self._to_free - freed if freed > 0 and self.used > self.limit else 0
+        self._to_free = self._to_free - freed if freed > 0 and self._excess > 0 else 0
         if self._to_free > 0:
             self.turn.soon(self._slice)
 
     def refusal(self, row: Row, args: list[bytes]) -> bytes | None:
         """Make room for a write. Return an error if it needs memory and nothing can be evicted."""
-        self.is_full = self.used > self.limit and self._free(self._share(), _BEFORE_A_WRITE) <= 0
-        if not self.is_full:
+        self._stuck_at = -1
+        if self._excess <= 0:
             return None
+        if self._free(self._goal(), _BEFORE_A_WRITE + sum(map(len, args)) // _BYTES_A_KEY) > 0:
+            return None
+        if self._counted is not None and self.policy != NO_EVICTION:
+            return None  # there may be victims among the keys that are not counted yet
+        if self.policy.startswith("allkeys") and 0 < self.share < 1:
+            return None  # the other keys have other primaries, which evict them
+        self._stuck_at = self.evicted
         if row is TRANSACTION:
             return _ABORTED if may_grow(args) else None
         return _REFUSED if "denyoom" in row.flags else None
 
-    def _share(self) -> int:
+    def _goal(self) -> int:
         """Return how many bytes this node should free: the part of the excess that it is primary for."""
-        held = [route.is_ready for route in self.table.routes if route.is_replica]
-        return max(1, (self.used - self.limit) * sum(held) // max(1, len(held))) if any(held) else 0
+        return max(1, int(self._excess * self.share))
 
     def _free(self, goal: int, most: int) -> int:
         """Evict up to `most` keys, until `goal` bytes are free. Return the bytes freed."""
-        before = self.used
-        if self.policy == NO_EVICTION or goal <= 0:
+        usage = self.store.usage
+        if usage is None or self.policy == NO_EVICTION:
             return 0
+        before = usage.used
         for _ in range(most):
-            if self.used <= self.limit or before - self.used >= goal:
+            if usage.used <= usage.limit or before - usage.used >= goal:
                 break
-            victim = self._victim()
+            victim = usage.victim(self._may_evict)
             if victim is not None:
                 self._evict(victim)
             elif not self.store.expires_actively or not expire(self.store, self.keyspace.now_ms, most):
                 break
-        return before - self.used
+        return before - usage.used
+
+    def _may_evict(self, key: bytes) -> bool:
+        """Whether this node may evict a key now."""
+        store = self.store
+        if not self.table.of_key(key).is_ready or key in store.watched.lent:
+            return False
+        return is_live(store.get(store.slot_of(key), key), self.keyspace.now_ms)
 
     def _evict(self, key: bytes) -> None:
         keyspace = self.keyspace
@@ -196,67 +261,10 @@ class Eviction:
         if keyspace.wants_events:
             keyspace.event("evicted", key)
 
-    # Which
-
-    def _victim(self) -> bytes | None:
-        """Return the next key to evict; None if there is none."""
-        if self.policy.endswith("random"):
-            return next(iter(self._draw(1)), None)
-        kept = self._kept
-        for key, record in self._draw(self.samples).items():
-            entry = (self._worth(key, record), key)
-            if entry not in kept:
-                insort(kept, entry)
-        found = None
-        while kept and found is None:
-            worth, key = kept.pop(0)
-            now = self._candidate(key)
-            if now is not None and self._worth(key, now) <= worth:
-                found = key
-        del kept[_KEPT:]
-        return found
-
-    def _worth(self, key: bytes, record: Record) -> tuple[int, int]:
-        accesses = self.keyspace.accesses
-        if accesses is None:
-            return record[EXPIRES], 0
-        last_ms = accesses.last_ms(key, record)
-        return (accesses.frequency(key, record), last_ms) if accesses.by_frequency else (last_ms, 0)
-
-    def _draw(self, count: int) -> dict[bytes, Record]:
-        """Return up to `count` random candidates; at least one if it is easy to find."""
-        usage, found = self.store.usage, dict[bytes, Record]()
-        keys = usage.candidates if usage is not None else []
-        chance = self.keyspace.rng.random
-        for _ in range(8 * count + 16 if keys else 0):
-            key = keys[int(chance() * len(keys))]
-            record = self._candidate(key)
-            if record is not None:
-                found[key] = record
-                if len(found) == count:
-                    return found
-        return found or self._walk(keys)
-
-    def _walk(self, keys: list[bytes]) -> dict[bytes, Record]:
-        for _ in range(min(_WALKED, len(keys))):
-            self._walk_at = (self._walk_at + 1) % len(keys)
-            key = keys[self._walk_at]
-            record = self._candidate(key)
-            if record is not None:
-                return {key: record}
-        return {}
-
-    def _candidate(self, key: bytes) -> Record | None:
-        """Return the record of a key if this node may evict it now."""
-        store = self.store
-        if not self.table.of_key(key).is_ready:
-            return None
-        record = store.get(store.slot_of(key), key)
-        is_kept = self.policy.startswith("volatile") and not record[EXPIRES]
-        return None if is_kept or not is_live(record, self.turn.now_ms) else record
-
 
 _EVERY_S = 1.0
+_READS_MAX = 20_000
+"""Reads that are looked at in that time."""
 
 
 @define(eq=False)
@@ -279,6 +287,8 @@ class RemoteReads:
             return
         self._next_s = self.turn.mono_s + _EVERY_S
         keys, accesses.read = accesses.read, set()
+        is_secondary = any([route.is_replica and not route.is_primary for route in self.table.routes])
+        accesses.reads_left = _READS_MAX if is_secondary else 0
         by_peer: dict[Peer, list[bytes]] = {}
         for key in keys:
             primary = self.table.of_key(key).primary
@@ -292,7 +302,5 @@ class RemoteReads:
         if accesses is None:
             return 1
         for key in read.keys:
-            record = store.get(store.slot_of(key), key)
-            if is_live(record, self.turn.now_ms):
-                accesses.use(key, record)
+            accesses.use(store.slot_of(key), key)
         return 1

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
+_EXPIRED_A_TICK = 2000
 _PLAIN_SET = 3
 """Number of arguments of a SET without options."""
 
@@ -116,9 +117,9 @@ class FetchingEngine(Engine):
         except CommandError:
             return []  # which the command will say, too
 
-    def expire_keys(self, limit: int) -> None:
+    def expire_keys(self) -> None:
         """Remove the values of expired keys, once their records are here."""
-        keys = list(self.store.expiry_index.take(self.keyspace.now_ms, limit))
+        keys = list(self.store.expiry_index.take(self.keyspace.now_ms, _EXPIRED_A_TICK))
 
         def strip() -> None:
             for key in keys:

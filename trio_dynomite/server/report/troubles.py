@@ -13,8 +13,8 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.config.security import CERTIFICATE_DAYS
-from trio_dynomite.coordinator.limits.eviction import NO_EVICTION
 from trio_dynomite.model import NodeState
+from trio_dynomite.storage.usage import NO_EVICTION
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster

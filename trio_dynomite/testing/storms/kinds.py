@@ -5,6 +5,7 @@ from types import MappingProxyType
 
 from trio_dynomite.testing.storms.calling import CallingStorm
 from trio_dynomite.testing.storms.collecting import CollectingStorm, ServedStorm
+from trio_dynomite.testing.storms.evicting import EvictingStorm
 from trio_dynomite.testing.storms.forgetting import ForgettingStorm
 from trio_dynomite.testing.storms.growing import GrowingStorm, RestartingStorm
 from trio_dynomite.testing.storms.pipelining import PipelinedStorm
@@ -31,6 +32,7 @@ _KINDS = (
     PipelinedStorm,
     TransactingStorm,
     ForgettingStorm,
+    EvictingStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

@@ -26,7 +26,7 @@ def count_fields(server: Server) -> Fields:
         "rejected_connections": server.statistics.rejected,
         "protocol_errors": server.statistics.protocol_errors,
         "peer_connections_closed": engine.roster.strangers.closed,
-        "expired_keys": engine.expired_keys,
+        "expired_keys": engine.expiry.expired,
         "evicted_keys": engine.eviction.evicted,
         "evicted_clients": 0,
         "keyspace_hits": engine.keyspace.hits,

@@ -1,0 +1,208 @@
+"""Collect tombstones early when they take too much of `maxmemory`.
+
+A cache makes tombstones as fast as it takes new keys, so it cannot wait for `repair.tombstone_grace`, nor for
+comparisons of keys. The primary announces a cutoff, which moves the replicas' clocks past it, and asks for
+the digests of its slots. The question follows its effects on the same connection. If all replicas have the
+same digest as the primary had, each has every write up to the cutoff, and the slot is collected. Other slots
+wait for the next round, or for anti-entropy.
+
+If tombstones take twice as much, a node that may evict leaves out the replicas that do not serve. Such a
+cutoff is **partial** (`data/stamp.py`), and those replicas must copy the slot afresh
+(`storage/tombstones.py`).
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.repair.tombstones import RECORDS_A_TURN
+from trio_dynomite.data.stamp import MAJORITY, MINORITY, cutoff_at, pack, partial_cutoff
+from trio_dynomite.protocol.calls import AskMixedSlotDigests, RaiseCutoff
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.storage.tombstones import slots_with_garbage
+from trio_dynomite.storage.usage import NO_EVICTION
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.link import Link
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
+
+_PARTS = 8
+"""Tombstones may take this part of the limit, and so may hints."""
+_HINTS_LEAST = 1 << 20
+_AGAIN_S = 2.0
+"""Between two rounds, unless there are many new tombstones."""
+_EXPIRY_MS = 200
+"""After this time, an expired key has usually lost its value."""
+
+
+@define(eq=False)
+class Question:
+    """The slots of one route in a round."""
+
+    route: Route
+    term: int
+    slots: list[int]
+    links: dict[Peer, Link]
+    """The replicas that are asked."""
+    needed: list[Peer]
+    """Those that must have equal digests."""
+    partial_cutoff: int
+    """The cutoff for slots that any other replica lacks."""
+    equal: dict[Peer, set[int]] = field(factory=dict)
+    """For each replica that has answered, the slots with equal digests."""
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether this node has been the primary since it asked, and can tell the result."""
+        is_connected = all([peer.link is self.links[peer] for peer in self.needed])
+        return is_connected and self.route.is_ready and self.route.term == self.term
+
+
+@define(eq=False)
+class EarlyCollection:
+    """The early rounds of one node."""
+
+    roster: Roster
+    table: RouteTable
+    tombstones: TombstoneCollection
+    _limit: int = 0
+    _policy: str = NO_EVICTION
+    _hints_max: int = field(init=False)
+    _awaited: int = 0
+    """The number of outstanding answers."""
+    _steps: deque[tuple[Question, int, list[int]]] = field(factory=deque)
+    """Cutoffs, and the slots that are still to get them."""
+    _least: int = 0
+    """The least garbage since the last round."""
+    _again_s: float = 0.0
+
+    def __attrs_post_init__(self) -> None:
+        self._hints_max = self.roster.hints.bytes_max
+        self.roster.own.abilities |= int(Ability.PARTIAL_CUTOFFS)
+
+    def configure(self, limit: int, policy: str) -> None:
+        """Follow `maxmemory` and its policy."""
+        self._limit, self._policy, self.tombstones.is_hurried = limit, policy, limit > 0
+        share = max(limit // _PARTS, _HINTS_LEAST) if limit else self._hints_max
+        self.roster.hints.bytes_max = min(self._hints_max, share)
+
+    def tick(self) -> None:
+        """Begin a round if there are too many tombstones."""
+        usage, bound, now_s = self.roster.store.usage, self._limit // _PARTS, self.roster.turn.mono_s
+        if usage is None or not self._limit or self._awaited or self._steps:
+            return
+        garbage = usage.garbage
+        self._least = min(self._least, garbage)
+        is_due = garbage > bound and (garbage > self._least + bound // 2 or now_s >= self._again_s)
+        if is_due and self.tombstones.may_begin and not self.tombstones.is_busy:
+            self._least, self._again_s = garbage, now_s + _AGAIN_S
+            self._begin(may_leave_out=garbage > 2 * bound)
+
+    def _begin(self, *, may_leave_out: bool) -> None:
+        roster, store = self.roster, self.roster.store
+        connected = [peer.name for peer in roster.peers.values() if peer.is_open]
+        cutoff_ms = roster.clocks.slowest_ms(connected, roster.turn.now_ms, roster.turn.mono_s)
+        cutoff_ms -= _EXPIRY_MS if len(store.expiry_index) else 0
+        roster.coordinator.send_batches()
+        for route, slots in self._garbage().items():
+            question = self._question(route, slots, cutoff_ms, may_leave_out=may_leave_out)
+            if question is not None:
+                self._ask(question, cutoff_at(cutoff_ms))
+
+    def _garbage(self) -> dict[Route, list[int]]:
+        """Return the slots with tombstones that this node is primary for, as a whole."""
+        store, view = self.roster.store, self.table.view
+        garbage, size = slots_with_garbage(store), view.partitioner.ring_size // len(store.records)
+        found: dict[Route, list[int]] = {}
+        for part in view.ranges:
+            route = self.table.of_position(part.first)
+            if route.is_ready:
+                whole = range(-(-part.first // size), (part.last + 1) // size)
+                found.setdefault(route, []).extend(filter(garbage.__contains__, whole))
+        return {route: slots for route, slots in found.items() if slots}
+
+    def _question(
+        self, route: Route, slots: list[int], cutoff_ms: int, *, may_leave_out: bool
+    ) -> Question | None:
+        """Decide which replicas must agree. Return None if one of them cannot be asked."""
+        replicas, mixes = list(route.everywhere()), self.roster.replica.mixes_slots_with
+        links = {
+            peer: peer.link
+            for peer in replicas
+            if peer.link is not None and peer.is_open and peer.has_same_ring and mixes(peer)
+        }
+        serving = [peer for peer in replicas if peer.may_be_primary]
+        is_majority = not route.remote and len(serving) >= route.others_needed
+        may_lose = self._policy.startswith("allkeys") or (is_majority and self._policy != NO_EVICTION)
+        are_able = all([not peer.ring or peer.abilities & Ability.PARTIAL_CUTOFFS for peer in replicas])
+        needed = serving if may_leave_out and may_lose and are_able else replicas
+        if not links.keys() >= set(needed):
+            return None
+        cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
+        return Question(route, route.term, slots, links, needed, cutoff)
+
+    def _ask(self, question: Question, cutoff: int) -> None:
+        roster = self.roster
+        roster.keyspace.clock.observe(cutoff)
+        if not question.links:
+            self._decide(question, cutoff)
+            return
+        ours = roster.store.slot_digests(question.slots)
+        self._awaited += len(question.links)
+        for peer, link in question.links.items():
+            roster.broadcasts.send(peer, RaiseCutoff(pack(cutoff), []))
+            answered = partial(self._answered, question, cutoff, ours, peer)
+            roster.broadcasts.send(peer, AskMixedSlotDigests(question.slots), answered)
+            link.flush()  # before further effects
+
+    def _answered(self, question: Question, cutoff: int, ours: list[int], peer: Peer, theirs: Any) -> None:
+        self._awaited -= 1
+        each = zip(question.slots, ours, theirs if isinstance(theirs, list) else (), strict=False)
+        question.equal[peer] = {slot for slot, mine, other in each if mine == other}
+        if len(question.equal) == len(question.links):
+            self._decide(question, cutoff)
+
+    def _decide(self, question: Question, cutoff: int) -> None:
+        """Plan the full cutoff for the slots that all replicas have, and the partial one for further ones."""
+        full = agreed = question.slots
+        if question.equal:
+            equal = question.equal
+            agreed = sorted(set(agreed).intersection(*[equal[peer] for peer in question.needed]))
+            full = sorted(set(agreed).intersection(*equal.values()))
+        if len(question.links) < len(list(question.route.everywhere())):
+            full = []
+        rest = [] if full is agreed else sorted(set(agreed).difference(full))
+        steps = [(question, cutoff, full), (question, question.partial_cutoff, rest)]
+        if not self._steps and agreed:
+            self.roster.turn.soon(self._step)
+        self._steps.extend([step for step in steps if step[2]])
+
+    def _step(self) -> None:
+        """Collect some slots, and then tell the replicas.
+
+        In this order, no count of the primary arrives with a base that a partial cutoff has deleted."""
+        question, cutoff, left = self._steps[0]
+        store, slots, looked = self.roster.store, list[int](), 0
+        if question.is_valid:
+            records = store.records
+            while left and looked < RECORDS_A_TURN:
+                slots.append(left.pop())
+                looked += len(records[slots[-1]]) + 1
+            self.tombstones.adopt_all(slots, cutoff)
+            self.roster.coordinator.send_batches()
+            for peer, equal in question.equal.items():
+                if peer.link is question.links[peer]:
+                    call = RaiseCutoff(pack(cutoff), list(filter(equal.__contains__, slots)))
+                    self.roster.broadcasts.send(peer, call)
+        if not (left and slots):
+            self._steps.popleft()
+        if self._steps:
+            self.roster.turn.soon(self._step)
