@@ -47,6 +47,13 @@ class Cluster:
         assert not (reply := self.ask(name, text, level)).startswith(b"-"), reply
         self.simulation.run_for(0.1)
 
+    def write_unnoticed(self, text: str) -> None:
+        """Write through the primary. The second replica acknowledges the write, and loses it."""
+        own, merge = self.simulation.nodes[self.names[1]].engine.replica, Replica.merge_effects
+        with pytest.MonkeyPatch.context() as patch:
+            patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
+            self.write(self.names[0], text)
+
     def lose(self, name: str, text: str, level: Level = QUORUM) -> None:
         """Cut a primary off, let it write, and wait for the failover."""
         self.simulation.isolate([name])
@@ -366,10 +373,7 @@ def test_a_replica_that_looks_for_a_missed_element_merges_all_of_each_transactio
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.write(first, "HSET {t}h" + "".join([f" field-{at} 1" for at in range(1000)]))
-    with monkeypatch.context() as patch:
-        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
-        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
-        cluster.write(first, "HSET {t}h x 100 y 100 z 100")
+    cluster.write_unnoticed("HSET {t}h x 100 y 100 z 100")
 
     monkeypatch.setattr(deltas, "CELLS_A_STEP", 40)  # so that it gets them in different steps
     simulation.network.cut(first, third)
@@ -413,16 +417,11 @@ def test_a_replica_with_a_gap_merges_all_of_a_transaction_or_nothing(size: int, 
     assert len(replies) == is_filled
 
 
-def test_a_transaction_does_not_wait_for_a_delta_that_is_held_with_it(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
+def test_a_transaction_does_not_wait_for_a_delta_that_is_held_with_it() -> None:
     cluster = started()
     simulation, (first, second, _) = cluster.simulation, cluster.names
     cluster.write(first, "ZADD {t}z" + "".join([f" 1 member-{at}" for at in range(1000)]))
-    with monkeypatch.context() as patch:
-        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
-        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
-        cluster.write(first, "ZADD {t}z 1 missed; RPUSH {t}l missed")
+    cluster.write_unnoticed("ZADD {t}z 1 missed; RPUSH {t}l missed")
 
     # The last one leaves between the answers to the gaps of the other two.
     simulation.network.distances[second, first] = 0.06
@@ -440,14 +439,11 @@ def test_a_transaction_does_not_wait_for_a_delta_that_is_held_with_it(
 
 
 @pytest.mark.parametrize("more", ["", "; SET {t}a new"], ids=["a command", "a transaction"])
-def test_the_reset_of_an_expired_field_fills_no_gap(more: str, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_reset_of_an_expired_field_fills_no_gap(more: str) -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     cluster.write(first, "HSET {t}h stays 1 expired 1; HPEXPIRE {t}h 50 FIELDS 1 expired")
-    with monkeypatch.context() as patch:
-        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
-        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
-        cluster.write(first, "HSET {t}h missed 1")
+    cluster.write_unnoticed("HSET {t}h missed 1")
 
     # The primary hears the replica, but fails before its answer to the gap arrives.
     simulation.network.cut(first, third)
@@ -467,14 +463,11 @@ def test_the_reset_of_an_expired_field_fills_no_gap(more: str, monkeypatch: pyte
     assert (replies, missed, cluster.held("a")) == ([], b"1", [b"100"])
 
 
-def test_a_hint_that_was_read_before_a_write_does_not_fill_its_gap(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_a_hint_that_was_read_before_a_write_does_not_fill_its_gap() -> None:
     cluster = started()
     simulation, (first, second, third) = cluster.simulation, cluster.names
     node = simulation.nodes[first]
-    with monkeypatch.context() as patch:
-        own, merge = simulation.nodes[second].engine.replica, Replica.merge_effects
-        patch.setattr(Replica, "merge_effects", lambda it, *sent: [] if it is own else merge(it, *sent))
-        cluster.write(first, "RPUSH {t}l missed")
+    cluster.write_unnoticed("RPUSH {t}l missed")
 
     # The hint waits for the first write, and the second one overtakes it.
     simulation.network.distances[third, first] = 0.03
