@@ -46,6 +46,7 @@ class Link:
         "_measured_s",
         "early",
         "is_asked",
+        "is_draining",
         "is_private",
         "is_up",
         "is_watching",
@@ -112,6 +113,8 @@ class Link:
         self.receives = self.receives_at_tick = 0
         """How often data arrived; the same at the last tick."""
         self.quiet_since = 0.0
+        self.is_draining = False
+        """It has been silent for long. It gets no more calls, and is replaced when its last one has ended."""
         self.until: float | None = None
         """The node's deadline for writes, in this machine's time. None if it takes no deadlines."""
         self._ahead_s, self._measured_s = -inf, 0.0

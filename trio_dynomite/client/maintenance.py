@@ -123,12 +123,22 @@ class Maintenance:
             ):
                 for again in call.lost(is_sent=True):
                     core.retry(again, link)
-        if now - link.quiet_since >= _GONE_S and all(call.is_over for call in link.waiting):
-            # Commands that block without a limit would wait for this node forever.
-            for other in core.connections.all():
-                if other.node is link.node and other.waiting and other.waiting[0].blocks_s == inf:
-                    self._give_up(other, now)
+        # A slow command silences a connection, too, but its caller still waits.
+        if now - link.quiet_since >= _GONE_S and (not link.waiting or link.waiting[0].is_over):
+            self._drain(link, now)
+
+    def _drain(self, link: Link, now: float) -> None:
+        """Close a dead connection once no caller waits for it. New calls would put that off forever."""
+        core = self.core
+        # Commands that block without a limit would wait for this node forever.
+        for other in core.connections.all():
+            if other.node is link.node and other.waiting and other.waiting[0].blocks_s == inf:
+                self._give_up(other, now)
+        if all(call.is_over for call in link.waiting):
             self._give_up(link, now)
+        elif not link.is_draining:
+            link.is_draining = True
+            core.arrange()
 
     def _has_other(self, call: Call) -> bool:
         """Whether a node that is not silent can be asked."""
@@ -140,8 +150,8 @@ class Maintenance:
 
     def _answered_again(self, link: Link) -> None:
         """Note that a node answers again, or has no overdue replies."""
-        if link.node.silent is link:
-            link.node.silent = None
+        if link.node.silent is link or link.is_draining:
+            link.node.silent, link.is_draining = None, False
             self.core.arrange()
 
     def _run_due(self, now: float) -> None:

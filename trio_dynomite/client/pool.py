@@ -131,7 +131,7 @@ class Pool:
                 self.core.connections.open(link)
         topology = self.core.topology
         others = self.links.values() if topology is not None and topology.forwards else []
-        up = [link for link in [*map(self.link, nodes), *others] if link.state is State.UP]
+        up = [link for link in [*map(self.link, nodes), *others] if link.is_up and not link.is_draining]
         return min(up, key=lambda link: link.node.silent is not None, default=self.core.parking)
 
     def other(self, call: Call) -> Link | None:
@@ -145,5 +145,5 @@ class Pool:
         links = [self.links[address] for address in nodes if address in self.links]
         if core.topology.forwards:
             links += [link for link in self.links.values() if link not in links]
-        usable = [link for link in links if link.state is State.UP and link.node not in call.tried]
+        usable = [link for link in links if link.is_up and not (link.is_draining or link.node in call.tried)]
         return min(usable, key=lambda link: link.node.silent is not None, default=None)

@@ -50,7 +50,7 @@ class Virtual:
     def __init__(self, cluster: SimulatedCluster, **settings: Any) -> None:
         self.cluster = cluster
         self.timeline = cluster.simulation.timeline
-        self.core = Core(Options(seeds=tuple(ADDRESSES), **settings), self)
+        self.core = Core(Options(seeds=tuple(cluster.addresses), **settings), self)
         self.core.pool("")
         self._tick()
         cluster.run_for(0.1)
@@ -245,10 +245,11 @@ def test_refused_command_of_a_pipeline_does_not_overtake_a_later_one() -> None:
     assert (str(first), second, third) == ("LOADING not yet", b"OK", b"OK")
 
 
-def test_command_that_blocks_forever_ends_when_its_node_hangs() -> None:
-    cluster = SimulatedCluster(ADDRESSES)
+@pytest.mark.parametrize("nodes", [1, 3])
+def test_command_that_blocks_forever_ends_when_its_node_hangs(nodes: int) -> None:
+    cluster = SimulatedCluster(ADDRESSES[:nodes])
     client = Virtual(cluster)
-    (key,), now = keys_of(client, "node2", 1), client.timeline.now_s
+    (key,), now = keys_of(client, "node1", 1), client.timeline.now_s
     assert client.core.topology is not None
     words, place, outcomes = ("BLPOP", key, 0), client.core.topology.place_of(key.encode()), list[Any]()
     request = lookup(words), place, [packed(words)]
@@ -257,6 +258,18 @@ def test_command_that_blocks_forever_ends_when_its_node_hangs() -> None:
     )
     cluster.run_for(3)
     assert not outcomes
-    cluster.pause("node2")
-    cluster.run_for(13)
+    cluster.pause("node1")
+    for _ in range(13):
+        client.ask("GET", key)
+        cluster.run_for(1)
     assert [type(outcome) for outcome in outcomes] == [OutcomeUnknown]
+
+
+def test_dead_connection_to_the_only_node_is_replaced_while_callers_go_on() -> None:
+    cluster = SimulatedCluster(ADDRESSES[:1])
+    client = Virtual(cluster)
+    cluster.lose_answers("node1", "INCR", cut=False)
+    for _ in range(20):
+        call = client.ask("INCR", "n")
+        cluster.run_for(0.5)
+    assert isinstance(client.until_over(call)[0], int)
