@@ -84,9 +84,10 @@ class AsyncioIO(IO):
     def wake(self) -> None:
         """Bring the next tick forward."""
         if self.core.maintenance.is_asleep and self._ticking is not None:
+            # The new timer comes first: an interruption in between must not leave the client without one.
+            slow, self._ticking = self._ticking, self._running().call_later(TICK_S, self._tick)
+            slow.cancel()
             self.core.maintenance.is_asleep = False
-            self._ticking.cancel()
-            self._ticking = self._running().call_later(TICK_S, self._tick)
 
     def in_thread(self, work: Callable[[], T], then: Callable[[T], None]) -> None:
         """Run `work` in the loop's thread pool, and `then` on the loop."""
@@ -212,6 +213,8 @@ class AsyncioIO(IO):
 
     def _tick(self) -> None:
         wait_s = TICK_S
+        if self._ticking is not None:
+            self._ticking.cancel()  # an interrupted `wake` leaves two timers
         self._ticking = None  # `wake` must not start a second timer
         try:
             wait_s = self.change(self.core.tick, monotonic())

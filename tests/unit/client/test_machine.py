@@ -22,7 +22,9 @@ from tests.search import TIMES
 from tests.unit.client.conftest import Clock
 from tests.unit.client.drivers import every_driver, run, together
 from trio_dynomite import client as package
+from trio_dynomite.client.asyncio_io import AsyncioIO
 from trio_dynomite.client.errors import ClientError, LockError, OutcomeUnknown
+from trio_dynomite.client.options import Options
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
 from trio_dynomite.client.thread_io import finish
@@ -299,6 +301,23 @@ def test_threads_survive_an_interruption_at_every_step() -> None:
             assert db.echo(steps) == b"%d" % steps
             assert db.get(f"n{steps}") in (None, b"1")
         assert 20 < steps < 999
+
+
+@pytest.mark.parametrize("steps", range(1, 4))
+def test_asyncio_keeps_its_deadlines_after_an_interruption_while_it_was_idle(steps: int) -> None:
+    def ring() -> None:
+        raise TimeLimit
+
+    async def main() -> None:
+        io = AsyncioIO(Options()).begin()
+        io.core.maintenance.is_asleep = True
+        with suppress(TimeLimit), at_step(steps, ring, lambda: True):
+            io.wake()
+        assert io._ticking is not None
+        assert not io._ticking.cancelled()
+        await io.end()
+
+    asyncio.run(main())
 
 
 def test_signal_handler_may_use_the_client_that_it_has_interrupted() -> None:
