@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import enum
-from collections.abc import Callable, Iterable, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 import hiredis
@@ -26,6 +27,9 @@ WHOLE = Command("request", key=0)
 """A call that is not sent itself, and gets the outcome of others."""
 ALARM = Command("alarm", key=0)
 """A call that is not sent, and gets False at its deadline."""
+
+_PLAIN = frozenset([bytes, str, int, float, bool, list, dict, type(None)])
+"""Types of replies that are no errors."""
 
 Request = tuple[Command, int, bytes]
 """A command, its place in the routing table, and its bytes."""
@@ -187,8 +191,10 @@ class Exchange(Call):
             self.then(outcome)
 
 
-def first_error(replies: Iterable[Any]) -> Exception | None:
+def first_error(replies: Sequence[Any]) -> Exception | None:
     """The first of these replies that is an error."""
+    if _PLAIN.issuperset(map(type, replies)):  # much faster for long pipelines
+        return None
     return next((reply for reply in replies if isinstance(reply, Exception)), None)
 
 
@@ -200,7 +206,7 @@ class Batch:
     def __init__(self, final: Call, requests: Sequence[Request]) -> None:
         self.final = final
         self.requests = requests
-        self.command = READS if all([command.is_read for command, _, _ in requests]) else PIPELINE
+        self.command = READS if all(command.is_read for command, _, _ in requests) else PIPELINE
         self.replies: list[Any] = [None] * len(requests)
         self.parts: dict[Call, None] = {}
         """The parts that have not ended."""
@@ -211,10 +217,11 @@ class Batch:
         If any command writes, reads also go to the primaries, so that they see the writes before them."""
         pool = self.final.pool
         table = pool.reads if self.command.is_read else pool.writes
-        groups: dict[Any, list[int]] = {}
+        size, parking = len(table), pool.core.parking
+        groups: dict[Any, list[int]] = defaultdict(list)
         for index, (_, place, _) in enumerate(self.requests):
-            link = table[place if place < len(table) else 0]
-            groups.setdefault(place if link is pool.core.parking else link, []).append(index)
+            link = table[place if place < size else 0]
+            groups[place if link is parking else link].append(index)
         for part in [Part(self, indices) for indices in groups.values()]:
             pool.core.submit(part)
 

@@ -199,7 +199,7 @@ class Link:
         self.pool.core.now = now
         self.reader.feed(buffer, 0, size)  # type: ignore[arg-type]  # its stub knows no bytearray
         gets, waiting, counts = self.reader.gets, self.waiting, self.pool.core.counts
-        answered = 0
+        answered, last = 0, None
         try:
             while (reply := gets()) is not MORE:
                 kind = reply.__class__
@@ -210,7 +210,10 @@ class Link:
                     raise ConnectionError(f"{self.node} sent a reply without a request")
                 call = waiting.popleft()
                 answered += 1
-                counts[call.command][int((now - call.started) * 1e6).bit_length()] += 1
+                if call is not last:  # a pipeline gets many replies
+                    last, buckets = call, counts[call.command]
+                    bucket = int((now - call.started) * 1e6).bit_length()
+                buckets[bucket] += 1
                 if kind is hiredis.ReplyError:
                     call.refused(self, reply)
                 else:

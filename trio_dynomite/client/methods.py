@@ -53,9 +53,10 @@ def source(line: str) -> str:
     body = [f"words = [{', '.join(fixed)}]" if rest else f"words = ({', '.join(fixed)},)"]
     for word in rest:
         if word.startswith(_CHECK):
-            # Most calls give none of these arguments, and should not pay for the check.
+            # Most calls give at most one of these arguments, and should not pay for the check.
             given = [pair.partition("=")[2] for pair in word[len(_CHECK) : -1].split(",")]
-            body.append(f"if {' or '.join(given)}: {word[1:]}")
+            count = " + ".join(f"(({one}) is not None and ({one}) is not False)" for one in given)
+            body.append(f"if ({' or '.join(given)}) and {count} > 1: {word[1:]}")
             continue
         option = _OPTION.fullmatch(word)
         if option is None:

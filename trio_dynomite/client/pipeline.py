@@ -144,7 +144,10 @@ class AsyncPipeline(PipelineCommands[S]):
                 divided[index] = command, len(parts), combine
                 requests += [(command, place, packed(part)) for place, part in parts]
                 continue
-            place = 0 if key is None else place_of(key if key.__class__ is bytes else as_key(key))
+            if key.__class__ is str and key.isascii():
+                place = place_of(key.encode())
+            else:
+                place = 0 if key is None else place_of(key if key.__class__ is bytes else as_key(key))
             requests.append((command, place, packed(words)))
             if command.has_several_keys or not command.key:
                 spans_nodes = spans_nodes or not command.has_one_key(words)
@@ -264,6 +267,8 @@ class AsyncPipeline(PipelineCommands[S]):
 
 
 def _with_exceptions(replies: list[Any]) -> list[Any]:
+    if first_error(replies) is None:
+        return replies
     return [of_reply(str(reply)) if reply.__class__ is hiredis.ReplyError else reply for reply in replies]
 
 

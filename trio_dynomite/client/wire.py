@@ -96,5 +96,5 @@ def decoded(reply: Any, encoding: str, errors: str) -> Any:
 def as_key(word: Word | bytearray) -> bytes:
     """A key in the form that is hashed."""
     if isinstance(word, str):
-        return encoded(word)
+        return word.encode() if word.isascii() else encoded(word)
     return bytes(word) if isinstance(word, bytes | bytearray | memoryview) else str(word).encode()
