@@ -10,36 +10,38 @@ from attrs import frozen
 from trio_dynomite.client.commands import Word
 from trio_dynomite.client.errors import DataError
 
-_SENT = (bytes, int, float, memoryview)
+_TEXT = frozenset([bytes, str])
 
 
 def pack(*words: bytes | str | int) -> bytes:
     """Encode a request of the client itself."""
-    data: bytes = hiredis.pack_command(words)  # type: ignore[arg-type]  # its stub says one argument
-    return data
+    return packed(words)
 
 
 def packed(words: Any) -> bytes:
     """Encode a caller's request. Raises DataError when a word cannot be sent."""
+    # hiredis gets no numbers: it crashes the process if a signal handler raises an exception in their `repr`.
+    for word in words:
+        if word.__class__ not in _TEXT:
+            words = [one if one.__class__ in _TEXT else _plain(one) for one in words]
+            break
     try:
         data: bytes = hiredis.pack_command(tuple(words))
-    except (TypeError, UnicodeEncodeError):
-        return pack(*[_plain(word) for word in words])
+    except UnicodeEncodeError:
+        return packed([_plain(word) for word in words])
     return data
 
 
-def _plain(word: Any) -> Any:
-    """A word of a subclass, converted to the type that can be sent."""
+def _plain(word: Any) -> bytes:
+    """A word as the bytes that are sent."""
+    if isinstance(word, int) and word.__class__ is not bool:
+        return b"%d" % word
+    if isinstance(word, float):
+        return b"%r" % float(word)
     if isinstance(word, str):
         return encoded(word)
-    if type(word) in _SENT:
-        return word
-    if not isinstance(word, bool):
-        if isinstance(word, bytes | bytearray):
-            return bytes(word)
-        for kind in (int, float):
-            if isinstance(word, kind):
-                return kind(word)
+    if isinstance(word, bytes | bytearray | memoryview):
+        return bytes(word)
     raise DataError(f"cannot send {word!r}; convert it to bytes, a string or a number first")
 
 
@@ -70,7 +72,7 @@ class Encoder:
 
     def encode(self, value: Any) -> bytes:
         """The bytes that are sent for a value."""
-        return as_key(_plain(self.word(value)))
+        return _plain(self.word(value))
 
     def decode(self, reply: Any, force: bool = False) -> Any:
         """A reply as text, if responses are decoded."""

@@ -207,6 +207,17 @@ def test_bits_may_be_text_and_be_counted_without_an_end(db: Any) -> None:
     assert db.bitcount("bits", 1) == 2
 
 
+def test_numbers_and_views_are_converted_before_hiredis_gets_them(db: Any) -> None:
+    class Reading(float):
+        def __repr__(self) -> str:
+            raise KeyboardInterrupt  # as a signal handler can in any `repr`
+
+    db.rpush("list", Reading(1.5), -7, 1e100, memoryview(b"abcd")[::2], "\udc80")
+    assert db.lrange("list", 0, -1) == [b"1.5", b"-7", b"1e+100", b"ac", b"\x80"]
+    with pytest.raises(ValueError, match="digits"):
+        db.set("k", 10**5000)
+
+
 def test_large_values_pass_full_sockets(db: Any) -> None:
     value = bytes(range(256)) * 30_000
     assert db.pipeline().set("large", value).strlen("large").execute() == [True, len(value)]
