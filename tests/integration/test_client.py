@@ -15,7 +15,7 @@ from benchmarks.wire import Client, parse_info
 from tests.clusters import SUSPICIOUS
 from tests.integration.conftest import MakeCluster
 from tests.unit.client.drivers import every_driver, run, together
-from trio_dynomite.client.errors import ClientError, OutcomeUnknown
+from trio_dynomite.client.errors import ClientError, OutcomeUnknown, ResponseError
 from trio_dynomite.client.link import Link
 from trio_dynomite.model import Level
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, LocalNode, wait_until
@@ -162,6 +162,21 @@ def test_other_servers(others: dict[str, str], driver: str, kind: str) -> None:
             assert message.data == "hello"
 
     run(driver, others[kind], program, decode_responses=True)
+
+
+def test_watch_in_a_redis_cluster_refuses_keys_of_another_node(others: dict[str, str]) -> None:
+    async def program(db: Any) -> None:
+        other = next(key for key in map(str, range(100)) if db.where(key)[0] != db.where("watched")[0])
+        async with db.pipeline() as queue:
+            await queue.watch("watched")
+            # After a WatchError, `transaction` would try again forever.
+            with pytest.raises(ResponseError, match="CROSSSLOT"):
+                await queue.get(other)
+            queue.multi()
+            with pytest.raises(ResponseError, match="CROSSSLOT"):
+                await queue.set(other, 1).execute()
+
+    run("threads", others["cluster"], program)
 
 
 def ask(port: int, *words: str) -> str:

@@ -30,6 +30,9 @@ if TYPE_CHECKING:
     from trio_dynomite.client.client import AsyncClient
 
 _MOVING = ("MOVED ", "ASK ", "TRYAGAIN ")
+_CROSSSLOT = (
+    "CROSSSLOT in a Redis Cluster, the keys of a transaction must have the same {tag}; nothing was executed"
+)
 
 
 class AsyncPipeline(PipelineCommands[S]):
@@ -48,6 +51,8 @@ class AsyncPipeline(PipelineCommands[S]):
         self._is_multi = self._is_discarded = False
         self._is_lost = False
         """The caller has been told that the keys are no longer watched."""
+        self._place = 0
+        """The place of the first watched key."""
 
     def __len__(self) -> int:
         return len(self._items)
@@ -169,10 +174,7 @@ class AsyncPipeline(PipelineCommands[S]):
             place_of = (await client._connected(started)).place_of
             places = [place_of(as_key(key)) for _, _, key, _ in items if key is not None] or [0]
             if client._core.is_redis_cluster and len(set(places)) > 1:
-                raise ResponseError(
-                    "CROSSSLOT in a Redis Cluster, the keys of a transaction must have the same {tag}; "
-                    "nothing was executed"
-                )
+                raise ResponseError(_CROSSSLOT)
             replies = (await client._exchange(TRANSACTION, places[0], requests, started)).replies
         if isinstance(replies[0], Exception) and not all(isinstance(one, Exception) for one in replies):
             raise OutcomeUnknown(f"MULTI was refused, so the commands have run one by one: {replies[0]}")
@@ -223,8 +225,8 @@ class AsyncPipeline(PipelineCommands[S]):
         client, requests = self._client, [packed(words)]
         if self._link is None:
             started = client._now()
-            place = (await client._connected(started)).place_of(as_key(b"" if key is None else key))
-            exchange = await client._exchange(command, place, requests, started, Way.ALONE)
+            self._place = (await client._connected(started)).place_of(as_key(b"" if key is None else key))
+            exchange = await client._exchange(command, self._place, requests, started, Way.ALONE)
             self._link, (reply,) = exchange.link, exchange.replies
         else:
             (reply,) = await self._on_watching(command, requests, command.blocks_s(words))
@@ -242,8 +244,11 @@ class AsyncPipeline(PipelineCommands[S]):
                     await client._exchange(command, 0, requests, client._now(), self._link, blocks_s)
                 ).replies
                 is_refused = isinstance(replies[-1], Exception) and not command.is_script
-                if not (is_refused and str(first_error(replies)).startswith(_MOVING)):
+                refusal = str(first_error(replies)) if is_refused else ""
+                if not refusal.startswith(_MOVING):
                     return replies
+                if refusal.startswith("MOVED ") and not refusal.startswith(f"MOVED {self._place} "):
+                    raise ResponseError(_CROSSSLOT)  # another attempt would fail, too
                 why = "the keys are moving to another node"
         except ConnectionError as error:
             if isinstance(error, OutcomeUnknown):
