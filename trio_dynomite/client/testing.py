@@ -123,11 +123,12 @@ class FakeCluster:
         last = monotonic()
         while not self._is_ending:
             ready = poll.poll((_STEP_S if self._clients else _QUIET_S) * 1000)
+            # First the tasks, then the time: a node must not resume at a time before it was asked to.
+            tasks, self._tasks = self._tasks, []
             now = monotonic()
             # Limited, so that nodes do not suspect each other after this process was paused.
             self._cluster.run_for(min(now - last, _BEHIND_S))
             last = now
-            tasks, self._tasks = self._tasks, []
             for act, done in tasks:
                 done.set_result(act())
             for fd, _ in ready:

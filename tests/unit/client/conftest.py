@@ -5,6 +5,7 @@ import threading
 import time
 from collections.abc import Iterator
 from importlib import import_module
+from math import inf
 
 import pytest
 
@@ -45,6 +46,8 @@ def clock() -> Iterator[Clock]:
     with pytest.MonkeyPatch.context() as patch:
         for name in _MODULES:
             patch.setattr(import_module(f"trio_dynomite.client.{name}"), "monotonic", clock)
+        # Fake nodes skip longer gaps. Their time would fall behind, and with it the deadlines of writes.
+        patch.setattr("trio_dynomite.client.testing._BEHIND_S", inf)
         yield clock
     clock.is_over.set()
     thread.join()

@@ -1,6 +1,6 @@
 """A state machine drives each client while nodes die, hang and answer late, and while its calls are
-interrupted, cancelled and forked. It depends on timing, so it runs only with TIMES_EXAMPLES, the
-number of its seeds."""
+interrupted, cancelled and forked. Threads make each run different. TIMES_EXAMPLES is the number of its
+seeds."""
 
 from __future__ import annotations
 
@@ -12,6 +12,7 @@ import threading
 import traceback
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager, nullcontext, suppress
+from math import ceil
 from random import Random
 from typing import Any
 
@@ -23,7 +24,7 @@ from tests.unit.client.conftest import Clock
 from tests.unit.client.drivers import every_driver, run, together
 from trio_dynomite import client as package
 from trio_dynomite.client.asyncio_io import AsyncioIO
-from trio_dynomite.client.errors import ClientError, LockError, OutcomeUnknown
+from trio_dynomite.client.errors import ClientError, LockError, OutcomeUnknown, ResponseError
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
@@ -197,8 +198,9 @@ class Machine:
             await (fate or self.undisturbed)(kind(number))
         except (TimeLimit, OutcomeUnknown):
             outcome = NOT_DONE if must_not_run else UNKNOWN
-        except ClientError:
-            outcome = NOT_DONE
+        except ClientError as error:
+            # A node may refuse a read of a pipeline whose write has run.
+            outcome = UNKNOWN if kind == self.pipeline and isinstance(error, ResponseError) else NOT_DONE
         else:
             outcome = DONE
             self.answered += 1
@@ -249,7 +251,6 @@ class Machine:
         for node in self.cluster.addresses:
             self.cluster.pause(node)
         await together(self.driver, *[lambda k=kind: self.call(k, must_not_run=True) for kind in self.kinds])
-        await self.db._io.sleep(TIMEOUT_S)  # the nodes' time may be a step behind
         for node in self.cluster.addresses:
             self.cluster.resume(node)
 
@@ -260,12 +261,25 @@ class Machine:
         self.rng.shuffle(steps)
         for step in steps:
             await step(self.rng.choice(names))
-            await db.mget(KEYS)
+            await self.recover(db)
         dying = threading.Timer(0.02, self.cluster.kill, [self.rng.choice(names)])
         dying.start()
         await self.burst(6)
         dying.join()
-        assert [await db.get(key) for key in KEYS] == KEYS
+        await self.recover(db)
+
+    async def recover(self, db: Any) -> None:
+        """Wait until all keys have a quorum again. A node that hung for long must first catch up."""
+        began = self.clock()
+        while True:
+            queue = db.pipeline()
+            for key in KEYS:
+                queue.get(key)
+            if (values := await queue.execute(raise_on_error=False)) == KEYS:
+                return
+            assert any(isinstance(value, ResponseError) for value in values), values
+            assert self.clock() - began < NEVER_S, values
+            await db._io.sleep(0.05)
 
 
 def _trio_task() -> object:
@@ -273,7 +287,7 @@ def _trio_task() -> object:
 
 
 @every_driver
-@pytest.mark.parametrize("seed", range(int(TIMES)))
+@pytest.mark.parametrize("seed", range(ceil(TIMES)))
 def test_calls_get_their_own_replies_and_writes_run_once(driver: str, seed: int, clock: Clock) -> None:
     settings = {"level": "DC_QUORUM", "decode_responses": True, "timeout": 60}
     with FakeCluster() as cluster, Dynomite.from_url(cluster.url, **settings) as witness:
