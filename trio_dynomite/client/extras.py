@@ -39,6 +39,8 @@ _WITH_VALUES = "get getset getdel getex mget set hget hgetall hmget hvals hgetex
 VALUE_READS = frozenset(_WITH_VALUES.split())
 _BINARY = ("dump", "function|dump")
 _OF_ALL_KEYS = ("flushall", "flushdb", "swapdb")
+_HITS_PER_TURN = 100
+"""Other tasks run after this many cached reads. A caller that polls a key would never see it change."""
 
 
 class Extras:
@@ -129,6 +131,8 @@ class Extras:
         replies = io.change(io.core.cache.replies, as_key(key), request)
         if request not in replies:
             replies[request] = await client._send(command, words, key)
+        elif not io.core.cache.hits % _HITS_PER_TURN:
+            await io.sleep(0)
         return _copied(replies[request])
 
     def _forget(self, client: AsyncClient[Any], items: Sequence[Item]) -> None:

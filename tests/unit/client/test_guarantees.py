@@ -159,6 +159,20 @@ def test_cache_forgets_own_writes_and_shares_no_objects(cluster: FakeCluster, db
         assert client.lrange("list", 0, -1) == [b"1", b"2"]
 
 
+@every_driver
+def test_caller_that_polls_a_cached_key_sees_it_change(
+    cluster: FakeCluster, db: Any, clock: Clock, driver: str
+) -> None:
+    async def program(client: Any) -> None:
+        assert await client.get("flag") is None
+        db.set("flag", 1)
+        began = clock()
+        while await client.get("flag") is None:
+            assert clock() - began < 20
+
+    run(driver, cluster.url, program, cache=10, level="DC_QUORUM", timeout=60)
+
+
 def test_second_cluster_and_spans_get_transactions(db: Any) -> None:
     from opentelemetry.sdk.trace import TracerProvider
     from opentelemetry.sdk.trace.export import SimpleSpanProcessor
