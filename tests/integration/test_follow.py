@@ -202,3 +202,28 @@ def test_a_broken_snapshot_is_repeated_and_a_refused_change_is_reported(
     assert (code, [refusal["key"] for refusal in last["refusals"]]) == (1, ["second"])
     assert [library[1] for library in cluster["node1"].command("FUNCTION", "LIST")] == [b"kept"]
     assert contents(cluster["node1"].port, 2) == {(1, b"first"): (("string", b"1"), 0)}
+
+
+def test_changes_from_a_replica_stay_in_their_database(
+    cluster: LocalCluster, tmp_path: Path, hold_ports: HoldPorts
+) -> None:
+    first, second = hold_ports(2)
+    cluster["node1"].command("FLUSHALL")
+    with (
+        serving(REDIS, tmp_path / "primary", first),
+        serving(REDIS, tmp_path / "replica", second, "--replicaof", HOST, str(first)),
+        plain(first, 1) as writer,
+        plain(second, 1) as reader,
+    ):
+
+        def write(key: str) -> None:
+            writer.set(key, 1)
+            wait_until(lambda: reader.exists(key), "the replica has it")
+
+        wait_until(lambda: b"link_status:up" in reader.execute_command("INFO"), "the replica is in step")
+        write("before")
+        with following(second, cluster) as running:
+            outcome_of(running)
+            write("after")
+            assert stop(running)[0] == 0
+    assert set(contents(cluster["node1"].port, 2)) == {(1, b"before"), (1, b"after")}

@@ -11,7 +11,7 @@ of its changes is sent any more: each causes a copy from the primary that has th
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator, Iterable, Iterator, Sequence
+from collections.abc import AsyncIterator, Iterator, Sequence
 from contextlib import suppress
 
 import trio
@@ -20,6 +20,7 @@ from attrs import define, field
 from trio_dynomite.cli.migration.changes import SLOT_OF, Change, Deadlines, changes_of
 from trio_dynomite.cli.migration.copying import batches
 from trio_dynomite.cli.migration.entries import Entry, Item, Library, Unreadable
+from trio_dynomite.cli.migration.rdb_file import RdbFile
 from trio_dynomite.cli.migration.recorded import Words, translated
 from trio_dynomite.cli.migration.replica import Replica
 from trio_dynomite.cli.migration.scan import Running, keys_of
@@ -122,7 +123,7 @@ class Follower:
     """The offset up to which it is unknown what the cluster has, so that no command can be sent."""
     _unread: bytearray = field(factory=bytearray)
 
-    def noting(self, snapshot: Iterable[Item]) -> Iterator[Item]:
+    def noting(self, snapshot: RdbFile) -> Iterator[Item]:
         """Pass on the items of the snapshot, and note what later changes depend on."""
         shared = self.shared
         for item in snapshot:
@@ -134,6 +135,7 @@ class Follower:
                     continue
                 shared.deadlines.note_entry(item)
             yield item
+        self._database = snapshot.selected
 
     def has_reached(self, offset: int) -> bool:
         """Whether the cluster has all changes up to an offset."""

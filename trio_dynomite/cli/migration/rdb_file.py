@@ -17,6 +17,7 @@ from trio_dynomite.commands.dump.export import FIELD_EXPIRY
 from trio_dynomite.commands.dump.modules import MODULE, skip_module, skip_module_values
 from trio_dynomite.commands.dump.rdb import Code, Reader, length_bytes, require
 from trio_dynomite.commands.dump.values import HASH, HASH_2, timed_field_bytes
+from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.errors import CommandError, DamagedFile
 
 MAGICS = (b"REDIS", b"VALKEY")
@@ -49,6 +50,8 @@ class RdbFile:
     version: int = field(init=False, default=0)
     keys_expected: int = field(init=False, default=0)
     """The number of keys according to the file, in the databases read so far."""
+    selected: int = field(init=False, default=0)
+    """The database of the changes that follow the snapshot. A replica passes them on without a SELECT."""
     _field_expiry: bytes = field(init=False, default=b"", repr=False)
 
     def __attrs_post_init__(self) -> None:
@@ -116,6 +119,8 @@ class RdbFile:
             case Code.AUX:
                 name, value = reader.string(), reader.string()
                 self._field_expiry = value if name == FIELD_EXPIRY else b""
+                if name == b"repl-stream-db":
+                    self.selected = parse_int64(value) or 0
             case Code.IDLE:
                 reader.length()
             case Code.FREQUENCY:
