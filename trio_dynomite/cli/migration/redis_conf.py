@@ -84,7 +84,6 @@ _AT_RUN_TIME = frozenset(
 _INERT = "it tunes Redis internals, and has no effect here"
 _TUNING = frozenset(
     [
-        "acl-pubsub-default",
         "acllog-max-len",
         "aof-disable-auto-gc",
         "availability-zone",
@@ -127,6 +126,8 @@ _SIMPLE: Mapping[str, tuple[str, Callable[[str], object]]] = {
     "client-query-buffer-limit": ("limits.client_input", _size),
 }
 _DEFAULT_SAVE = "save 3600 1 300 100 60 10000, Redis's default", ["3600", "1", "300", "100", "60", "10000"]
+_AT_STOP = ("shutdown-on-sigterm", "shutdown-on-sigint")
+_RARELY_S = "3600"
 _ANY = {"*": "0.0.0.0", "::*": "::"}
 _SAFEGUARDS = (
     *("min-replicas-to-write", "min-slaves-to-write", "replicaof", "slaveof"),
@@ -171,6 +172,8 @@ class _Conversion:
     """The last line of each setting that counts only once."""
     saves: list[tuple[str, Words]] | None = None
     """None if the file has no such line."""
+    last_saves: list[tuple[str, Words]] = field(factory=list)
+    """Lines that make Redis save when it stops. A node does so only if it has an interval for snapshots."""
     modules: list[tuple[str, Words]] = field(factory=list)
 
     def run(self, configuration: Configuration) -> Draft:
@@ -181,7 +184,10 @@ class _Conversion:
             if name in redis_users.NAMES and words:
                 of_users.append(each)
             elif name == "save":
-                self.saves = [*(self.saves or []), (line, words)] if "".join(words) else []
+                numbers = " ".join(words).split()  # Redis also takes them in one pair of quotes
+                self.saves = [*(self.saves or []), (line, numbers)] if numbers else []
+            elif name in _AT_STOP and "save" in " ".join(words).lower().split():
+                self.last_saves.append((line, [_RARELY_S]))
             elif name == "loadmodule" and words:
                 self.modules.append((line, words))
             elif name in _ONCE and (any(words) or name == "bind"):
@@ -190,12 +196,12 @@ class _Conversion:
                 others.append((line, name))
                 if name in _SAFEGUARDS and "".join(words) not in ("", "0"):
                     self.draft.todo.append(f"`{line}` has no counterpart: {_reason(name)}.")
-        is_open = redis_users.convert(self.draft, of_users, configuration.unread)
+        default = redis_users.convert(self.draft, of_users, configuration.unread)
         for name, put in _SIMPLE.items():
             if name in self.found:
                 self._put(put, *self.found.pop(name))
         self._storage()
-        self._node(is_open=is_open)
+        self._node(default)
         self._tls()
         for line, name in others:
             is_secret = "auth" in name or "pass" in name
@@ -215,7 +221,7 @@ class _Conversion:
         append, sync = self.found.pop("appendonly", None), self.found.pop("appendfsync", None)
         memory, policy = self.found.pop("maxmemory", None), self.found.pop("maxmemory-policy", None)
         appends = append is not None and append[1][0].lower() == "yes"
-        saves = [_DEFAULT_SAVE] if self.saves is None else self.saves
+        saves = [*([_DEFAULT_SAVE] if self.saves is None else self.saves), *self.last_saves]
         in_redis = appends or bool(self.modules)
         if in_redis:
             line = append[0] if append and appends else self.modules[0][0]
@@ -241,16 +247,16 @@ class _Conversion:
         """Make snapshots as often as a busy Redis does."""
         seconds = [int(word) for _, words in saves for word in words[::2] if word.isdecimal() and int(word)]
         if in_redis or not seconds:
-            for line, _ in self.saves or []:
+            for line, _ in [*(self.saves or []), *self.last_saves]:
                 self.draft.drop(line, "the append-only file contains all data")
         else:
             self.draft.put(
                 "storage.snapshot_every", f"{min(seconds)}s", "; ".join([line for line, _ in saves])
             )
 
-    def _node(self, *, is_open: bool) -> None:
+    def _node(self, default: redis_users.Default) -> None:
         """Add the node. It listens at no address at which Redis served nobody."""
-        draft, found = self.draft, self.found
+        draft, found, is_open = self.draft, self.found, default.is_on and default.needs_no_password
         line, words = found.pop("bind", ("no bind", ["*"]))
         announced, protected = found.pop("cluster-announce-ip", None), found.pop("protected-mode", None)
         hosts = [host.removeprefix("-") for host in " ".join(words).split()]
@@ -264,7 +270,7 @@ class _Conversion:
                 "Redis had no TCP port, but every user of the machine can reach that of a node."
             )
         outer = [host for host in hosts if not is_loopback(host)]
-        if outer and is_open and (protected is None or protected[1][0].lower() != "no"):
+        if outer and default.needs_no_password and (protected is None or protected[1][0].lower() != "no"):
             line, hosts, outer = f"{line}, and no password", [], []
         node = [Setting("name", "node1", ""), Setting("rack", "rack1", "add a node for each further copy")]
         # Of several addresses, the widest and then the one that the user has named.

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import glob
 import io
+import os
 from pathlib import Path
 
 from attrs import define, field, frozen
@@ -38,6 +39,14 @@ def bytes_of(text: str) -> bytes:
 def _split_at_spaces(line: bytes) -> list[bytes]:
     """The words of a line in a file of users, where quotes are ordinary characters."""
     return [word for word in line.split(b" ") if word]
+
+
+def _can_list(folder: Path) -> bool:
+    try:
+        os.scandir(folder).close()
+    except OSError:
+        return False
+    return True
 
 
 @define
@@ -81,19 +90,22 @@ class Configuration:
     def _include(self, line: Line, depth: int) -> None:
         if depth > _DEPTH_MAX:
             raise MigrationError(f"{line.text!r} includes itself")
+        is_include = line.name == "include"
         try:
-            texts = [(path, text_of(path)) for path in self._paths(line.words[0])]
+            texts = [(path, text_of(path)) for path in self._paths(line.words[0], is_include)]
         except (OSError, ValueError):
             self.unread.append(line)
             return
         for path, text in texts:
-            self._add(path, text, depth, has_quotes=line.name != "aclfile")
+            self._add(path, text, depth, has_quotes=is_include)
 
-    def _paths(self, pattern: str) -> list[Path]:
-        """The files that a pattern means. Raises OSError if not even their directory is here."""
+    def _paths(self, pattern: str, may_have_wildcards: bool) -> list[Path]:
+        """The files that a pattern means. Raises OSError if not even their directory can be read."""
+        has_wildcards = may_have_wildcards and glob.has_magic(pattern)
+        wanted = pattern if has_wildcards else glob.escape(pattern)
         for folder in self._folders:
-            if names := sorted(glob.glob(pattern, root_dir=folder)):
+            if names := sorted(glob.glob(wanted, root_dir=folder)):
                 return [folder / name for name in names]
-        if glob.has_magic(pattern) and any((folder / pattern).parent.is_dir() for folder in self._folders):
+        if has_wildcards and any(_can_list((folder / pattern).parent) for folder in self._folders):
             return []
         raise FileNotFoundError(pattern)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from attrs import frozen
+
 from trio_dynomite.access.passwords import HASH_MARK, hashed
 from trio_dynomite.access.user import merged
 from trio_dynomite.cli.migration.draft import Draft, Setting
@@ -11,15 +13,26 @@ from trio_dynomite.cli.migration.redis_lines import Line, bytes_of
 from trio_dynomite.commands.table import named
 from trio_dynomite.errors import CommandError, MigrationError
 
-NAMES = frozenset(["user", "requirepass", "rename-command", "enable-debug-command"])
+NAMES = frozenset(["user", "requirepass", "rename-command", "enable-debug-command", "acl-pubsub-default"])
 """The settings that are converted here."""
 _DEFAULT = "default"
 _ALL = [b"~*", b"&*", b"+@all"]
 
 
-def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> bool:
-    """Add the users to `draft`. Returns whether clients need no password. Raises MigrationError."""
-    users = {line.words[0]: _rules(draft, line) for line in lines if line.name == "user"}
+@frozen
+class Default:
+    """The default user."""
+
+    is_on: bool
+    needs_no_password: bool
+    """Protected mode depends on this alone, also if the user is off."""
+
+
+def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> Default:
+    """Add the users to `draft`. Returns how the default user logs in. Raises MigrationError."""
+    channels = [line.words[0].lower() for line in lines if line.name == "acl-pubsub-default"]
+    initial = [b"allchannels"] if channels[-1:] == ["allchannels"] else []
+    users = {line.words[0]: [*initial, *_rules(draft, line)] for line in lines if line.name == "user"}
     password = next((bytes_of(line.words[0]) for line in lines[::-1] if line.name == "requirepass"), b"")
     forbidden = _forbidden(draft, lines)
     for line in unread:
@@ -41,7 +54,7 @@ def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> bool
         limited = [b" ".join([rule[:-1], *forbidden]) + b")" if rule[:1] == b"(" else rule for rule in rules]
         text = " ".join(map(_quoted, [*limited, *forbidden]))
         draft.users.append([Setting("name", name, ""), Setting("rules", text, "user")])
-    return _is_open(users[_DEFAULT]) if _DEFAULT in users else not password
+    return _default(users[_DEFAULT]) if _DEFAULT in users else Default(True, not password)
 
 
 def _rules(draft: Draft, line: Line) -> list[bytes]:
@@ -65,14 +78,14 @@ def _forbidden(draft: Draft, lines: Sequence[Line]) -> list[bytes]:
     return [b"-" + name for name in dict.fromkeys(map(bytes_of, names)) if named(name) is not None]
 
 
-def _is_open(rules: Sequence[bytes]) -> bool:
+def _default(rules: Sequence[bytes]) -> Default:
     is_on = needs_none = False
     for rule in map(bytes.lower, rules):
         if rule in (b"on", b"off", b"reset"):
             is_on = rule == b"on"
         if rule in (b"nopass", b"resetpass", b"reset") or rule.startswith((b">", b"#")):
             needs_none = rule == b"nopass"
-    return is_on and needs_none
+    return Default(is_on, needs_none)
 
 
 def _is_text(data: bytes) -> bool:

@@ -1,6 +1,8 @@
 """Every key of a dynomite.yml or redis.conf has its counterpart or a reason, and the result is right."""
 
+import os
 from pathlib import Path
+from unittest.mock import Mock
 
 import hiredis
 import pytest
@@ -140,6 +142,7 @@ def test_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
         ("user default on >x ~* +@all\nrequirepass x\nprotected-mode no", "0.0.0.0", False),
         ("bind 127.0.0.1 -::1\nprotected-mode no", "127.0.0.1", False),
         ("requirepass x", "0.0.0.0", False),
+        ("user default off nopass\nuser shop on nopass ~* +@all", "127.0.0.1", False),
     ],
 )
 def test_nobody_gets_in_who_did_not_before(tmp_path: Path, conf: str, host: str, is_open: bool) -> None:
@@ -209,12 +212,31 @@ def test_quotes_in_the_file_of_users_belong_to_the_password(tmp_path: Path, pass
     assert not users.is_open
 
 
-@pytest.mark.parametrize("line", ["include missing.conf", "include missing/*.conf", "aclfile missing.acl"])
+@pytest.mark.parametrize(
+    "line", ["include missing.conf", "include missing/*.conf", "aclfile missing.acl", "aclfile *.acl"]
+)
 def test_a_file_that_cannot_be_read_leaves_the_node_locked(tmp_path: Path, line: str) -> None:
     settings, text = convert(tmp_path, "redis.conf", f"protected-mode no\n{line}")
     assert not users_of(settings).is_open
     assert not settings.access.allow_unprotected
     assert f"TO DO: `{line}` cannot be read" in text
+
+
+def test_a_directory_that_cannot_be_listed_leaves_the_node_locked(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(os, "scandir", Mock(side_effect=PermissionError))  # root may list any directory
+    assert not users_of(convert(tmp_path, "redis.conf", "protected-mode no\ninclude *.more")[0]).is_open
+
+
+@pytest.mark.parametrize(("default", "is_allowed"), [("allchannels", True), ("resetchannels", False)])
+def test_users_keep_their_default_channels(tmp_path: Path, default: str, is_allowed: bool) -> None:
+    users = users_of(
+        convert(tmp_path, "redis.conf", f"user shop on >x +@all\nacl-pubsub-default {default}")[0]
+    )
+    user, words = users.authenticate(b"shop", b"x"), [b"PUBLISH", b"news", b"text"]
+    assert user is not None
+    assert (gate.denial(users, user, lookup(words), words, 0) is None) == is_allowed
 
 
 def test_renamed_commands_are_forbidden_to_all_users(tmp_path: Path) -> None:
@@ -233,6 +255,8 @@ def test_renamed_commands_are_forbidden_to_all_users(tmp_path: Path) -> None:
         ("", 60, None),
         ('save ""', 0, None),
         ('save 5 1\nsave ""\nsave 900 1\nsave 30 5', 30, None),
+        ('save "900 1 300 10"', 300, None),
+        ('save ""\nshutdown-on-sigterm now save', 3600, None),
         ("appendonly yes\nappendfsync no", 0, "everysec"),
         ("appendonly YES\nappendfsync Always", 0, "always"),
         ("loadmodule /a.so", 0, "everysec"),
