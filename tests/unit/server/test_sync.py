@@ -116,3 +116,21 @@ def test_a_list_that_shifts_between_its_pages_is_read_at_once(monkeypatch: pytes
             ask = steps.send([elements[first : last + 1 or None]])
     file = b"REDIS0010\x01\x01k" + b"".join(end.value.value.pieces) + b"\xff" + bytes(8)
     assert decode(values(file)[b"k"][0]) == ("list", elements)
+
+
+def test_collections_with_few_long_elements_are_read_in_small_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(export, "_BYTES", 50_000)
+    cluster = Cluster()
+    client = cluster.client(cluster.names[0])
+    for number in range(12):
+        client("RPUSH", f"list:{number}", *NUMBERS[:6], "x" * 30_000)
+    client("REPLCONF", "capa", "eof")
+    written, steps = export.Export._written, list[int]()
+
+    def noting(self: export.Export, *pieces: bytes) -> bytes:
+        steps.append(sum(map(len, pieces)))
+        return written(self, *pieces)
+
+    monkeypatch.setattr(export.Export, "_written", noting)
+    assert len(values(sync(client).partition(b"\r\n")[2][:-40])) == 12
+    assert max(steps) < 100_000

@@ -146,19 +146,26 @@ class Export:
         """Write keys: small ones together, as far as a step allows, and large ones by themselves."""
         kinds = yield from self._ask(*[("TYPE", key) for key in keys])
         requests = [(_SIZES.get(kind, "EXISTS"), key) for key, kind in zip(keys, kinds, strict=True)]
-        sizes = (yield Ask(self._database, requests)) if requests else []
-        batch: list[bytes] = []
-        weight = 0
-        for key, kind, reply in zip(keys, kinds, sizes, strict=True):
-            size = reply if isinstance(reply, int) else 0  # DUMP reports an error, if it lasts
-            if kind != b"string" and size > _PAGE and (yield from self._large(key, kind)):
-                continue
-            batch.append(key)
-            weight += size if kind == b"string" else size * _ELEMENT_BYTES
-            if weight > _BYTES:
-                yield from self._dumped(batch)
-                batch, weight = [], 0
-        yield from self._dumped(batch)
+        sizes = yield from self._sizes(requests)
+        strings: dict[bytes, int] = {}
+        collections: dict[bytes, int] = {}
+        for key, kind, size in zip(keys, kinds, sizes, strict=True):
+            if kind == b"string":
+                strings[key] = size
+            elif size <= _PAGE or not (yield from self._large(key, kind)):
+                collections[key] = size * _ELEMENT_BYTES
+        for batch in _batches(strings):
+            yield from self._dumped(batch)
+        for batch in _batches(collections):
+            # A few elements can be long, so their number does not limit the bytes of a step.
+            sizes = yield from self._sizes([("MEMORY", "USAGE", key, "SAMPLES", _PAGE) for key in batch])
+            for part in _batches(dict(zip(batch, sizes, strict=True))):
+                yield from self._dumped(part)
+
+    def _sizes(self, requests: Sequence[Request]) -> Steps[list[int]]:
+        """The numbers in the replies. An error counts as 0: DUMP reports it, if it lasts."""
+        replies = (yield Ask(self._database, requests)) if requests else []
+        return [reply if isinstance(reply, int) else 0 for reply in replies]
 
     def _dumped(self, keys: list[bytes]) -> Steps[None]:
         replies = yield from self._ask(*[(name, key) for key in keys for name in ("DUMP", "PEXPIRETIME")])
@@ -296,6 +303,20 @@ def _check(request: Request, reply: Any) -> None:
     if isinstance(reply, Exception):
         words = [repr(word[:100]) if isinstance(word, bytes) else str(word) for word in request[:2]]
         raise MigrationError(f"{' '.join(words)} fails: {reply}")
+
+
+def _batches(weights: Mapping[bytes, int]) -> Iterator[list[bytes]]:
+    """Divide keys into as many as a step allows."""
+    batch: list[bytes] = []
+    total = 0
+    for key, weight in weights.items():
+        batch.append(key)
+        total += weight
+        if total > _BYTES:
+            yield batch
+            batch, total = [], 0
+    if batch:
+        yield batch
 
 
 def _paged(

@@ -186,9 +186,9 @@ def object_help(ks: Keyspace, args: list[bytes]) -> bytes:
 
 
 def memory_usage(ks: Any, args: list[bytes]) -> bytes:
-    """MEMORY USAGE key [SAMPLES count]: the storage counts everything, however many samples are asked for."""
+    """MEMORY USAGE key [SAMPLES count]: 0 samples means all elements."""
     rest = args[3:]
     if rest and (len(rest) != 2 or rest[0].upper() != b"SAMPLES" or integer_argument(rest[1]) < 0):
         raise CommandError(SYNTAX)
-    size = ks.size_of(args[2])
+    size = ks.size_of(args[2], *map(integer_argument, rest[1:]))
     return NULL[ks.resp] if size is None else integer(size)
