@@ -180,10 +180,12 @@ class _Import:
             writes = shared.writes
             await trio.sleep(_REST_S)
             await self._catch_up(shared.source)
+        is_changing = writes != shared.writes
+        await shared.target.check_evictions()
         # What has arrived since then is later than the end.
         status = evolve(self._status(), behind_bytes=0, behind_seconds=0.0)
         refusals = ReportedKey.all_of(shared.target.refused)
-        self._print(evolve(status, refusals=refusals, is_changing=writes != shared.writes))
+        self._print(evolve(status, refusals=refusals, is_changing=is_changing))
 
     async def _catch_up(self, source: Running) -> None:
         """Wait for all changes that the sources have made until now. Raises MigrationError."""

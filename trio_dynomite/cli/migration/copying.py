@@ -81,6 +81,7 @@ class Copy:
             there = (self.sizes if source is None else source).get(number, Size(0, 0))
             size, missing = await self._count(number, there.lasting - refused[number])
             databases.append(Database(number, None if source is None else there.keys, size, missing))
+        await self.target.check_evictions()
         return Outcome(
             keys=self.target.written,
             bytes=self.target.written_bytes,

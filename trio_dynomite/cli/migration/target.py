@@ -14,6 +14,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite.cli.migration.entries import NEWEST, Entry, Library
+from trio_dynomite.cli.migration.evictions import Evictions
 from trio_dynomite.cli.migration.large import REPEATED, Steps, steps_of
 from trio_dynomite.cli.migration.nursery import open_nursery
 from trio_dynomite.cli.migration.server import (
@@ -85,6 +86,7 @@ class Target:
     """What the cluster lacks, by database and key, with the reason."""
     _unusable: list[str] = field(factory=list)
     """See `Server.refusals_of_databases`."""
+    _evictions: Evictions = field(factory=Evictions)
     _ahead_ms: int = 0
     _is_raised: bool = False
     """Whether requests use DC_QUORUM instead of the cluster's DC_ONE."""
@@ -122,6 +124,13 @@ class Target:
             self._is_raised = is_weak and has_quorums and not self.options.level
             self._keep_level_reachable([probe])
             self._unusable = await server.refusals_of_databases()
+            await self._evictions.begin(server)
+
+    async def check_evictions(self) -> None:
+        """Record it if the cluster has evicted keys since `inspect`."""
+        if count := await self._evictions.count():
+            why = f"the cluster has evicted {count:,} keys during the copy: give it more memory"
+            self.refuse(0, b"(evictions)", why)
 
     async def used_databases(self) -> list[int]:
         """The databases that may have keys. One connection asks for all, since a client has many."""

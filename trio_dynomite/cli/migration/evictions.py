@@ -1,0 +1,52 @@
+"""Count the keys that a cluster evicts during a copy. It accepts every write, so no reply shows the loss."""
+
+from __future__ import annotations
+
+from contextlib import aclosing, suppress
+
+import trio
+from attrs import define, evolve, field
+
+from trio_dynomite.cli.migration.nursery import open_nursery
+from trio_dynomite.cli.migration.server import Server, facts_in, is_error
+from trio_dynomite.client.options import Options
+from trio_dynomite.errors import MigrationError
+
+_ANSWER_S = 3.0
+
+
+@define(eq=False)
+class Evictions:
+    """The counters of all nodes. Nodes that do not answer, or have restarted, are left out."""
+
+    _nodes: list[Options] = field(factory=list)
+    _before: dict[str, int] = field(factory=dict)
+
+    async def begin(self, server: Server) -> None:
+        """Count from now on, in the cluster of `server`. Raises MigrationError."""
+        (rows,) = await server.ask(("CLUSTER", "SLOTS"))
+        nodes = [] if is_error(rows) else [node for row in rows for node in row[2:]]
+        addresses = {(host.decode(), port) for host, port, *_ in nodes if host}
+        self._nodes = [evolve(server.options, seeds=(one,)) for one in {server.address, *addresses}]
+        self._before = await self._counters()
+
+    async def count(self) -> int:
+        """The number of keys that were evicted since `begin`."""
+        now = await self._counters()
+        return sum([max(0, now.get(run, 0) - before) for run, before in self._before.items()])
+
+    async def _counters(self) -> dict[str, int]:
+        """The counters by run id, since a node can have several addresses."""
+        found = {}
+
+        async def read(options: Options) -> None:
+            with suppress(MigrationError), trio.move_on_after(_ANSWER_S):
+                async with aclosing(Server(options)) as server:
+                    (info,) = await server.ask(("INFO",))
+                facts = {} if is_error(info) else facts_in(info)
+                found[facts.get("run_id", "")] = int(facts.get("evicted_keys", 0))
+
+        async with open_nursery() as nursery:
+            for options in self._nodes:
+                nursery.start_soon(read, options)
+        return found
