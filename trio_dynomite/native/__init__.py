@@ -34,3 +34,10 @@ def why_missing() -> str | None:
         reason = Path(__file__).with_name("missing.txt")  # written by hatch_build.py
         return reason.read_text("utf-8").strip() if reason.exists() else f"it is not compiled ({error})"
     return None
+
+
+@cache
+def lua_bridge(library: str) -> Any:
+    """Return `lua.Bridge` for the Lua in this library; None without the core, or if it hides its names."""
+    is_linked = compiled("lua", "link", lambda path: False)(os.fsencode(library))
+    return compiled("lua", "Bridge", None) if is_linked else None

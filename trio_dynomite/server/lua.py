@@ -22,6 +22,7 @@ from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, OutOfReachError
 from trio_dynomite.commands.scripting.host import ScriptHost
+from trio_dynomite.commands.scripting.machine import LUA_LIBRARY
 from trio_dynomite.commands.scripting.shared import Change
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.all_keys.in_scripts import LISTING, list_keys, tagged_key
@@ -30,6 +31,7 @@ from trio_dynomite.coordinator.multi_key.atomic import may_touch
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN, PROBE
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
+from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.calls import Publish, PublishToShard
 from trio_dynomite.protocol.replies import OK, PONG, array, bulk, integer
 from trio_dynomite.server.script_clock import ScriptClock
@@ -80,9 +82,11 @@ def host_scripts(server: Server) -> ScriptHost:
             lambda row, args: _about_the_node(server, row, args),
             server.script_runs,
             server.databases.number_of,
+            checks_only_keys=lambda: not (engine.keyspace.user or engine.eviction.is_full),
         ),
         clock=ScriptClock(engine.roster).read,
         begin_undo=Undo,
+        make_bridge=lua_bridge(LUA_LIBRARY),
         sources_max=server.settings.limits.scripts,
         time_max_s=server.settings.timeouts.script,
         seed=engine.keyspace.rng.randrange(1 << 31),

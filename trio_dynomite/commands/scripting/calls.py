@@ -6,7 +6,7 @@ Source: `VM_CallArgv` in Valkey's `module.c`, and the error texts of `script_lua
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.commands.databases import NumberOf, named
 from trio_dynomite.commands.keys.keys import only_database
@@ -61,10 +61,14 @@ class Calls:
     number_of: NumberOf = only_database
     database: int = 0
     """The database of the running script."""
+    checks_only_keys: Callable[[], bool] = lambda: False
+    """Whether `may_run` allows the running script everything, and `may_touch` depends on the keys alone."""
+    reached: set[bytes] = field(factory=set, init=False)
+    """Keys of database 0 on which that script may then run any command. The host clears it."""
 
     @contextmanager
     def within(self, database: int) -> Iterator[None]:
-        """Start scripts in `database`. SELECT in a script applies until it ends."""
+        """Start scripts in `database`."""
         before, self.database = self.database, database
         try:
             yield
@@ -87,6 +91,10 @@ class Calls:
 
     def _allowed(self, args: list[bytes], readonly: bool) -> tuple[Row, list[bytes]]:
         row = self._row(args)
+        is_simple = row.has_one_key and not (self.database or (readonly and row.write))
+        if is_simple and args[row.first] in self.reached:
+            self.runs(row, args)
+            return row, args
         if "noscript" in row.flags:
             raise CommandError(NOT_ALLOWED)
         denied = self.may_run(args)
@@ -98,6 +106,8 @@ class Calls:
         refusal = self.may_touch(*request)
         if refusal is not None:
             raise CommandError(refusal)
+        if is_simple and request[1] is args and self.checks_only_keys():
+            self.reached.add(args[row.first])
         self.runs(row, args)
         return request
 

@@ -13,7 +13,7 @@ from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.scripting.calls import Calls
 from trio_dynomite.commands.scripting.libraries import Libraries
-from trio_dynomite.commands.scripting.machine import Machine
+from trio_dynomite.commands.scripting.machine import Machine, MakeBridge
 from trio_dynomite.commands.scripting.scripts import NO_SCRIPT, Scripts
 from trio_dynomite.commands.scripting.shared import (
     FLUSH,
@@ -102,6 +102,8 @@ class ScriptHost:
     """Called after libraries were added or removed."""
     begin_undo: Callable[[Any], Undo]
     """Called with the keyspace before a script runs; returns what can undo its writes."""
+    make_bridge: MakeBridge | None = None
+    """Gives machines the C functions of the native core."""
     shared: Shared = field(init=False, factory=Shared)
     scripts: Scripts = field(init=False)
     libraries: Libraries = field(init=False)
@@ -205,6 +207,7 @@ class ScriptHost:
             versions=dict(VERSIONS),
             seed=self.seed,
             may_run=self._may_run,
+            make_bridge=self.make_bridge,
         )
 
     def _may_run(self, args: list[bytes]) -> bool | None:
@@ -235,14 +238,15 @@ class ScriptHost:
         def call(command: list[bytes], resp: int) -> bytes:
             return run(ks, command, resp, will_write)
 
-        is_stopped = True
+        is_stopped, database = True, self.calls.database
         try:
-            with self.calls.within(self.calls.database):
-                reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
+            reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
             is_stopped = machine.was_stopped
             return reply
         finally:
             del self.undo
+            self.calls.database = database  # SELECT in a script applies until it ends
+            self.calls.reached.clear()
             if is_stopped:
                 undo.roll_back()
             else:

@@ -2,7 +2,8 @@
 
 Nearly all of it is Lua (`lua/`), so only plain strings and numbers pass between the two languages. One call
 into Lua runs a script and returns its encoded reply; one call out of it runs a command. Scripts never reach
-an object of Python.
+an object of Python. The native core adds C functions for the usual cases of `redis.call`, cjson and cmsgpack
+(`native/lua.pyx`).
 
 **Memory.** Lua's allocator fails beyond `memory_max`, and the script ends with "not enough memory". A failure
 while values pass between the languages would jump over Python's frames and crash the process. So beyond half
@@ -38,6 +39,9 @@ _FLAT = frozenset([bytes, int, type(None)])
 Call = Callable[[list[bytes], int], bytes]
 """Runs one command of a script in the given version of RESP. Returns the encoded reply, which may be an
 error, or the result of `stop`."""
+MakeBridge = Callable[[int, Callable[[list[bytes]], bytes]], object]
+"""Adds C functions to the Lua state at an address, given what runs a command. Its result must be kept."""
+LUA_LIBRARY = lupa.__file__
 
 
 def stop(reason: str) -> bytes:
@@ -75,10 +79,12 @@ class Machine:
     """The seed of math.random."""
     may_run: Callable[[list[bytes]], bool | None] = lambda _: True
     """Whether the user of the script may run this command; None for an unknown command."""
+    make_bridge: MakeBridge | None = None
     was_stopped: bool = field(init=False, default=False)
     """Whether the last run was stopped: by its time, by its memory, or by a call."""
     _lua: Any = field(init=False)
     _box: Any = field(init=False)
+    _bridge: object = field(init=False, default=None)
     _run_few: Any = field(init=False)
     _tight: int = field(init=False)
     """From this memory usage on, the limit is suspended while values are passed."""
@@ -102,6 +108,10 @@ class Machine:
         )
         self._tight = self.memory_max // 2
         self._box = self._make_box()
+        if self.make_bridge is not None:
+            # C functions need a thread of the state, and lupa gives its address in no other way.
+            thread = self._lua.execute("thread = coroutine.create(function() end) return tostring(thread)")
+            self._bridge = self.make_bridge(int(thread.split()[1], 16), self._reply)
         for source in SOURCES:
             self._lua.compile(source, name=PLACE)(self._box)
         self._run_few = self._box.run_few
@@ -167,7 +177,7 @@ class Machine:
     def close(self) -> None:
         """Free the Lua state now. Otherwise, Python's garbage collector would have to find the reference
         cycle."""
-        self._box = self._run_few = self._lua = None
+        self._box = self._run_few = self._lua = self._bridge = None
 
     def keep(self, name: bytes, source: bytes, place: bytes) -> None:
         """Compile the script `source`, and store it as `name`. Raises ScriptError."""
@@ -243,15 +253,19 @@ class Machine:
 
     # ---- called by Lua
 
-    def _send(self, *args: bytes) -> Any:
-        """Run a command. `lua/commands.lua` describes the values passed to Lua."""
+    def _reply(self, args: list[bytes]) -> bytes:
+        """Run a command."""
         try:
-            reply = self._call(list(args), self._resp)
+            return self._call(args, self._resp)
         except BaseException as failure:
             # The script would see an exception as an object of Python, so it is raised after Lua has
             # returned.
             self._failure = failure
-            reply = stop("ERR internal error")
+            return stop("ERR internal error")
+
+    def _send(self, *args: bytes) -> Any:
+        """Run a command. `lua/commands.lua` describes the values passed to Lua."""
+        reply = self._reply(list(args))
         value, raw = _plain(reply)
         room = self._lua.get_memory_used() + 2 * len(reply) <= self._tight
         if not room:

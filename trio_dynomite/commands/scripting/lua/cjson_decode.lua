@@ -6,7 +6,9 @@ local box = ...
 local byte, char, find, format, lower, match, sub =
   string.byte, string.char, string.find, string.format, string.lower, string.match, string.sub
 local concat, floor = table.concat, math.floor
-local error, tonumber = error, tonumber
+local error, native, tonumber = error, native_json_decode, tonumber
+
+local NATIVE_DEPTH = 32  -- the native function leaves deeper values to this code
 
 local json, at, depth, config  -- what is read, where, and how deep
 
@@ -272,6 +274,12 @@ box.when_failed(function() json = nil end)
 function box.json_decode(text, chosen)
   if #text >= 2 and (byte(text, 1) == 0 or byte(text, 2) == 0) then
     error('JSON parser does not support UTF-16 or UTF-32', 0)
+  end
+  if native and chosen.decode_max_depth >= NATIVE_DEPTH then
+    local quick = native(text, box.null)
+    if quick ~= nil then
+      return quick
+    end
   end
   json, at, depth, config = text, 1, 0, chosen
   local value = value_of(token())

@@ -4,8 +4,10 @@
 local box = ...
 
 local floor, format, gsub, huge = math.floor, string.format, string.gsub, math.huge
-local concat = table.concat
+local concat, native = table.concat, native_json_encode
 local error, next, rawget, type = error, next, rawget, type
+
+local NATIVE_DEPTH = 32  -- the native function leaves deeper tables to this code
 
 local escapes = {['"'] = '\\"', ['\\'] = '\\\\', ['/'] = '\\/'}
 for code = 0, 31 do
@@ -124,6 +126,11 @@ box.when_failed(function() out = nil end)
 
 -- Encodes `value` with the settings `chosen`. Errors have no position in the script.
 function box.json_encode(value, chosen)
+  local is_usual = native and chosen.precision == 14 and chosen.encode_max_depth >= NATIVE_DEPTH
+  local quick = is_usual and native(value, box.null)
+  if quick then
+    return quick
+  end
   out, size, config = {}, 0, chosen
   write(value, 0)
   local json = concat(out)

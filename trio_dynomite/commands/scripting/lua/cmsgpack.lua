@@ -7,7 +7,7 @@ local byte, char, format, sub = string.byte, string.char, string.format, string.
 local abs, floor, huge = math.abs, math.floor, math.huge
 local concat = table.concat
 local error, next, rawset, select, type, unpack = error, next, rawset, select, type, unpack
-local number = box.number
+local native_pack, native_unpack, number = native_pack, native_unpack, box.number
 
 local NESTING_MAX = 16
 local INT64_MAX = 2 ^ 63
@@ -133,6 +133,10 @@ function functions.pack(...)
   local count = select('#', ...)
   if count == 0 then
     error("bad argument #0 to '?' (MessagePack pack needs input.)", 0)
+  end
+  local quick = native_pack and native_pack(...)
+  if quick then
+    return quick
   end
   out, size = {}, 0
   for i = 1, count do
@@ -270,6 +274,12 @@ local function unpack_from(packed, limit, offset)
 end
 
 function functions.unpack(packed)
+  if native_unpack then
+    local is_read, value = native_unpack(packed)
+    if is_read then
+      return value
+    end
+  end
   return unpack_from(packed, 0, 0)
 end
 

@@ -9,7 +9,7 @@ local box = ...
 
 local error, select, tonumber, tostring, type, unpack = error, select, tonumber, tostring, type, unpack
 local byte, match, sub = string.byte, string.match, string.sub
-local concat = table.concat
+local concat, native_command = table.concat, native_command
 local argument_text, int, read = box.number.argument, box.int, box.read
 local send, send_many, sha1hex, log, acl_check, set_resp, limit =
   box.send, box.send_many, box.sha1hex, box.log, box.acl_check, box.set_resp, box.limit
@@ -68,6 +68,14 @@ end
 
 -- Runs a command. Returns its value and whether that is an error.
 local function command(...)
+  if native_command then
+    local is_value, value = native_command(...)
+    if is_value then
+      return value, false
+    elseif value then
+      return answer(nil, value)
+    end
+  end
   local arguments, count = texts(...)
   if not arguments then
     return problem(count), true
