@@ -18,11 +18,13 @@ from trio_dynomite.network.hub.channel import Channel
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.node.raw import assemble
 from trio_dynomite.node.sockets import make_hub, open_client
+from trio_dynomite.server.memcached.service import Memcached
 from trio_dynomite.server.server import Server
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
 from trio_dynomite.testing.storms.soundness import plain
 
 NOW_MS = 1_700_000_000_123
+ITEM_MAX = 400
 
 
 @define
@@ -52,6 +54,7 @@ class NativeSubject:
     passed_ms: int = 0
     hub: Hub = field(init=False)
     server: Server = field(init=False)
+    memcached: Memcached = field(init=False)
     wires: list[socket.socket] = field(factory=list)
     _hints: Hints = field(init=False)
 
@@ -71,6 +74,7 @@ class NativeSubject:
             make_store=lambda partitioner: make_store(partitioner.slot),
         )
         self.server, self.hub = raw.server, make_hub(raw, self._fail, self._read_clocks)
+        self.memcached = Memcached(self.server, ITEM_MAX)
         assert (self.server.native is not None) is self.is_native
         self.hub.turn(lambda: raw.engine.set_state(NodeState.NORMAL))
         peer = raw.engine.roster.peers["n2"]
@@ -87,12 +91,15 @@ class NativeSubject:
     def _fail(self, error: Exception) -> None:
         raise error
 
-    def connect(self) -> socket.socket:
+    def connect(self, *, of_memcached: bool = False) -> socket.socket:
         """A client."""
         ours, theirs = socket.socketpair()
         theirs.settimeout(10)
         channel = Channel(self.hub, ours)
-        open_client(self.hub, self.server.open_session(channel, "test:1", "test:2"), channel, channel)
+        if of_memcached:
+            open_client(self.hub, self.memcached.open_session(channel, "test:1"), channel, channel)
+        else:
+            open_client(self.hub, self.server.open_session(channel, "test:1", "test:2"), channel, channel)
         self.wires.append(theirs)
         return theirs
 

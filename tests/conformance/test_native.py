@@ -275,3 +275,48 @@ def test_commands_between_nodes_are_unknown_to_clients(name: bytes) -> None:
 
     assert said.startswith(b"-ERR unknown command")
     subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_long_value_stays_in_the_core_however_it_is_cut() -> None:
+    subject, value = NativeSubject(True), bytes(range(256)) * 500
+    wire = subject.connect()
+    asked(subject, wire, "PING")
+    before = in_core(subject)
+    data = encoded((b"SET", b"k", value)) + encoded((b"APPEND", b"k", value[:9000])) + encoded((b"GET", b"k"))
+
+    said = replies(subject, wire, [data[a:b] for a, b in pairwise([0, 6, 22, 70_000, 128_035, len(data)])])
+
+    assert said == b"+OK\r\n:137000\r\n$137000\r\n" + value + value[:9000] + b"\r\n"
+    assert in_core(subject) == before + 3
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_request_that_the_core_has_begun_to_read_obeys_a_later_pause() -> None:
+    subject = NativeSubject(True)
+    admin, wire, data = subject.connect(), subject.connect(), encoded((b"SET", b"k", b"value"))
+    replies(subject, wire, [data[:-4]])
+    asked(subject, admin, "CLIENT PAUSE 100000 ALL")
+
+    assert replies(subject, wire, [data[-4:]]) == b""
+    subject.hub.turn(subject.server.pause.end)
+    assert asked(subject, wire, "GET k") == b"+OK\r\n$5\r\nvalue\r\n"
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_memcached_requests_of_the_core_are_counted_logged_and_checked() -> None:
+    subject = NativeSubject(True)
+    admin, wire = subject.connect(), subject.connect(of_memcached=True)
+    asked(subject, admin, "CONFIG SET slowlog-log-slower-than 0")
+
+    said = replies(subject, wire, [b"set k 0 0 1\r\nv\r\nget k n\r\n", b"ms n 1 q\r\nw\r\nmg n v\r\n"])
+
+    assert said == b"STORED\r\nVALUE k 0 1\r\nv\r\nEND\r\nVA 1\r\nw\r\n"
+    assert not subject.memcached.counts  # Python has run none
+    assert b"STAT cmd_set 1\r\n" in replies(subject, wire, [b"stats\r\n"])
+    assert b"memcached|mg" in asked(subject, admin, "SLOWLOG GET")
+    asked(subject, admin, "ACL SETUSER default -get")
+    assert replies(subject, wire, [b"get k\r\n"]).startswith(b"CLIENT_ERROR NOPERM")
+    subject.close()

@@ -1,7 +1,7 @@
 """Clients, the routes of their keys, and requests that wait for other nodes."""
 
 from cpython.object cimport PyObject
-from libc.stdint cimport int64_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer, Packed
 from trio_dynomite.native.effects cimport Effects
@@ -14,6 +14,8 @@ cdef enum:
     PARTS_MAX = 64
     SPLIT = 255  # in the order of a division: the next replies belong to one request
     LONG_BYTES = 1 << 20  # with more replies, a client's next requests wait, so that others are served
+
+cdef class Client
 
 cdef class Route:
     cdef bint is_away
@@ -53,7 +55,7 @@ cdef class Division:
     cdef int missing  # the number of parts that wait
     cdef int find(self, PyObject* route, int need) noexcept
     cdef int part(self, PyObject* route, int need) except -2
-    cdef int write(self, Buffer* out, failure_of) except -1
+    cdef int write(self, Client client, failure_of) except -1
     cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of) except 0
 
 cdef class Bundle:
@@ -87,6 +89,10 @@ cdef class Client:
     cdef public bytes prefix  # of the names in its database; None for database 0
     cdef public Rights rights  # None if its user may do everything
     cdef Buffer out
+    cdef public bytes item_max  # `limits.item_size` in digits, if it is a client of memcached; else None
+    cdef public object spoken  # translates errors for such a client
+    cdef Buffer start  # the beginning of its next request
+    cdef size_t wanted  # the size from which that may be complete
     cdef bytes rest  # what it has sent behind the requests that the core has taken
     cdef readonly bint is_declined  # `rest` begins with a request that the core cannot run
     cdef readonly bint is_held  # its connection was not read while the core had work
@@ -100,5 +106,6 @@ cdef class Client:
     cpdef bint has_work(self) noexcept
     cpdef keep(self, bytes data)
     cpdef hand_over(self)
+    cdef int add_reply(self, const uint8_t* reply, size_t size) except -1
     cdef int write_replies(self) except -1
     cdef void clear(self) noexcept

@@ -1,11 +1,11 @@
 """The classes of `clients.pyx` that Python code uses."""
 
 from collections.abc import Callable, Iterable
+from typing import Any
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.routing import routes
 from trio_dynomite.native.packed import PackedList
-from trio_dynomite.server.session import Session
 
 class Route:
     def __init__(self, owner: routes.Route) -> None: ...
@@ -37,7 +37,7 @@ class Rights:
     def __init__(self, grants_of: Callable[[Row], Iterable[object]]) -> None: ...
 
 class Client:
-    session: Session
+    session: Any
     resume: Callable[[], None]
     is_free: bool
     is_declined: bool
@@ -49,10 +49,13 @@ class Client:
     write_level: int
     prefix: bytes | None
     rights: Rights | None
+    item_max: bytes | None
+    spoken: Callable[[bytes], bytes] | None
 
-    def __init__(self, session: Session, resumed: list[Client]) -> None: ...
+    def __init__(self, session: Any, resumed: list[Client]) -> None: ...
     def has_work(self) -> bool: ...
     def keep(self, data: bytes) -> None: ...
     def take_rest(self) -> bytes | None: ...
+    def take_start(self) -> bytes: ...
     def hand_over(self) -> None: ...
     def close(self) -> None: ...

@@ -97,7 +97,7 @@ cdef class Division:
             self.lists.append(PackedList())
         return at
 
-    cdef int write(self, Buffer* out, failure_of) except -1:
+    cdef int write(self, Client client, failure_of) except -1:
         """Write all replies in their order. Raises ValueError if a part has too few."""
         cdef Packed[PARTS_MAX] data
         cdef PackedList replies
@@ -109,11 +109,11 @@ cdef class Division:
             data[part] = Packed(replies.buffer.data, replies.buffer.data + replies.buffer.size)
         while at < self.order.size:
             if self.order.data[at] == SPLIT:
-                at = self._join(at + 1, data, out, failure_of)
+                at = self._join(at + 1, data, &client.out, failure_of)
                 continue
             if not read_bytes(&data[self.order.data[at]], &reply, &size):
                 raise ValueError(f"reply {at} of {self.order.size} is missing")
-            add(out, reply, size)
+            client.add_reply(reply, size)
             at += 1
         return 0
 
@@ -311,6 +311,7 @@ cdef class Client:
 
     def __dealloc__(self) -> None:
         release(&self.out)
+        release(&self.start)
 
     cpdef bint has_work(self) noexcept:
         """Whether the core has requests or replies of this client. Its next bytes must wait behind them."""
@@ -335,6 +336,20 @@ cdef class Client:
         rest, self.rest = self.rest, None
         return rest
 
+    def take_start(self) -> bytes:
+        """Return the beginning of a request whose rest the core has waited for, since Python is to read that."""
+        start = as_bytes(&self.start)
+        release(&self.start)
+        return start
+
+    cdef int add_reply(self, const uint8_t* reply, size_t size) except -1:
+        """Append a reply in the client's protocol."""
+        cdef bytes translated
+        if self.spoken is None or not size or reply[0] not in (c"-", 0):
+            return add(&self.out, reply, size)
+        translated = self.spoken(reply[:size])
+        return add(&self.out, <const char*>translated, len(translated))
+
     cpdef hand_over(self):
         """Leave the socket to Python, which is about to write to it. The core's replies go first."""
         self.is_free = False
@@ -357,3 +372,4 @@ cdef class Client:
         """Drop all work: the connection has ended."""
         self.is_closed, self.is_free, self.rest, self.resume = True, False, None, None
         self.clear()
+        release(&self.start)

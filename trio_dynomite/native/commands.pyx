@@ -8,6 +8,7 @@ with the Python code.
 """
 
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
+from libc.string cimport memcmp
 from libc.string cimport strlen as length_of
 
 from trio_dynomite.data.stamp import CLOCKS_MS
@@ -18,6 +19,8 @@ from trio_dynomite.native.records cimport IS_COUNTED, IS_OBJECT, Count, Entry, c
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
 
 cdef int64_t _CLOCKS_MS = CLOCKS_MS
+cdef int64_t MONTH_S = 30 * 24 * 3600
+"""For memcached, a larger number is a date."""
 
 
 cdef inline int _find(Keyspace ks, int slot, Request* request, Entry** entry) noexcept:
@@ -214,6 +217,20 @@ cdef int set_(Keyspace ks, int slot, Request* request, Buffer* out, int resp) ex
 cdef inline int _put(Keyspace ks, int slot, Request* request, int at, int64_t expires_ms) except -1:
     ks.put(slot, request.args[1], request.sizes[1], request.args[at], request.sizes[at], expires_ms)
     return _event(ks, STRING, "set", request)
+
+
+cdef int set_item(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
+    """memcached's set, without client flags: key, value, flags, seconds."""
+    cdef int64_t seconds = 0
+    if request.count != 5 or request.sizes[3] != 1 or request.args[3][0] != c"0":
+        return 0
+    if not parse_number(request.args[4], request.sizes[4], &seconds) or not 0 <= seconds <= MONTH_S:
+        return 0
+    _put(ks, slot, request, 2, ks.now_ms + 1000 * seconds if seconds else 0)
+    if seconds:
+        _event(ks, GENERIC, "expire", request)
+    add(out, b"STORED\r\n", 8)
+    return 1
 
 
 cdef int setnx(Keyspace ks, int slot, Request* request, Buffer* out, int resp) except -1:
@@ -419,7 +436,7 @@ cdef int persist(Keyspace ks, int slot, Request* request, Buffer* out, int resp)
     return 1
 
 
-cdef Native[27] _natives
+cdef Native[28] _natives
 _natives[:] = [
     Native(b"get", 2, get),
     Native(b"set", 64, set_),
@@ -448,13 +465,14 @@ _natives[:] = [
     Native(b"expireat", 3, expireat),
     Native(b"pexpireat", 3, pexpireat),
     Native(b"persist", 2, persist),
+    Native(b"\0set", 5, set_item),
 ]
 
 
 cdef Native* native_of(bytes name) noexcept:
-    """Return the native function of a command, or NULL."""
+    """Return the native function of a command, or NULL. A name may begin with a zero byte."""
     cdef size_t at
     for at in range(sizeof(_natives) // sizeof(Native)):
-        if _is(name, len(name), _natives[at].name):
+        if length_of(_natives[at].name + 1) == len(name) - 1 and not memcmp(_natives[at].name, <char*>name, len(name)):
             return &_natives[at]
     return NULL

@@ -4,6 +4,7 @@ from libc.stdint cimport int64_t, uint8_t
 
 from trio_dynomite.native.buffers cimport Buffer
 from trio_dynomite.native.clients cimport PARTS_MAX, Bundle, Client, Part, Route
+from trio_dynomite.native.items cimport Item
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request
@@ -44,7 +45,9 @@ cdef class Core:
     cdef bint advance(self, int64_t now_ms, int64_t now_ns) except -1
     cdef bint needs_python(self) noexcept
     cpdef bint may_serve(self, Client client) noexcept
+    cdef int receive(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int run(self, Client client, const uint8_t* data, size_t size) except -1
+    cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1
     cdef int _queue(self, Client client) except -1
     cdef int _need(self, Client client, Route route, Request* request) except? -100
     cdef bint _announces_too_early(self, Route route) except -1
@@ -54,6 +57,8 @@ cdef class Core:
     cdef int _need_of_read(self, Client client, Route route, Request* request) except? -100
     cdef bint _writes_after(self, Request* request) except -1
     cdef int _take(self, Client client, Route route, int need, Request* request) except -1
+    cdef int _need_of_item(self, Client client, Route route, Request* request, Item item) except? -100
+    cdef int _get_items(self, Client client, Route route, Request* request) except -1
     cdef int _reply_to(self, Route route, Request* request, int resp) except -1
     cdef int _say(self, Client client, const uint8_t* reply, size_t size) except -1
     cdef size_t _size_of(self, Request* request) except? 0

@@ -14,15 +14,16 @@ cimport cython
 from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
-from trio_dynomite.native.buffers cimport Packed, add, pack_bytes, release, skip
+from trio_dynomite.native.buffers cimport Buffer, Packed, add, pack_bytes, release, skip
 from trio_dynomite.native.clients cimport (
     ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, Route,
 )
 from trio_dynomite.native.commands cimport ARRAY
+from trio_dynomite.native.items cimport META_GET, ONE, OTHER, SEVERAL, UNHEARD, Item, read_item
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.packed cimport PackedList
 from trio_dynomite.native.placing cimport Placer
-from trio_dynomite.native.records cimport IS_OBJECT, Entry
+from trio_dynomite.native.records cimport IS_COUNTED, IS_OBJECT, Entry, count_of
 from trio_dynomite.native.requests cimport Request, pack_request, read_packed, read_request
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.running cimport Runner
@@ -115,7 +116,7 @@ cdef class Core:
         try:
             if not self.advance(now_ms, <int64_t>(mono_s * 1e9)):
                 return False
-            self.run(client, data, len(data))
+            self.receive(client, data, len(data))
             return True
         finally:
             self.leave()
@@ -131,8 +132,22 @@ cdef class Core:
 
     # Requests of clients
 
+    cdef int receive(self, Client client, const uint8_t* data, size_t size) except -1:
+        """Take a client's next bytes, which may complete a request. The client must have no work left."""
+        cdef Buffer whole
+        if not client.start.size:
+            return self.run(client, data, size)
+        add(&client.start, data, size)
+        if client.start.size < client.wanted:
+            return 0
+        whole, client.start = client.start, Buffer(NULL, 0, 0)
+        try:
+            return self.run(client, whole.data, whole.size)
+        finally:
+            release(&whole)
+
     cdef int run(self, Client client, const uint8_t* data, size_t size) except -1:
-        """Take requests one after the other, and keep the rest. The client must have no work left."""
+        """Take requests one after the other, and keep the rest."""
         cdef Tallies tallies = self.tallies
         cdef const uint8_t* at = data
         cdef const uint8_t* lap = data
@@ -141,14 +156,28 @@ cdef class Core:
         cdef Command asked
         cdef int need = DECLINED
         cdef bint is_alone
+        cdef Item item = ONE
+        cdef size_t wanted = 0
         self.end, self.last_write, self.unanswered = data + size, NULL, 0
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
-        while at < self.end and _reply_bytes(client) <= LONG_BYTES and read_request(at, self.end, &request):
-            route = self.placer.place(client, &request)
+        while at < self.end and _reply_bytes(client) <= LONG_BYTES:
+            if client.item_max is not None:
+                item = read_item(at, self.end, client.item_max, &request, &wanted)
+                if item == OTHER or self.show is not None or not client.session.user.is_all:
+                    break
+            elif not read_request(at, self.end, &request):
+                wanted = self.placer.wanted(at, self.end)
+                break
+            route = self.placer.place_items(client, &request) if item == SEVERAL else self.placer.place(client, &request)
             asked = self.placer.asked
             if asked is not None and asked.form == MULTI:
                 route = self.placer.place_transaction(client, &request, self.end)
-            need = DECLINED if route is None else self._need(client, route, &request)
+            if route is None:
+                need = DECLINED
+            elif item == ONE:
+                need = self._need(client, route, &request)
+            else:
+                need = self._need_of_item(client, route, &request, item)
             if need == DECLINED or need == LATER:
                 break
             is_alone = asked.native == NULL or tallies.times_each
@@ -159,12 +188,17 @@ cdef class Core:
             client.last = asked
             if asked.form == MULTI:
                 self._queue(client)
+            if need and (<Command>request.command).writes:
+                self._note_unanswered(route)  # before it runs: a transaction places its commands again
             if need == SPLIT:
                 self._split(client, &request)
+            elif item == SEVERAL:
+                self._get_items(client, route, &request)
+            elif item == UNHEARD:
+                self._reply_to(route, &request, client.resp)
+                self.runner.wake()
             else:
                 self._take(client, route, need, &request)
-            if need and (<Command>request.command).writes:
-                self._note_unanswered(route)
             at = request.end
             if is_alone:
                 tallies.lap(client, lap, at - lap)
@@ -177,10 +211,16 @@ cdef class Core:
             self.answered.append(client)
         if client.division is not None and not client.division.missing:
             self._complete(client)
-        if at < self.end:
-            client.keep(at[:self.end - at])
-            client.is_held = False
-            client.is_declined = client.division is None or (need != LATER and _reply_bytes(client) <= LONG_BYTES)
+        return self._keep(client, at, wanted, need) if at < self.end else 0
+
+    cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1:
+        """Keep the bytes from `at` on. `wanted`: they are the beginning of a request with at least that size."""
+        if wanted and self.placer.may_wait_for(wanted):
+            client.wanted = wanted
+            return add(&client.start, at, self.end - at)
+        client.keep(at[:self.end - at])
+        client.is_held = False
+        client.is_declined = client.division is None or (need != LATER and _reply_bytes(client) <= LONG_BYTES)
         return 0
 
     cdef int _queue(self, Client client) except -1:
@@ -296,7 +336,7 @@ cdef class Core:
         cdef Py_ssize_t first
         cdef int part
         if not need:
-            if client.division is None:
+            if client.division is None and client.spoken is None:
                 self.runner.run(route, request, &client.out, client.resp)
             else:
                 self._reply_to(route, request, client.resp)
@@ -334,7 +374,7 @@ cdef class Core:
         """Add a reply that waits only for the earlier ones."""
         cdef uint8_t part
         if client.division is None:
-            return add(&client.out, reply, size)
+            return client.add_reply(reply, size)
         part = client.division.part(NULL, 0)
         add(&client.division.order, &part, 1)
         return _add_reply(client.division, part, reply, size)
@@ -361,6 +401,36 @@ cdef class Core:
             keys = PackedList()
             _add_keys(keys, request)
             self.sampled.append(list(keys))
+        return 0
+
+    # Requests of memcached's clients that the core takes only if it can answer them now
+
+    cdef int _need_of_item(self, Client client, Route route, Request* request, Item item) except? -100:
+        cdef int at
+        cdef Entry* entry
+        if item == SEVERAL:
+            for at in range(1, request.last + 1):
+                if self._need(client, self.placer.route_of(request.args[at], request.sizes[at]), request):
+                    return DECLINED
+            return 0
+        if item == META_GET:  # it may have to write if the item is stale
+            entry = self.keyspace.table.find(request.slot, request.args[1], request.sizes[1])
+            if entry != NULL and (entry.form & IS_OBJECT or (entry.form & IS_COUNTED and count_of(entry).total >> 32)):
+                return DECLINED
+        return DECLINED if self._need(client, route, request) else 0
+
+    cdef int _get_items(self, Client client, Route route, Request* request) except -1:
+        """Run a get for each key. Only the last one ends the reply."""
+        cdef Request one
+        cdef Place place
+        cdef int at
+        one.command, one.count, one.first, one.last, one.step = request.command, 3, 1, 1, 1
+        one.args[0], one.sizes[0], one.args[2] = request.args[0], request.sizes[0], request.args[request.last + 1]
+        for at in range(1, request.last + 1):
+            self.placer.ring.locate(request.args[at], request.sizes[at], &place)
+            one.args[1], one.sizes[1], one.slot = request.args[at], request.sizes[at], place.slot
+            one.sizes[2] = request.sizes[at + 1] if at == request.last else 0
+            self._take(client, route, 0, &one)
         return 0
 
     # Requests on several routes
@@ -547,7 +617,7 @@ cdef class Core:
         if not client.is_closed:
             if not client.out.size:
                 self.answered.append(client)
-            client.division.write(&client.out, self.failure_of)
+            client.division.write(client, self.failure_of)
             if client.rest is not None:
                 self.resumed.append(client)
         client.division = None

@@ -25,6 +25,9 @@ cdef class Placer:
     cdef Buffer queue, queued_keys
 
     cdef Route place(self, Client client, Request* request)
+    cdef Route place_items(self, Client client, Request* request)
+    cdef size_t wanted(self, const uint8_t* at, const uint8_t* end) noexcept
+    cdef bint may_wait_for(self, size_t size) noexcept
     cdef Route route_of(self, const uint8_t* name, size_t size)
     cdef Route _place(self, Client client, Command command, Request* request)
     cdef bint _is_within_limits(self, Request* request) noexcept

@@ -14,10 +14,13 @@ from trio_dynomite.native.clients cimport Client, Route
 from trio_dynomite.native.keys cimport mark_size
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.requests cimport (
-    ARGUMENTS_MAX, Request, arguments_of, pack_request, read_packed, read_request,
+    ARGUMENTS_MAX, Request, arguments_of, pack_request, read_packed, read_request, wanted_size,
 )
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.table cimport EXEC, IRREGULAR, REGULAR, TRANSACTION, Command, Commands
+
+cdef size_t WAITED_BYTES = 8 << 20
+"""Python reads longer requests, since the core would copy them more often."""
 
 
 @cython.final
@@ -53,8 +56,9 @@ cdef class Placer:
 
     cdef Route _place(self, Client client, Command command, Request* request):
         request.command = <PyObject*>command
-        if client is not None and (command.is_internal or not self._is_within_limits(request)):
-            return None
+        if client is not None and client.item_max is None:
+            if command.is_internal or not self._is_within_limits(request):
+                return None
         if command.form == REGULAR:
             request.first, request.step = command.first, command.step
             request.last = command.last if command.last > 0 else request.count + command.last
@@ -70,6 +74,21 @@ cdef class Placer:
         elif command.form != IRREGULAR or not self._prepare(client, request):
             return None
         return self._route_of_keys(request)
+
+    cdef Route place_items(self, Client client, Request* request):
+        """Like `place`, for memcached's get of several keys."""
+        if self.place(client, request) is None:
+            return None
+        request.last = request.count - 2
+        return self._route_of_keys(request) if self._name_keys(client, request) else None
+
+    cdef size_t wanted(self, const uint8_t* at, const uint8_t* end) noexcept:
+        """Return the size from which an incomplete request may be complete; 0 if Python must read it."""
+        return wanted_size(at, end, self.multibulk_max, self.bulk_max)
+
+    cdef bint may_wait_for(self, size_t size) noexcept:
+        """Whether an incomplete request of this size is surely within `limits.client_input`."""
+        return size + 3 * ARGUMENTS_MAX * self.argument_bytes <= min(self.input_max, WAITED_BYTES)
 
     cdef bint _is_within_limits(self, Request* request) noexcept:
         """Whether Python's parser would accept a request, too."""

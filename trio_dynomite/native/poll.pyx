@@ -9,7 +9,8 @@ cimport cython
 from libc.errno cimport EAGAIN, EINTR, errno
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 
-from trio_dynomite.native.clients cimport Client
+from trio_dynomite.native.buffers cimport Buffer, extend
+from trio_dynomite.native.clients cimport LONG_BYTES, Client
 from trio_dynomite.native.core cimport Core
 from trio_dynomite.native.tls cimport Tls
 
@@ -43,6 +44,7 @@ cdef extern from "<time.h>" nogil:
 cdef enum:
     EVENTS = 1024
     READ_BYTES = 1 << 16
+    NEXT_BYTES = 1 << 10
     PLAIN_BYTES = READ_BYTES + (1 << 15)  # with the rest of an incomplete record that TLS may have kept
 
 cdef int64_t STAY_NS = 10_000_000
@@ -150,16 +152,27 @@ cdef class Loop:
         cdef const uint8_t* data = _input
         if not self.core.may_serve(client):
             return False
-        cdef ssize_t size = recv(socket.fd, _input, READ_BYTES, 0)
+        cdef bint is_long = socket.tls is None and client.start.size and client.wanted > client.start.size + NEXT_BYTES
+        cdef ssize_t size = self._read_on(socket) if is_long else recv(socket.fd, _input, READ_BYTES, 0)
         if size <= 0:
             return size < 0 and (errno == EAGAIN or errno == EINTR)
         self.core.tallies.received += size
-        if socket.tls is not None:
+        if is_long:
+            size = 0
+        elif socket.tls is not None:
             data, size = _plain, socket.tls.decrypt(_input, size, _plain, PLAIN_BYTES)
-        self.core.run(client, data, size)
+        self.core.receive(client, data, size)
         if socket.tls is not None and socket.tls.is_pythons:
             client.keep(b"")
         return True
+
+    cdef ssize_t _read_on(self, Socket socket) except -2:
+        """Read a long argument straight to its place, with the beginning of what follows."""
+        cdef Buffer* start = &socket.client.start
+        cdef size_t room = min(socket.client.wanted - start.size, LONG_BYTES) + NEXT_BYTES
+        cdef ssize_t size = recv(socket.fd, extend(start, room), room, 0)
+        start.size -= room - max(size, 0)
+        return size
 
     def flush(self) -> None:
         """Send all replies of the core."""

@@ -23,3 +23,4 @@ cdef int read_request(const uint8_t* at, const uint8_t* end, Request* request) n
 cdef int read_packed(Packed* data, Request* request) noexcept nogil
 cdef int pack_request(Buffer* buffer, Request* request) except -1
 cdef list arguments_of(Request* request)
+cdef size_t wanted_size(const uint8_t* start, const uint8_t* end, int most, size_t longest) noexcept nogil

@@ -1,8 +1,8 @@
 """Parse the requests of clients without copying them.
 
 The core only parses the usual form of a request: a complete array of bulk strings, whose lengths have no
-superfluous characters. `protocol/requests.py` handles everything else, including malformed and incomplete
-requests.
+superfluous characters. It also waits for the rest of such a request. `protocol/requests.py` handles everything
+else, including malformed requests.
 """
 
 from cpython.list cimport PyList_New, PyList_SET_ITEM
@@ -53,6 +53,40 @@ cdef int read_request(const uint8_t* at, const uint8_t* end, Request* request) n
     request.count = <int>count
     request.end = at
     return 1
+
+
+cdef size_t wanted_size(const uint8_t* start, const uint8_t* end, int most, size_t longest) noexcept nogil:
+    """Return the size from which an incomplete request may be complete. Return 0 unless it has the usual form so
+    far, with at most `most` arguments of at most `longest` bytes."""
+    cdef size_t count = 0, size = 0
+    cdef const uint8_t* at = _read_length(start, end, c"*", &count)
+    cdef const uint8_t* value
+    if at == NULL or not 0 < count <= <size_t>most:
+        return 0
+    for _ in range(count):
+        value = _read_length(at, end, c"$", &size)
+        if value == NULL:
+            return end - start + 1 if _begins_length(at, end) else 0
+        if size > longest:
+            return 0
+        if <size_t>(end - value) < size + 2:
+            return value - start + size + 2
+        at = value + size + 2
+        if at[-2] != c"\r" or at[-1] != c"\n":
+            return 0
+    return 0
+
+
+cdef bint _begins_length(const uint8_t* at, const uint8_t* end) noexcept nogil:
+    """Whether all that is left may be the beginning of the line with an argument's length."""
+    if at == end:
+        return True
+    if at[0] != c"$" or end - at > 10:
+        return False
+    at += 1
+    while at < end and c"0" <= at[0] <= c"9":
+        at += 1
+    return at == end or (at + 1 == end and at[0] == c"\r")
 
 
 cdef int read_packed(Packed* data, Request* request) noexcept nogil:

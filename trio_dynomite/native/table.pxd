@@ -27,7 +27,7 @@ cdef class Command:
     cdef int announces, write_kind
     cdef bint has_one_key
     cdef bint runs_script
-    cdef bint is_internal  # only nodes may send it
+    cdef bint is_internal  # clients of Redis cannot send it
     cdef bint is_quick  # nodes of all versions take it in a group, if it has one key
     cdef Many many
     cdef Native* native  # NULL: it has only its Python function

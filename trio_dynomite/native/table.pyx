@@ -28,7 +28,7 @@ cdef class Command:
         self.runs_script = "scripting" in row.categories
         self.many = _MANY.get(row.spread.name, NEVER)
         self.native = native_of(self.name)
-        self.is_internal, self.is_quick = is_internal, is_quick or self.native != NULL
+        self.is_internal, self.is_quick = is_internal, is_quick or (self.native != NULL and not is_internal)
 
 
 @cython.final

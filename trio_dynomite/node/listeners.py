@@ -140,7 +140,7 @@ class Listeners:
     def _accept_memcached(self, pipe: Channel | TlsPipe, channel: Channel, address: str) -> None:
         assert self.memcached is not None
         session = self.memcached.open_session(pipe, address)
-        pipe.open(session)
+        open_client(self.hub, session, pipe, channel)
         self.memcached.refuse_if_too_many(session)
 
 

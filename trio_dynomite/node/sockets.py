@@ -14,7 +14,7 @@ if TYPE_CHECKING:
     from trio_dynomite.native.poll import Loop
     from trio_dynomite.network.hub.channel import Channel
     from trio_dynomite.node.raw import RawNode
-    from trio_dynomite.server.session import Session
+    from trio_dynomite.server.paced import Paced
 
 
 def make_hub(
@@ -40,7 +40,7 @@ def make_hub(
     return hub
 
 
-def open_client(hub: Hub, session: Session, pipe: Channel | TlsPipe, channel: Channel) -> None:
+def open_client(hub: Hub, session: Paced, pipe: Channel | TlsPipe, channel: Channel) -> None:
     """Start to read a client's requests. `pipe` is `channel`, or the TLS layer on top of it."""
     client = channel.client = session.client
     if client is not None:

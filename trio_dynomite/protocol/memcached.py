@@ -47,6 +47,11 @@ class RequestReader:
     _passed_over: int = 0
     """Bytes of data that are still to be skipped."""
 
+    @property
+    def is_ready(self) -> bool:
+        """Whether the next bytes begin a request, and the client need not log in first."""
+        return not (self._rest or self._needed or self._passed_over) and self.log_in is None
+
     def feed(self, data: bytes) -> list[Request]:
         """Return the requests that `data` completes.
 

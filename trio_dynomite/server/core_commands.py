@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.databases import MOVE
+from trio_dynomite.commands.memcached import rows as items
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.table import QUICK, ROWS, SUBCOMMANDS
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN, TRANSACTION
@@ -17,7 +18,7 @@ if TYPE_CHECKING:
     from trio_dynomite.native.table import Commands
 
 NAME_DATABASES = frozenset(["copy", "move"])
-_FORMS = (AS, IN, MOVE, TRANSACTION)
+_FORMS = (AS, IN, MOVE, TRANSACTION, items.GET, items.SET, items.MG, items.MS)
 """What nodes send each other in the place of a client's requests."""
 _OF_TRANSACTIONS = (b"multi", b"exec")
 
@@ -44,5 +45,5 @@ def core_commands() -> Commands:
         Command(row, is_regular=_is_regular(row), is_internal=False, is_quick=row.name.encode() in QUICK)
         for row in [*rows, *children]
     ]
-    commands += [Command(row, is_regular=False, is_internal=True, is_quick=False) for row in _FORMS]
+    commands += [Command(row, is_regular=row.has_one_key, is_internal=True, is_quick=False) for row in _FORMS]
     return Commands(commands)

@@ -17,24 +17,24 @@ from attrs import define, field
 
 from trio_dynomite.access import gate
 from trio_dynomite.access.grants import grants
+from trio_dynomite.commands.memcached.rows import NAMES, shown_as
 from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.table import lookup
+from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.bundles import Bundles
-from trio_dynomite.coordinator.forwarding.parts import row_of
 from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.requests.announcements import of_script
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
-from trio_dynomite.data.databases import MARK, prefix_of
+from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.requests import ARGUMENT_BYTES, Limits, RequestReader
+from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
 from trio_dynomite.server.lua import RUNS_SCRIPTS, for_nodes
 from trio_dynomite.server.modes import MONITORED, TIMED
-from trio_dynomite.server.paced import TURN_BYTES
+from trio_dynomite.server.paced import TURN_BYTES, Paced
 from trio_dynomite.server.statistics.tallies import FAILURES
 from trio_dynomite.storage.memory import NativeStore
 from trio_dynomite.storage.reads import NOT_READ
@@ -64,25 +64,27 @@ class NativeServer:
     bundles: Bundles
     on_error: Callable[[Exception], None] = _fail
     """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
+    on_items: Callable[[bytes, int], None] = lambda verb, count: None
+    """Counts requests of memcached's clients."""
     commands: int = 0
     """The commands of this node's clients that the core has run or forwarded, as of `catch_up`."""
     _view: View | None = field(default=None, init=False)
     """The ring whose routes the core knows."""
-    _served: dict[Session, Client] = field(factory=dict, init=False)
+    _served: dict[Paced, Client] = field(factory=dict, init=False)
     """The clients that Python has served in this turn."""
     _rights: WeakKeyDictionary[User, tuple[object, dict[int, Rights]]] = field(factory=WeakKeyDictionary)
     """For each user: its selectors, and the rights that follow from them in each database."""
 
     # Clients
 
-    def admit(self, session: Session) -> None:
+    def admit(self, session: Paced) -> None:
         """Give the core a part in serving a new client."""
         from trio_dynomite.native.clients import Client  # compiled, or not
 
         session.client = client = Client(session, self.core.resumed)
         client.resume = partial(self._resume, session, client)
 
-    def received(self, session: Session, client: Client, data: bytes) -> None:
+    def received(self, session: Paced, client: Client, data: bytes) -> None:
         """Run the requests in bytes that Python has read from a client."""
         if client.has_work():
             client.keep(data)
@@ -92,21 +94,23 @@ class NativeServer:
         # Python delays the requests of a client that does not read its replies.
         if session.is_plain and session.pipe.unsent < TURN_BYTES and self._learn_modes():
             turn = self.server.engine.turn
-            self._describe(session, client)
+            session.describe(client)
             self._learn_ring()
             is_served = self.core.serve(client, data, turn.now_ms, turn.mono_s)
             assert is_served, "the time of the turn needs no check"
             client.hand_over()
             data = client.take_rest() or b""
+        else:
+            data = client.take_start() + data
         if data:
             session.parse(data)
         self._served[session] = client
 
-    def offer(self, session: Session, client: Client) -> None:
+    def offer(self, session: Paced, client: Client) -> None:
         """Let the loop serve a client after this turn, if Python has nothing more to do for it."""
         self._served[session] = client
 
-    def _resume(self, session: Session, client: Client) -> None:
+    def _resume(self, session: Paced, client: Client) -> None:
         """Go on with the bytes that the core has kept."""
         data = client.take_rest()
         if data is None or session.is_closing:
@@ -119,13 +123,8 @@ class NativeServer:
         elif data:
             self.received(session, client, data)
 
-    def _describe(self, session: Session, client: Client) -> None:
-        client.read_level, client.write_level = session.read_level, session.write_level
-        client.resp, client.until_ms = session.resp, session.lanes.until_ms
-        client.prefix = prefix_of(session.database) if session.database else None
-        client.rights = None if session.user.is_all else self._rights_of(session.user, session.database)
-
-    def _rights_of(self, user: User, database: int) -> Rights:
+    def rights_of(self, user: User, database: int) -> Rights:
+        """Return what a limited user may do in a database, as the core checks it."""
         selectors, known = self._rights.get(user, (None, {}))
         if selectors is not user.selectors:
             selectors, known = self._rights[user] = user.selectors, {}
@@ -153,7 +152,7 @@ class NativeServer:
         return core.is_on
 
     def _show(self, session: Session, data: bytes) -> None:
-        for args in RequestReader(Limits()).feed(data):
+        for args in session.requests_in(data):
             self.server.monitors.show(session, lookup(args), args, session.database)
 
     def _has_trouble(self) -> bool:
@@ -196,7 +195,7 @@ class NativeServer:
         if self._served:
             for session, client in self._served.items():
                 if session.is_plain and not session.pipe.unsent:
-                    self._describe(session, client)
+                    session.describe(client)
                     client.is_free = True
             self._served.clear()
 
@@ -225,7 +224,9 @@ class NativeServer:
             if reply.startswith(FAILURES):
                 tallies.gave_failure(reply, times)
         for name, (calls, usec, spans) in ran.take_commands().items():
-            tallies.of(name).add(calls, usec, spans)
+            tallies.of(shown_as(name)).add(calls, usec, spans)
+            if name in NAMES:
+                self.on_items(NAMES[name][1:], calls)
 
 
 def _prepare(
@@ -256,9 +257,12 @@ def _prepare(
 
 def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], seconds: float) -> None:
     """Log a slow request, or the requests of a transaction with an equal share each."""
-    requests = RequestReader(Limits()).feed(slow) if isinstance(slow, bytes) else [slow]
+    requests = session.requests_in(slow) if isinstance(slow, bytes) else [slow]
     for args in requests:
-        server.statistics.tallies.on_slow(session, row_of(args).name, args, seconds / len(requests))
+        row = find(args)
+        name = shown_as(args[0].decode()) if row is None else row.name
+        shown = [name.encode(), *args[1:]] if row is None else args
+        server.statistics.tallies.on_slow(session, name, shown, seconds / len(requests))
 
 
 def _set_ring(core: Core, table: RouteTable) -> None:

@@ -6,11 +6,14 @@ Meanwhile the server reads little or nothing from the client, so that it takes n
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.server.outbox import Outbox, Place
+
+if TYPE_CHECKING:
+    from trio_dynomite.native.clients import Client
 
 QUEUE_MAX = 2_000
 """Replies that a client may wait for; beyond, its next commands wait until some have come."""
@@ -36,6 +39,37 @@ class Paced(Outbox):
     """Delayed commands wait while this returns something true."""
     _stall: Place | None = field(default=None, init=False)
     """Nothing more is run until this has its reply."""
+
+    def received(self, data: bytes) -> None:
+        """Run every command in bytes from the client."""
+        native = self.server.native
+        if native is None or self.client is None:
+            self.parse(data)
+        else:
+            native.received(self, self.client, data)
+
+    def parse(self, data: bytes) -> None:
+        """Run the commands in bytes that the native core has not taken."""
+        raise NotImplementedError
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether the native core may run its next request."""
+        raise NotImplementedError
+
+    @property
+    def _is_busy(self) -> bool:
+        """Whether Python has requests of it, or must see the next ones."""
+        is_waiting = self._queue or self._is_put_off or self.pending_reads or self.lanes.are_busy
+        return bool(is_waiting or self._last_words is not None or self.lanes.is_watching or self.is_closing)
+
+    def describe(self, client: Client) -> None:
+        """Tell the native core the terms of its requests."""
+        raise NotImplementedError
+
+    def requests_in(self, data: bytes) -> list[list[bytes]]:
+        """Parse requests that the native core has run, for the slow log and MONITOR."""
+        raise NotImplementedError
 
     def _run(self, commands: list[Any]) -> None:
         """Run commands in their order, as far as they may."""
@@ -109,6 +143,8 @@ class Paced(Outbox):
             self.end()
         elif self._is_put_off:
             self.go_on()
+        if self.server.native is not None and self.client is not None and not self._queue:
+            self.server.native.offer(self, self.client)
 
     def _end_in_error(self) -> None:
         """End the session after a protocol error: earlier requests are answered first."""
@@ -136,4 +172,6 @@ class Paced(Outbox):
         self._queue.clear()
         self._backlog.clear()
         self._stall = self._waits_for = None
+        if self.client is not None:
+            self.client.close()
         self._forget()

@@ -16,7 +16,7 @@ from attrs import define, field
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.pipeline import divide
-from trio_dynomite.data.databases import MARK, name_of
+from trio_dynomite.data.databases import MARK, name_of, prefix_of
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
@@ -33,6 +33,7 @@ from trio_dynomite.server.transaction import Transaction, databases_of
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
+    from trio_dynomite.native.clients import Client
 
 _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
 """Commands that other nodes are given in another form, in whatever database."""
@@ -112,13 +113,17 @@ class Session(Paced):
             self.client.is_free = False
         self.modes = self.modes & ~GATED if user.is_all else self.modes | GATED
 
-    def received(self, data: bytes) -> None:
-        """Run every command in bytes from the client."""
-        native = self.server.native
-        if native is None or self.client is None:
-            self.parse(data)
-        else:
-            native.received(self, self.client, data)
+    def describe(self, client: Client) -> None:
+        """Tell the native core the terms of its requests."""
+        assert self.server.native is not None
+        client.read_level, client.write_level = self.read_level, self.write_level
+        client.resp, client.until_ms = self.resp, self.lanes.until_ms
+        client.prefix = prefix_of(self.database) if self.database else None
+        client.rights = None if self.user.is_all else self.server.native.rights_of(self.user, self.database)
+
+    def requests_in(self, data: bytes) -> list[list[bytes]]:
+        """Parse requests that the native core has run."""
+        return RequestReader(Limits()).feed(data)
 
     def parse(self, data: bytes) -> None:
         """Run the commands in bytes that the native core has not taken."""
@@ -147,24 +152,12 @@ class Session(Paced):
                 self._last_words = replies.error(f"ERR Protocol error: {mistake}")
             self._end_in_error()
 
-    def drain(self) -> None:
-        """As for any client; then the core may serve it again."""
-        super().drain()
-        if self.server.native is not None and self.client is not None and not self._queue:
-            self.server.native.offer(self, self.client)
-
     @property
     def is_plain(self) -> bool:
         """Whether the native core may run its next request: none is pending, and no mode needs Python."""
         return not (
             (self.modes and (self.modes != GATED or self.user is self.server.users.stranger))
-            or self._queue
-            or self._is_put_off
-            or self._last_words
-            or self.lanes.are_busy
-            or self.lanes.is_watching
-            or self.pending_reads
-            or self.is_closing
+            or self._is_busy
             or self.reader.is_within
         )
 
@@ -421,6 +414,4 @@ class Session(Paced):
         return blocked or self in self.server.pause.held
 
     def _forget(self) -> None:
-        if self.client is not None:
-            self.client.close()
         self.server.forget(self)

@@ -57,6 +57,7 @@ def _detail(words: list[bytes]) -> bytes:
 
 
 def _general(service: Memcached) -> dict[str, object]:
+    service.server.catch_up()
     server, counts, keyspace = service.server, service.counts, service.server.engine.keyspace
     hits, misses = keyspace.item_hits - service.hits_before, keyspace.item_misses - service.misses_before
     now_ms, usage = server.engine.turn.now_ms, keyspace.store.usage

@@ -49,6 +49,13 @@ class Memcached:
     _nodes: str = ""
     _version: int = 0
 
+    def __attrs_post_init__(self) -> None:
+        if self.server.native is not None:
+            self.server.native.on_items = self._count
+
+    def _count(self, verb: bytes, count: int) -> None:
+        self.counts[verb] = self.counts.get(verb, 0) + count
+
     def open_session(self, pipe: Pipe, address: str) -> MemcachedSession:
         """Create the session of a new client."""
         self.connections += 1
@@ -59,6 +66,8 @@ class Memcached:
         if not server.users.is_open:
             reader.log_in = partial(permission.log_in, session)
         self.sessions[session] = None
+        if server.native is not None:
+            server.native.admit(session)
         return session
 
     def refuse_if_too_many(self, session: MemcachedSession) -> None:
@@ -76,6 +85,7 @@ class Memcached:
 
     def reset(self) -> None:
         """Count from 0 again."""
+        self.server.catch_up()
         self.counts.clear()
         keyspace = self.server.engine.keyspace
         self.hits_before, self.misses_before = keyspace.item_hits, keyspace.item_misses
@@ -93,7 +103,7 @@ class Memcached:
     ) -> None:
         """Count requests by verb; `is_counted`: they are already in INFO commandstats."""
         for verb, count in counts.items():
-            self.counts[verb] = self.counts.get(verb, 0) + count
+            self._count(verb, count)
         if is_counted:
             return
         tallies = self.server.statistics.tallies

@@ -20,7 +20,7 @@ from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.memcached import RequestReader
 from trio_dynomite.protocol.memcached_lines import Request
 from trio_dynomite.server.memcached import permission, requests
-from trio_dynomite.server.memcached.words import spoken
+from trio_dynomite.server.memcached.words import shown, spoken
 from trio_dynomite.server.modes import LOOKING, MONITORED, TIMED
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
@@ -28,6 +28,7 @@ from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
     from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.native.clients import Client
     from trio_dynomite.server.memcached.service import Memcached
 
 _ERROR = 45
@@ -50,8 +51,22 @@ class MemcachedSession(Paced):
     user: User = field(init=False)
     """Its user, whose permissions apply immediately when they change."""
 
-    def received(self, data: bytes) -> None:
-        """Bytes from the client: run every request in them."""
+    @property
+    def is_plain(self) -> bool:
+        """Whether the native core may run its next request. It checks the user for each."""
+        return not self._is_busy and self.reader.is_ready
+
+    def describe(self, client: Client) -> None:
+        """Tell the native core the terms of its requests."""
+        client.read_level, client.write_level, client.resp = self.read_level, self.write_level, self.resp
+        client.item_max, client.spoken = b"%d" % self.service.item_max, spoken
+
+    def requests_in(self, data: bytes) -> list[list[bytes]]:
+        """Parse requests that the native core has run."""
+        return [shown(request) for request in RequestReader(self.service.item_max, len(data)).feed(data)]
+
+    def parse(self, data: bytes) -> None:
+        """Run the requests in bytes that the native core has not taken."""
         mistake: ProtocolError | None = None
         try:
             found = self.reader.feed(data)
