@@ -7,7 +7,8 @@ from typing import Any
 from trio_dynomite.data.effect import FIELDS, PATCH
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import memory_store
+from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.topology.partitioner import redis_slot
 
 NOW_MS = 1_000_000_000_000
@@ -17,13 +18,12 @@ Events = list[tuple[str, bytes]]
 """What happened, and to which key."""
 
 
-def memory_keyspace(now_ms: int = NOW_MS, **options: Any) -> StoreKeyspace:
+def memory_keyspace(now_ms: int = NOW_MS, *, is_python: bool = False, **options: Any) -> StoreKeyspace:
     """An empty keyspace; `options` are its fields."""
     clock = HybridClock(1)
     clock.advance(now_ms)
-    return StoreKeyspace(
-        memory_store(redis_slot), clock, clock.next(), rng=Random(1), may_block=True, **options
-    )
+    store = (MemoryStore if is_python else memory_store)(redis_slot)
+    return keyspace_class(store)(store, clock, clock.next(), rng=Random(1), may_block=True, **options)
 
 
 def listen(ks: StoreKeyspace) -> Events:

@@ -12,6 +12,7 @@ from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage import expiry
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.testing.storms.soundness import plain, unsound
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -42,9 +43,8 @@ class Site:
     def __attrs_post_init__(self) -> None:
         clock = HybridClock(self.id)
         clock.advance(NOW + self.skew_ms)
-        self.keyspace = StoreKeyspace(
-            self.make_store(redis_slot), clock, origin=clock.next(), rng=Random(self.number)
-        )
+        store = self.make_store(redis_slot)
+        self.keyspace = keyspace_class(store)(store, clock, origin=clock.next(), rng=Random(self.number))
 
     @property
     def id(self) -> int:

@@ -28,6 +28,7 @@ from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, NativeStore
+from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.storms.soundness import plain
@@ -171,7 +172,7 @@ def known(record: Record) -> Any:
 
 def node(store: Store, clock: HybridClock) -> StoreKeyspace:
     """A node's keys, over a store."""
-    return StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))
+    return keyspace_class(store)(store, clock, origin=clock.next(), rng=Random(1))
 
 
 def sent(effects: Flat) -> Flat:

@@ -170,6 +170,11 @@ def test_a_native_sequence_equals_a_deque(seed: int) -> None:
         assert (list(native), list(reversed(native))) == (list(model), list(reversed(model)))
         start, stop = sorted(rng.randint(0, len(model)) for _ in range(2))
         assert shelf.slice(native, start, stop) == list(islice(model, start, stop))
+        matches = [at for at, one in enumerate(model) if not one]
+        assert native.find(b"", 40, False, stop) == [at for at in matches if at < stop][:40]
+        assert (
+            native.find(b"", 40, True, stop) == [at for at in matches[::-1] if at >= len(model) - stop][:40]
+        )
     while model:
         assert (native[-1], native.popleft()) == (model[-1], model.popleft())
     assert native.size < 400

@@ -44,8 +44,8 @@ class Hash(Protocol):
     def items(self) -> Iterable[Pair]:
         """Iterate over all fields with their values. O(n). The hash must not change meanwhile."""
 
-    def texts(self) -> Iterable[list[bytes]]:
-        """Return the same as one sequence, each field before its value, in portions."""
+    def encoded(self, resp: int) -> bytes:
+        """Return the same as a reply: a map of bulk strings."""
 
     def expires_ms(self, field: bytes) -> int:
         """Return when `field` expires, in Unix milliseconds; 0 if it never does or is absent."""
@@ -161,6 +161,11 @@ class List(Protocol):
 
     def slice(self, start: int, stop: int) -> list[bytes]:
         """The elements start..stop-1."""
+
+    def find(self, element: bytes, most: int, *, backwards: bool = False, within: int = 0) -> list[int]:
+        """Return the indexes of the first `most` matches among the first `within` elements; 0: all. O(n).
+
+        `backwards`: from the right."""
 
     def push(self, values: Sequence[bytes], *, left: bool) -> None:
         """Push values at one end, one after the other."""

@@ -10,6 +10,9 @@ from trio_dynomite.errors import CommandError
 INT64_MIN = -(2**63)
 INT64_MAX = 2**63 - 1
 _DIGITS_MAX = 20
+_DIGITS_SAFE = 19
+"""Fewer digits always fit into 64 bits."""
+_ZERO = ord("0")
 _DRAWS_MAX = 10_000_000
 """Draws with repeats in one request. Redis has no limit: it draws until its memory is full."""
 
@@ -31,6 +34,8 @@ def integer_argument(text: bytes) -> int:
     Raises:
         CommandError: it spells none.
     """
+    if text.isdigit() and len(text) < _DIGITS_SAFE and (text[0] != _ZERO or len(text) == 1):
+        return int(text)
     number = parse_int64(text)
     if number is None:
         raise CommandError(NOT_AN_INTEGER)

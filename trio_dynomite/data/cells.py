@@ -176,9 +176,9 @@ class Cells:
         if not self.live:
             return []
         if distinct and count >= self.live:
-            return self._listed()
+            return self.listed()
         if self.live <= _SMALL or (distinct and count * 2 > self.live):
-            return _drawn(self._listed(), count, draw, distinct)
+            return _drawn(self.listed(), count, draw, distinct)
         if not distinct:
             return [self._any(draw) for _ in range(count)]
         chosen: dict[bytes, Record] = {}
@@ -198,7 +198,7 @@ class Cells:
         """Return about `count` elements from `cursor` on, and the next cursor; a small body is returned
         whole."""
         if not cursor and self.live <= _SMALL:
-            return 0, self._listed()
+            return 0, self.listed()
         found: list[Element] = []
         most = _CELLS_AN_ELEMENT * count
         while True:
@@ -216,7 +216,7 @@ class Cells:
         body.made = self.made
         return body
 
-    def _listed(self) -> list[Element]:
+    def listed(self) -> list[Element]:
         """Return the live elements; those of a sorted set by score, as Redis lists a small one."""
         listed = list(self.items())
         if self.kind == SORTED_SET and self.live <= _SMALL:

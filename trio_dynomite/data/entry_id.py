@@ -4,6 +4,7 @@ lower.
 As numbers, ids sort as in Redis. On the wire an id is 16 bytes, because MessagePack has no such numbers.
 """
 
+from collections.abc import Callable
 from typing import Final
 
 SEQUENCE_BITS: Final = 64
@@ -18,6 +19,5 @@ def encode(entry_id: int) -> bytes:
     return entry_id.to_bytes(_BYTES, "big")
 
 
-def decode(data: bytes) -> int:
-    """Decode an id."""
-    return int.from_bytes(data, "big")
+decode: Callable[[bytes], int] = int.from_bytes
+"""Decodes an id."""

@@ -5,7 +5,7 @@ The garbage collector does not track it, so its record is not tracked either.
 """
 
 cimport cython
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.data.buckets import joined_pages
 from trio_dynomite.data.cells import Cells, packed_extras
@@ -15,14 +15,19 @@ from trio_dynomite.native.body cimport (
     PART_BITS, PLACE_BITS, Body, Spot, Walk, base_of, count_below, dead_count, due_ms, find_live, forget,
     is_large, live_count, locate, next_cell, place_of, recount, replace, size_of, walk_from,
 )
+from trio_dynomite.native.buffers cimport write_number
 from trio_dynomite.native.cell cimport (
-    NOTHING, Cell, as_tuple, decode, digest_of, from_python, is_before, is_dated, is_same, packed_stamp,
-    plain_value, score_at, value_of,
+    BYTES, NOTHING, Cell, Tally, as_tuple, decode, digest_of, from_python, is_before, is_dated, is_same,
+    packed_stamp, plain_value, score_at, tally_of, value_of,
 )
 from trio_dynomite.native.keys cimport weight_of
+from trio_dynomite.native.keyspace cimport parse_number
 from trio_dynomite.native.records cimport Stamp, Sum, plus, stamp_as_int, stamp_from_int, sum_of_stamp, times
 from trio_dynomite.native.tree cimport Cursor, Item, Tree, cursor_at, next_item, rank_of
 from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of
+
+cdef extern from *:
+    bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t* sum) noexcept nogil
 
 cdef enum:
     PORTION_MAX = 512
@@ -53,10 +58,43 @@ cdef bint is_native(object body) noexcept:
     return type(body) is NativeCells
 
 
+cdef str kind_of(Body body):
+    return KINDS[body.type]
+
+
+cdef int type_named(object kind) except -2:
+    """Return the number of a type; -1 if it has no cells."""
+    return KINDS.index(kind) if kind in KINDS else -1
+
+
+cdef bint integer_in(Cell* cell, int64_t* number) noexcept:
+    """Compute the value of a field with its counts. Return False unless it is a plain integer of 64 bits."""
+    cdef Tally tally
+    cdef size_t at
+    number[0] = 0
+    if cell.type != BYTES:
+        return False
+    if (cell.value.size or not cell.tally_count) and not parse_number(cell.value.data, cell.value.size, number):
+        return False
+    for at in range(cell.tally_count):
+        tally = tally_of(cell, at)
+        if not (tally.clock or tally.node) or add_overflows(number[0], tally.total, number):
+            return False
+    return True
+
+
 cdef object text_in(Body body, const uint8_t* data):
     """Return the value of a hash's live field."""
     cdef Text value
-    return bytes_of(value) if plain_value(data, &value) else text(_tuple_at(body, data))
+    cdef Cell cell
+    cdef int64_t number = 0
+    cdef uint8_t[20] digits
+    if plain_value(data, &value):
+        return bytes_of(value)
+    decode(data, &cell, base_of(body))
+    if not integer_in(&cell, &number):
+        return text(as_tuple(&cell))
+    return (<char*>&digits[0])[:write_number(digits, number)]
 
 
 cdef list texts_from(Body body, size_t rank, size_t count):
@@ -301,6 +339,9 @@ cdef class NativeCells(Body, Cells):
         cdef Stamp least = stamp_from_int(reset)
         cdef Cell theirs, mine
         cdef Spot spot
+        for portion in other.cells.portions() if live_count(self) or dead_count(self) else ():
+            for element, kept in portion:
+                from_python(&theirs, element, kept)  # so that a malformed cell leaves this body unchanged
         for portion in other.cells.portions():
             for element, kept in portion:
                 owner = from_python(&theirs, element, kept)

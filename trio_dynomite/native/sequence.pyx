@@ -10,7 +10,7 @@ from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.string cimport memcpy, memmove
 
-from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of, text_size, write_text
+from trio_dynomite.native.varints cimport Text, bytes_of, compare_texts, text_at, text_of, text_size, write_text
 
 cdef enum:
     CHUNK_COUNT_MAX = 64
@@ -280,6 +280,26 @@ cdef class Sequence(Chunks):
 
     def slice(self, size_t start, size_t stop) -> list[bytes]:
         return elements_between(self, start, stop)
+
+    def find(self, element, size_t most, bint backwards, size_t within) -> list[int]:
+        """Return the indexes of the first `most` matches among the first `within` elements, from either end."""
+        cdef Text wanted = text_of(element), one
+        cdef size_t count = length(self), first, index
+        cdef size_t start = count - min(within, count) if backwards else 0, stop = count if backwards else within
+        cdef list found = []
+        cdef Chunk* chunk
+        cdef uint32_t number
+        for number in range(self.used):
+            chunk = self.chunks + (self.used - 1 - number if backwards else number)
+            first, one = chunk.start - self.chunks.start, Text(chunk.data, 0)
+            if <size_t>len(found) >= most or first >= stop or first + chunk.count <= start:
+                break
+            before = len(found)
+            for index in range(first, first + chunk.count):
+                one = text_at(one.data + one.size)
+                if one.size == wanted.size and start <= index < stop and not compare_texts(one, wanted):
+                    found.insert(before if backwards else len(found), index)
+        return found[:most]
 
     def insert(self, Py_ssize_t index, element) -> None:
         cdef Py_ssize_t count = length(self)

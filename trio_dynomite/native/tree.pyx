@@ -11,6 +11,9 @@ from libc.string cimport memmove
 
 from trio_dynomite.native.varints cimport Text, compare_texts, text_at
 
+cdef extern from *:
+    void prefetch "__builtin_prefetch"(const void* address) noexcept nogil
+
 cdef enum:
     WIDTH = 64
     HEIGHT_MAX = 24
@@ -29,6 +32,7 @@ cdef struct Path:  # from the root down to a leaf
 cdef struct Garbage:
     Garbage* next
     Node* root
+    bint owns_data
 
 cdef Garbage* _garbage = NULL
 """Large trees that were discarded, and are freed in steps."""
@@ -47,11 +51,15 @@ cdef inline uint32_t _search(Node* node, uint64_t key, Text name, bint* is_found
     cdef Item* items = _items(node)
     cdef uint32_t low = 0, high = node.count, middle
     cdef int order
+    if not node.height:  # a leaf is rarely in the cache, and each step would wait for another line of it
+        for middle in range(0, node.count, 4):
+            prefetch(items + middle)
     while low < high:
         middle = (low + high) >> 1
         if items[middle].key != key:
             order = -1 if items[middle].key < key else 1
         else:
+            prefetch(items[middle].data + 64)
             order = compare_texts(text_at(items[middle].data), name)
             if not order:
                 is_found[0] = True
@@ -269,13 +277,15 @@ cdef void _mend(Node* parent, uint32_t at) noexcept:
 
 cdef bint _free(Node* node, bint owns_data, Py_ssize_t* left) noexcept:
     """Free about `left` items from the end of a node. Return whether the node is gone."""
+    if not node.height and not owns_data:
+        left[0] -= 1
+        node.count = 0
     while node.count:
         if left[0] <= 0:
             return False
         if not node.height:
             left[0] -= 1
-            if owns_data:
-                PyMem_Free(_items(node)[node.count - 1].data)
+            PyMem_Free(_items(node)[node.count - 1].data)
         elif not _free(_links(node)[node.count - 1].child, owns_data, left):
             return False
         node.count -= 1
@@ -284,14 +294,14 @@ cdef bint _free(Node* node, bint owns_data, Py_ssize_t* left) noexcept:
 
 
 cdef void discard(Tree* tree, bint owns_data) noexcept:
-    """Empty a tree. A large one that owns its data is freed later, by `free_garbage` and by new nodes."""
+    """Empty a tree. A large one is freed later, by `free_garbage` and by new nodes."""
     global _garbage
     cdef Py_ssize_t left = tree.count + 1
     cdef Garbage* later = NULL
-    if tree.count > FREED_AT_ONCE and owns_data:
+    if tree.count > FREED_AT_ONCE:
         later = <Garbage*>PyMem_Malloc(sizeof(Garbage))
     if later != NULL:
-        later[0] = Garbage(_garbage, tree.root)
+        later[0] = Garbage(_garbage, tree.root, owns_data)
         _garbage = later
     elif tree.root != NULL:
         _free(tree.root, owns_data, &left)
@@ -301,7 +311,7 @@ cdef void discard(Tree* tree, bint owns_data) noexcept:
 cdef void _free_garbage(Py_ssize_t left) noexcept:
     global _garbage
     cdef Garbage* done
-    while _garbage != NULL and _free(_garbage.root, True, &left):
+    while _garbage != NULL and _free(_garbage.root, _garbage.owns_data, &left):
         done, _garbage = _garbage, _garbage.next
         PyMem_Free(done)
 

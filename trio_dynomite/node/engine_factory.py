@@ -24,8 +24,8 @@ from trio_dynomite.membership.settings import GossipSettings
 from trio_dynomite.model import Capabilities
 from trio_dynomite.native import compiled
 from trio_dynomite.protocol import replies
-from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import memory_store
+from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner, make
 from trio_dynomite.topology.view import View
@@ -68,7 +68,7 @@ def build_engine(
     hints = HintBudget(settings.limits.hints, int(settings.hints.max_window * 1000), now_ms=now_ms)
     others = [member for member in members if member.name != name]
     peers = {member.name: make_peer(member, roster_settings, hints) for member in others}
-    keyspace = StoreKeyspace(store, clock, origin=clock.next(), rng=rng)
+    keyspace = keyspace_class(store)(store, clock, origin=clock.next(), rng=rng)
     keyspace.string_max = min(keyspace.string_max, settings.string_max)
     clock.last = node.id  # whether our wall clock is right we shall hear from the others
     clock.observe(store.newest)

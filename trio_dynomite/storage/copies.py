@@ -16,7 +16,7 @@ def copied(record: Record, stamp: int) -> Record:
 
 def _copied_cells(body: Cells, stamp: int) -> Cells:
     new = ShelvedCells(body.kind)
-    for element, old in body.items():
+    for element, old in body.listed():
         new.put(element, written(stamp, _value(body, old), old[EXPIRES]))
     new.made = stamp
     return new

@@ -6,7 +6,7 @@ not scan the slots' dictionaries either.
 
 import gc
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING, Any, ClassVar
 
 from attrs import define, field
 
@@ -26,6 +26,7 @@ from trio_dynomite.storage.usage import Usage
 if TYPE_CHECKING:
     from trio_dynomite.native.expiry import Calendar
     from trio_dynomite.native.keyspace import Keyspace
+    from trio_dynomite.native.merging import Merger
     from trio_dynomite.native.records import Table
 
 
@@ -68,6 +69,8 @@ class NativeStore(MemoryStore):
 
     strings: "Keyspace" = field(init=False)
     """The native core's view of the store."""
+    merger: "Merger" = field(init=False)
+    """The same for its collections."""
     _table: "Table" = field(init=False)
     _bodies: NativeBodies = field(factory=NativeBodies, init=False)
     _calendar: "Calendar" = field(init=False)
@@ -76,6 +79,7 @@ class NativeStore(MemoryStore):
         super().__attrs_post_init__()
         from trio_dynomite.native.expiry import Calendar  # compiled, or not
         from trio_dynomite.native.keyspace import Keyspace  # compiled, or not
+        from trio_dynomite.native.merging import Merger  # compiled, or not
         from trio_dynomite.native.records import (
             AbsentAt,
             Dated,
@@ -91,6 +95,7 @@ class NativeStore(MemoryStore):
         self.sums, self.dead, self.absent_at = Sums(table), Dead(table), AbsentAt(table)
         self.dated, self.dates = Dated(table), Dates(table)
         self.strings = Keyspace(table)
+        self.merger = Merger(table, self, self._bodies, super()._apply)
         self.expiry_index = self._calendar = Calendar(self.strings, self.slot_of)
 
     @property
@@ -152,7 +157,10 @@ class NativeStore(MemoryStore):
         """Merge effects; those in bytes are merged by the native core."""
         if type(effects) is list or self.on_new is not None:
             return super().apply(origin, effects)
-        return self.strings.join(effects, origin, self, self._apply)
+        return self.strings.join(effects, origin, self, self.merger.apply)
+
+    def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
+        return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)
 
     def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return the digest of each slot."""

@@ -7,6 +7,7 @@ same version. The first change makes the record, and is sent as a WHOLE.
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from trio_dynomite.data.effect import PATCH, WHOLE
@@ -74,6 +75,13 @@ class ListView:
     def slice(self, start: int, stop: int) -> list[bytes]:
         """Return the elements start..stop-1."""
         return self._body.slice(start, stop)
+
+    def find(self, element: bytes, most: int, *, backwards: bool = False, within: int = 0) -> list[int]:
+        """Return the indexes of `element`."""
+        size = len(self)
+        pairs = zip(range(size - 1, -1, -1), reversed(self), strict=True) if backwards else enumerate(self)
+        found = (at for at, one in islice(pairs, within or None) if one == element)
+        return list(islice(found, min(most, size) or None))
 
     def push(self, values: Sequence[bytes], *, left: bool) -> None:
         """Add values at one end."""

@@ -31,6 +31,7 @@ from trio_dynomite.data.record import (
 )
 from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import bulk_mapping
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -149,9 +150,9 @@ class HashView(CellsView):
         """Every field and value."""
         return [(field, text(cell)) for field, cell in self._body.items()]
 
-    def texts(self) -> Iterable[list[bytes]]:
-        """Every field before its value, in portions."""
-        return self._body.texts()
+    def encoded(self, resp: int) -> bytes:
+        """The same as a reply."""
+        return bulk_mapping(self._body.texts(), resp)
 
     def expires_ms(self, field: bytes) -> int:
         """When `field` expires."""

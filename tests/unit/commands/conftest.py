@@ -11,8 +11,9 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 
 
 @pytest.fixture
-def ks(few_slots: None) -> StoreKeyspace:
-    return memory_keyspace()
+def ks(few_slots: None, request: pytest.FixtureRequest) -> StoreKeyspace:
+    """A test that patches has the views in Python, because those of the core cannot be patched."""
+    return memory_keyspace(is_python="monkeypatch" in request.fixturenames)
 
 
 @pytest.fixture

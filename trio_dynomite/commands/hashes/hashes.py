@@ -18,7 +18,6 @@ from trio_dynomite.protocol.replies import (
     array,
     bulk,
     bulk_array,
-    bulk_mapping,
     integer,
 )
 
@@ -100,7 +99,7 @@ def hstrlen(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def hgetall(ks: Keyspace, args: list[bytes]) -> bytes:
     """HGETALL key."""
-    return bulk_mapping(ks.hash_at(args[1]).texts(), ks.resp)
+    return ks.hash_at(args[1]).encoded(ks.resp)
 
 
 def hkeys(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -36,14 +36,14 @@ def pexpireat(ks: Keyspace, args: list[bytes]) -> bytes:
 
 
 def _expire(ks: Keyspace, args: list[bytes], *, unit_ms: int, base_ms: int) -> bytes:
-    words = conditions(args[3:])
+    words = conditions(args[3:]) if len(args) > 3 else None
     amount_ms = integer_argument(args[2]) * unit_ms
     if not INT64_MIN <= amount_ms <= INT64_MAX - base_ms:
         raise CommandError(invalid_expire(args[0].decode("utf-8", "replace").lower()))
     # Zero would mean "never"; the first millisecond of 1970 has passed just as well.
     when_ms = max(amount_ms + base_ms, 1)
     key = args[1]
-    if ks.kind(key) is None or not conditions_hold(words, when_ms, ks.expires_ms(key)):
+    if ks.kind(key) is None or (words and not conditions_hold(words, when_ms, ks.expires_ms(key))):
         return ZERO
     ks.expire(key, when_ms)
     if ks.wants_events:

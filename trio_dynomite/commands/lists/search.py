@@ -1,11 +1,8 @@
 """The commands that search a list for an element: LINSERT, LREM and LPOS. All are O(n), as in Redis."""
 
-from collections.abc import Iterator
-from itertools import islice
-
 from attrs import define
 
-from trio_dynomite.commands.keyspace import Keyspace, List, removed
+from trio_dynomite.commands.keyspace import Keyspace, removed
 from trio_dynomite.commands.numeric import parse_int64, signed_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.errors import CommandError
@@ -25,10 +22,10 @@ def linsert(ks: Keyspace, args: list[bytes]) -> bytes:
     elements = ks.list_at(key)
     if not len(elements):
         return ZERO
-    index = next(_places(elements, args[3], backwards=False), None)
-    if index is None:
+    found = elements.find(args[3], 1)
+    if not found:
         return MINUS_ONE
-    elements.insert(index + (place == b"AFTER"), args[4])
+    elements.insert(found[0] + (place == b"AFTER"), args[4])
     if ks.wants_events:
         ks.event("linsert", key)
     return integer(len(elements))
@@ -39,7 +36,9 @@ def lrem(ks: Keyspace, args: list[bytes]) -> bytes:
     count = signed_argument(args[2])
     key = args[1]
     elements = ks.list_at(key)
-    places = sorted(islice(_places(elements, args[3], backwards=count < 0), abs(count) or None))
+    places = (
+        elements.find(args[3], count) if count >= 0 else elements.find(args[3], -count, backwards=True)[::-1]
+    )
     if not places:
         return ZERO
     elements.remove(places)
@@ -52,12 +51,12 @@ def lpos(ks: Keyspace, args: list[bytes]) -> bytes:
     """LPOS key element [RANK rank] [COUNT matches] [MAXLEN len]."""
     wanted = _wanted(args)
     elements = ks.list_at(args[1])
-    places = _places(elements, args[2], backwards=wanted.rank < 0, within=wanted.within or None)
-    places = islice(places, abs(wanted.rank) - 1, None)
+    skipped = abs(wanted.rank) - 1
+    most = 0 if wanted.count == 0 else skipped + (wanted.count or 1)
+    places = elements.find(args[2], most, backwards=wanted.rank < 0, within=wanted.within)[skipped:]
     if wanted.count is None:
-        place = next(places, None)
-        return NULL[ks.resp] if place is None else integer(place)
-    return array([integer(place) for place in islice(places, wanted.count or None)])
+        return integer(places[0]) if places else NULL[ks.resp]
+    return array([integer(place) for place in places])
 
 
 @define
@@ -89,14 +88,6 @@ def _wanted(args: list[bytes]) -> _Wanted:
             case _:
                 raise CommandError(SYNTAX)
     return wanted
-
-
-def _places(elements: List, element: bytes, *, backwards: bool, within: int | None = None) -> Iterator[int]:
-    """Iterate over the indexes of `element` among the first, or last, `within`."""
-    if backwards:
-        last = len(elements) - 1
-        return (last - at for at, one in enumerate(islice(reversed(elements), within)) if one == element)
-    return (at for at, one in enumerate(islice(elements, within)) if one == element)
 
 
 def _not_negative(text: bytes, name: str) -> int:

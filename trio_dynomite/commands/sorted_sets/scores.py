@@ -12,7 +12,7 @@ from math import copysign, inf
 from trio_dynomite.commands.keyspace import Scored
 from trio_dynomite.commands.refusals import NOT_A_FLOAT
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import array, bulk
+from trio_dynomite.protocol.replies import array, bulk, bulk_array
 
 _DECIMAL = re.compile(rb"[+-]?(?:[0-9]++\.?[0-9]*+|\.[0-9]++)(?:[eE][+-]?[0-9]++)?")
 """Possessive, or a wrong last byte would make it try every way to divide the digits."""
@@ -69,7 +69,7 @@ def scored_array(pairs: Iterable[Scored], resp: int) -> bytes:
     """Members with their scores: pairs in RESP3, all in one row in RESP2."""
     if resp == 3:
         return nested_array(pairs, resp)
-    return array([piece for member, score in pairs for piece in (bulk(member), bulk(text_of(score)))])
+    return bulk_array([piece for member, score in pairs for piece in (member, text_of(score))])
 
 
 def nested_array(pairs: Iterable[Scored], resp: int) -> bytes:

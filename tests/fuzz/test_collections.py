@@ -1,0 +1,64 @@
+"""Malformed effects on collections: the native core refuses or merges them, and its records stay sound."""
+
+from contextlib import suppress
+from random import Random
+
+import msgspec
+import pytest
+
+from tests.conformance.subjects import Subject
+from tests.fuzz.spoiling import RUNS, WRITES, spoil_packed, watched
+from tests.keyspace import memory_keyspace
+from trio_dynomite.data.effect import FIELDS, Flat, pack_record, record_effect
+from trio_dynomite.native import why_missing
+from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.verify import verify
+
+pytestmark = [
+    pytest.mark.skipif(why_missing() is not None, reason=f"no native core: {why_missing()}"),
+    pytest.mark.usefixtures("few_slots"),
+]
+CHANGES = [
+    *[b"HSET hash f x h y", b"HINCRBY hash n 1", b"HDEL hash g", b"HSETEX hash EX 9 FIELDS 2 f 1 i 2"],
+    *[b"SADD set z", b"SREM set x y", b"ZADD zset 0.5 m 3 o", b"ZINCRBY zset 2 n", b"ZREM zset m"],
+    *[b"LPUSH list d e", b"RPOP list", b"LSET list 1 x", b"LINSERT list BEFORE x y", b"LREM list 1 y"],
+    *[b"XADD stream 6-1 f v", b"XDEL stream 5-1", b"XTRIM stream MAXLEN 0", b"EXPIRE zset 100", b"DEL set"],
+]
+READS = [b"HGETALL hash", b"HSCAN hash 1", b"SMEMBERS set", b"ZRANGE zset 0 -1 WITHSCORES", b"ZRANK zset n"]
+READS += [b"LRANGE list 0 -1", b"XRANGE stream - +", b"ZINCRBY zset 1 n", b"HINCRBY hash n 1", b"LPOP list 9"]
+_encode = msgspec.msgpack.Encoder().encode
+
+
+def usual_effects() -> list[Flat]:
+    """The effect of each write, and the records that are left."""
+    ks = memory_keyspace()
+    for line in (*WRITES, *CHANGES):
+        if line.split()[1] not in (b"string", b"short"):
+            Subject(ks, lambda now_ms: None)(*line.split())
+    flat = ks.effects or []
+    records = [(slot, *pair) for slot, kept in enumerate(ks.store.records) for pair in kept.items()]
+    return [flat[at : at + FIELDS] for at in range(0, len(flat), FIELDS)] + [
+        record_effect(*one) for one in records
+    ]
+
+
+def hear(store: Store, effect: Flat) -> None:
+    store.apply(*store.read_effects(memoryview(_encode([1, effect]))))
+
+
+def test_spoilt_payloads_leave_records_that_can_be_read_and_sent() -> None:
+    effects = usual_effects()
+    for seed in range(RUNS):
+        rng, ks = Random(seed), memory_keyspace()
+        *before, (*head, payload, expires_ms) = effects[: rng.randint(1, len(effects))]
+        for effect in before[: rng.choice([len(before), len(before), rng.randint(0, len(before))])]:
+            hear(ks.store, effect)
+        spoilt = spoil_packed(rng, _encode(payload))
+        with watched(f"seed {seed}: {head}, {spoilt!r}"):
+            with suppress(Exception):  # it ends the peer's connection
+                hear(ks.store, [*head, msgspec.msgpack.decode(spoilt), expires_ms])
+            assert verify(ks.store, head[1])
+            _encode([pack_record(record) for record in ks.store.records[head[1]].values()])
+            for line in READS:
+                with suppress(Exception):  # the client gets an error
+                    Subject(ks, lambda now_ms: None)(*line.split())

@@ -1,0 +1,587 @@
+"""Collections as commands see them (`commands/keyspace.py`), for the usual cases.
+
+A write gets a timestamp, is merged as on a replica (`merging.pyx`), and adds its effect. In every other case,
+nothing changes here, and the Python method of the same name runs (`storage/keyspace.py`, `views.py`,
+`sequences.py`). Both work on the same fields of the keyspace, so they can take turns within a command.
+"""
+
+cimport cython
+from libc.math cimport INFINITY, fabs, floor, isnan, nextafter
+from libc.stdint cimport int64_t, uint8_t
+
+import msgspec
+
+from trio_dynomite.data.elements import elements_of as changed_by
+from trio_dynomite.data.sequence import LIST
+from trio_dynomite.data.stamp import TICK
+from trio_dynomite.data.stream import StreamBody
+
+from trio_dynomite.native.body cimport (
+    HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, live_count, next_cell, walk_from,
+)
+from trio_dynomite.native.buffers cimport Buffer, add, add_array, add_bulk, as_bytes, pack_signed, release
+from trio_dynomite.native.cell cimport NOTHING, Cell, Tally, is_same, packed_stamp, plain_value, score_at, tally_of
+from trio_dynomite.native.cells cimport elements_of, integer_in, is_native, text_in, texts_from
+from trio_dynomite.native.effects cimport Effects
+from trio_dynomite.native.fields cimport Field, assign, field_of, is_none, read
+from trio_dynomite.native.keyspace cimport is_live
+from trio_dynomite.native.merging cimport CELLS, EXPIRE, GONE, PATCH, PUT, TALLY, WHOLE, Merger, Site, is_collection
+from trio_dynomite.native.records cimport Stamp, prefetch, stamp_from_int
+from trio_dynomite.native.sequence cimport Sequence, elements_between, length
+from trio_dynomite.native.usage cimport Usage
+from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of
+
+cdef extern from *:
+    bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t* sum) noexcept nogil
+
+cdef enum:  # after the types of cells
+    A_LIST = 3
+    A_STREAM = 4
+
+cdef enum:
+    REPLY_KEPT = 1 << 16  # a longer buffer is freed after its use
+    SLOTS_KEPT = 1024
+    KEY_SIZE_KEPT = 256
+
+cdef object _encode = msgspec.msgpack.Encoder().encode
+cdef object _tick = TICK
+cdef tuple _KINDS = ("hash", "set", "zset", LIST, "stream")
+cdef object _UNUSUAL = object()
+
+
+cdef inline void _prefetch_packed(Body body) noexcept:
+    """Load the first packed cells together; a search would wait for each line of the cache in turn."""
+    cdef size_t at
+    for at in range(0, min(body.packed_size, 2048), 64):
+        prefetch(body.packed + at)
+
+
+@cython.final
+cdef class Access:
+    """The methods of one keyspace that commands on collections call."""
+
+    cdef Merger merger
+    cdef object host, store, clock, python, not_read
+    cdef tuple views
+    cdef dict slots  # of recent keys that the core has not located, such as those of scripts
+    cdef Field key, slot, looked, hits, misses, effects, replaced, accesses, origin, last, now_ms
+    cdef object stamp  # the next timestamp after `before`
+    cdef object before
+    cdef Stamp parts  # of `stamp`
+    cdef Buffer reply
+
+    def __init__(self, Merger merger not None, host, python, views, not_read) -> None:
+        """`host` is the keyspace, `python` the class with its Python methods, and `views` are its classes for
+        hashes, sets, sorted sets, lists and streams. `not_read` is `storage.reads.NOT_READ`."""
+        self.merger, self.host, self.store, self.clock = merger, host, host.store, host.clock
+        self.python, self.views, self.not_read, self.slots = python, tuple(views), not_read, {}
+        self.key, self.slot, self.looked = field_of(host, "key"), field_of(host, "slot"), field_of(host, "looked")
+        self.hits, self.misses = field_of(host, "hits"), field_of(host, "misses")
+        self.effects, self.replaced = field_of(host, "effects"), field_of(host, "replaced")
+        self.accesses, self.origin = field_of(host, "accesses"), field_of(host, "origin")
+        self.last, self.now_ms = field_of(self.clock, "last"), field_of(self.clock, "now_ms")
+
+    def __dealloc__(self) -> None:
+        release(&self.reply)
+
+    # Timestamps and effects
+
+    cdef object next_stamp(self):
+        """Return the clock's next timestamp without taking it."""
+        if read(self.last) is self.stamp:
+            self.parts.clock += 1
+            self.before, self.stamp = self.stamp, self.stamp + _tick
+        elif read(self.last) is not self.before:
+            self.parts = stamp_from_int(read(self.last) + _tick)
+            self.before, self.stamp = read(self.last), read(self.last) + _tick
+        return self.stamp
+
+    cdef object take_stamp(self):
+        assign(self.last, self.next_stamp())
+        return self.stamp
+
+    cdef int add_effect(self, int kind, int slot, bytes key, object payload, object expires_ms) except -1:
+        """Add an effect with the timestamp that was taken last."""
+        effects = read(self.effects)
+        cdef bytes packed
+        if type(effects) is Effects:
+            packed = _encode(payload)
+            (<Effects>effects).head(kind, slot, key, len(key), self.parts.clock)
+            add(&(<Effects>effects).buffer, <char*>packed, len(packed))
+            pack_signed(&(<Effects>effects).buffer, expires_ms)
+        elif effects is not None:
+            effects.extend((kind, slot, key, self.parts.clock, payload, expires_ms))
+        return 0
+
+    # Lookups
+
+    cdef Site _site_of(self, bytes key) except *:
+        slot = read(self.slot) if key is read(self.key) else self.slots.get(key)
+        if slot is None:
+            slot = self.store.slot_of(key)
+            if len(self.slots) >= SLOTS_KEPT:
+                self.slots.clear()
+            if len(key) <= KEY_SIZE_KEPT:
+                self.slots[key] = slot
+        return self.merger.site_of(slot, key)
+
+    cdef inline bint has_expired(self, tuple record) except -1:
+        return record[3] and 0 < record[3] <= read(self.now_ms)
+
+    cdef object _live(self, Site site):
+        """Return the record of a live collection, None if the key is absent, and otherwise `_UNUSUAL`."""
+        cdef tuple record = self.merger.record_at(site)
+        if record is None:
+            return _UNUSUAL if is_live(site.entry, read(self.now_ms)) else None
+        prefetch(<void*>record[4])
+        prefetch(<char*><void*>record[4] + 64)
+        if record[1] is None or self.has_expired(record):
+            return None
+        if not is_native(record[4]):
+            return record if is_collection(record) else _UNUSUAL
+        return _UNUSUAL if due_ms(<Body>record[4]) and due_ms(<Body>record[4]) <= read(self.now_ms) else record
+
+    cdef int _count(self, bytes key, bint is_there) except -1:
+        """As `Reads._count`."""
+        cdef Field counter = self.hits if is_there else self.misses
+        if read(self.looked) is key:
+            assign(self.looked, None)
+        elif read(self.looked) is not self.not_read:
+            assign(counter, read(counter) + 1)
+        return 0
+
+    cdef bint _open(self, View view, int type_, bytes key) except -1:
+        """Give a new view its key and body. Return False if Python must make the view."""
+        cdef Site site = self._site_of(key)
+        record = self._live(site)
+        if record is _UNUSUAL:
+            return False
+        if record is not None:
+            body = (<tuple>record)[4]
+            if is_native(body):
+                if (<Body>body).type != type_:
+                    return False
+                _prefetch_packed(<Body>body)
+            elif type_ != (A_STREAM if type(body) is StreamBody else A_LIST):
+                return False
+            elif type_ == A_LIST and type(body.items) is not Sequence:
+                return False
+            view.body = body
+            if not is_none(self.accesses):
+                (<Usage?>read(self.accesses)).was_read(site.entry, read(self.now_ms))
+        view.access, view.key, view.slot, view.type = self, key, site.slot, type_
+        self._count(key, record is not None)
+        return True
+
+    def hash_at(self, bytes key not None):
+        view = HashView.__new__(HashView)
+        return view if self._open(view, HASH, key) else self.python.hash_at(self.host, key)
+
+    def set_at(self, bytes key not None):
+        view = SetView.__new__(SetView)
+        return view if self._open(view, SET, key) else self.python.set_at(self.host, key)
+
+    def sorted_set_at(self, bytes key not None):
+        view = SortedSetView.__new__(SortedSetView)
+        return view if self._open(view, SORTED_SET, key) else self.python.sorted_set_at(self.host, key)
+
+    def list_at(self, bytes key not None):
+        view = ListView.__new__(ListView)
+        return view if self._open(view, A_LIST, key) else self.python.list_at(self.host, key)
+
+    def stream_at(self, bytes key not None):
+        view = StreamView.__new__(StreamView)
+        return view if self._open(view, A_STREAM, key) else self.python.stream_at(self.host, key)
+
+    def kind(self, bytes key not None):
+        record = self._live(self._site_of(key))
+        if record is _UNUSUAL:
+            return self.python.kind(self.host, key)
+        if read(self.looked) is not self.not_read:
+            assign(self.looked, None)
+            self._count(key, record is not None)
+            assign(self.looked, key)
+        return None if record is None else (<tuple>record)[1]
+
+    def expires_ms(self, bytes key not None):
+        record = self._live(self._site_of(key))
+        if record is _UNUSUAL:
+            return self.python.expires_ms(self.host, key)
+        return 0 if record is None else (<tuple>record)[3]
+
+    # Writes of whole keys
+
+    def expire(self, bytes key not None, expires_ms) -> None:
+        cdef Site site = self._site_of(key)
+        record = self._live(site)
+        if record is None or record is _UNUSUAL or (expires_ms and expires_ms <= read(self.now_ms)):
+            self.python.expire(self.host, key, expires_ms)
+            return
+        self.merger.expire(site, key, self.take_stamp(), expires_ms)
+        self.add_effect(EXPIRE, site.slot, key, None, expires_ms)
+
+    def delete(self, bytes key not None) -> bool:
+        return self.delete_at(self._site_of(key), key)
+
+    cdef bint delete_at(self, Site site, bytes key) except -1:
+        record = self._live(site)
+        if record is None or record is _UNUSUAL:
+            return self.python.delete(self.host, key)
+        self.take_stamp()
+        self.merger.delete(site, key, self.parts)
+        self.add_effect(PUT, site.slot, key, None, 0)
+        return True
+
+
+@cython.no_gc
+@cython.freelist(8)
+cdef class View:
+    """The collection at one key."""
+
+    cdef Access access
+    cdef bytes key
+    cdef readonly object body  # None while the key is absent
+    cdef int slot, type
+
+    cdef Site site(self) except *:
+        return self.access.merger.site_of(self.slot, self.key)
+
+    cdef object python(self):
+        """Return Python's view of the same, for reading."""
+        return self.access.views[self.type](self.access.host, self.slot, self.key, self.body)
+
+    cdef object written_by_python(self, str name, tuple arguments):
+        """Call a method of Python's view that may replace the body."""
+        try:
+            return getattr(self.python(), name)(*arguments)
+        finally:
+            record = self.access._live(self.site())
+            self.body = None if record is None else self.access.merger.record_at(self.site())[4]
+
+    cdef object patch(self, object operation):
+        """Change an existing list or stream."""
+        cdef Access access = self.access
+        cdef Site site = self.site()
+        cdef tuple old = access.merger.record_at(site)
+        if old is None or old[4] is not self.body:
+            raise RuntimeError("a view was used after its key had been replaced")
+        if not is_none(access.replaced):
+            read(access.replaced)[self.key].before_operation(self.body, operation)
+        result = access.merger.patch(site, self.key, access.take_stamp(), operation, not is_none(access.effects))
+        if not is_none(access.effects):
+            access.add_effect(PATCH, self.slot, self.key, [packed_stamp(stamp_from_int(old[0])), *operation], old[3])
+        return result
+
+
+@cython.no_gc
+cdef class CellsView(View):
+    """The common part of hashes, sets and sorted sets."""
+
+    def __len__(self) -> int:
+        return self.count_live()
+
+    def __contains__(self, element) -> bool:
+        return self.find(element) != NULL
+
+    cdef inline Py_ssize_t count_live(self) noexcept:
+        return live_count(<Body>self.body) if is_native(self.body) else 0
+
+    cdef inline uint8_t* find(self, object element) except? NULL:
+        return find_live(<Body>self.body, text_of(element)) if is_native(self.body) else NULL
+
+    cdef Body writable(self, Site site):
+        """Return the body for the next write; None if the record must be reset first, or is unusual."""
+        cdef tuple record = self.access.merger.record_at(site)
+        if record is not None and self.access.has_expired(record):
+            return None
+        return self.access.merger.writable(site, self.type, self.access.next_stamp())
+
+    cdef bint write(self, Site site, Body body, int kind, list payload) except -1:
+        """Merge an effect into a `writable` body, and send it. Return False if Python must write."""
+        cdef Access access = self.access
+        if body is None:
+            return False
+        if not is_none(access.replaced):
+            read(access.replaced)[self.key].before_cells(body, changed_by(kind, payload))
+        if not access.merger.merge_cells(site, self.key, body, kind, access.parts, payload):
+            return False
+        access.take_stamp()
+        access.add_effect(kind, self.slot, self.key, payload, 0)
+        self.body = body
+        return True
+
+    cdef bint put_cells(self, int kind, list payload) except -1:
+        cdef Site site = self.site()
+        return self.write(site, self.writable(site), kind, payload)
+
+    cdef list paired(self, object pairs):
+        cdef list payload = [_KINDS[self.type]]
+        for element, value in pairs:
+            payload.append(element)
+            payload.append(value)
+        return payload
+
+    cdef bint tally(self, Site site, Body body, Cell* cell, bytes element, int64_t delta) except -1:
+        """Add to this node's count of a cell. Return False if Python must."""
+        cdef Stamp origin = stamp_from_int(read(self.access.origin))
+        cdef Tally mine = Tally(0, 0, 0, 0), one
+        cdef size_t at
+        for at in range(cell.tally_count):
+            one = tally_of(cell, at)
+            if is_same(Stamp(one.clock, one.node), origin):
+                mine = one
+        if add_overflows(mine.total, delta, &mine.total) or add_overflows(mine.sequence, 1, &mine.sequence):
+            return False
+        stamps = packed_stamp(cell.stamp), packed_stamp(origin)
+        return self.write(site, body, TALLY, [_KINDS[self.type], element, *stamps, mine.sequence, mine.total])
+
+    def remove(self, elements) -> int:
+        cdef list payload = [_KINDS[self.type]]
+        for element in elements if len(elements) == 1 else dict.fromkeys(elements):
+            if self.find(element) != NULL:
+                payload.append(element)
+        if len(payload) > 1 and not self.put_cells(GONE, payload):
+            return self.written_by_python("remove", (elements,))
+        return len(payload) - 1
+
+    def items(self):
+        return self.python().items()
+
+    def random(self, count, *, distinct):
+        return self.python().random(count, distinct=distinct)
+
+    def scan(self, cursor, count):
+        return self.python().scan(cursor, count)
+
+
+@cython.final
+@cython.no_gc
+cdef class HashView(CellsView):
+    """The hash at one key."""
+
+    def get(self, field):
+        cdef uint8_t* data = self.find(field)
+        return None if data == NULL else text_in(<Body>self.body, data)
+
+    def encoded(self, int resp) -> bytes:
+        cdef Buffer* reply = &self.access.reply
+        cdef Py_ssize_t count = self.count_live()
+        cdef Walk walk
+        cdef uint8_t* data
+        cdef Text text
+        reply.size = 0
+        add_array(reply, count if resp == 3 else 2 * count)
+        if resp == 3:
+            reply.data[0] = c"%"
+        if count:
+            walk = walk_from(<Body>self.body, 0, False)
+        for _ in range(count):
+            data = next_cell(&walk)
+            text = text_at(data)
+            add_bulk(reply, text.data, text.size)
+            if not plain_value(data, &text):
+                counted = text_in(<Body>self.body, data)
+                text = text_of(counted)
+            add_bulk(reply, text.data, text.size)
+        whole = as_bytes(reply)
+        if reply.room > REPLY_KEPT:
+            release(reply)
+        return whole
+
+    def items(self) -> list:
+        cdef list texts = texts_from(<Body>self.body, 0, self.count_live()) if self.count_live() else []
+        return list(zip(texts[::2], texts[1::2]))
+
+    def expires_ms(self, field):
+        return self.python().expires_ms(field) if self.count_live() and due_ms(<Body>self.body) else 0
+
+    def put(self, pairs, expires_ms=0) -> int:
+        cdef Py_ssize_t before = self.count_live()
+        if expires_ms or (expires_ms is None and before and due_ms(<Body>self.body)):
+            return self.written_by_python("put", (pairs, expires_ms))
+        if len(pairs) and not self.put_cells(CELLS, self.paired(pairs)):
+            return self.written_by_python("put", (pairs, expires_ms))
+        return self.count_live() - before
+
+    def count(self, bytes field not None, int64_t delta) -> int:
+        cdef Site site = self.site()
+        cdef Body body = self.writable(site)
+        cdef int64_t number = 0
+        cdef Cell cell
+        if body is not None:
+            self.access.merger.cell_to_count(site, body, field, &cell)
+            if (cell.type == NOTHING or integer_in(&cell, &number)) and not add_overflows(number, delta, &number):
+                if self.tally(site, body, &cell, field, delta):
+                    return number
+        return self.written_by_python("count", (field, delta))
+
+    def expire(self, fields, expires_ms) -> None:
+        self.written_by_python("expire", (fields, expires_ms))
+
+
+@cython.final
+@cython.no_gc
+cdef class SetView(CellsView):
+    """The set at one key."""
+
+    def __iter__(self):
+        return iter(elements_of(<Body>self.body) if self.count_live() else ())
+
+    def add(self, members) -> int:
+        cdef Py_ssize_t before = self.count_live()
+        if len(members) and not self.put_cells(CELLS, [_KINDS[SET], *members]):
+            return self.written_by_python("add", (members,))
+        return self.count_live() - before
+
+
+cdef inline bint _is_exact(double number) noexcept:
+    """Whether sums with it do not depend on their order."""
+    return fabs(number) < 9007199254740992.0 and number == floor(number)
+
+
+@cython.final
+@cython.no_gc
+cdef class SortedSetView(CellsView):
+    """The sorted set at one key."""
+
+    def score(self, member):
+        cdef uint8_t* data = self.find(member)
+        return None if data == NULL else score_at(data)
+
+    def items(self) -> list:
+        return self.slice(0, self.count_live())
+
+    def put(self, pairs) -> None:
+        if len(pairs) and not self.put_cells(CELLS, self.paired(pairs)):
+            self.written_by_python("put", (pairs,))
+
+    def increment(self, bytes member not None, double delta) -> float:
+        cdef Site site = self.site()
+        cdef Body body = self.writable(site)
+        cdef double old = 0.0
+        cdef Cell cell
+        cdef uint8_t* data
+        if body is not None:
+            data = self.access.merger.cell_to_count(site, body, member, &cell).data
+            if cell.type != NOTHING:
+                old += score_at(data)
+            if _is_exact(old) and _is_exact(delta) and _is_exact(old + delta) and cell.score == floor(cell.score):
+                if self.tally(site, body, &cell, member, <int64_t>delta):
+                    return old + delta
+            elif not isnan(old + delta) and self.write(site, body, CELLS, [_KINDS[SORTED_SET], member, old + delta]):
+                return old + delta
+        return self.written_by_python("increment", (member, delta))
+
+    def rank(self, member):
+        cdef uint8_t* data = self.find(member)
+        return None if data == NULL else count_below(<Body>self.body, score_at(data), text_of(member))
+
+    def below(self, double score, *, bint or_at=False) -> int:
+        if not self.count_live() or (or_at and score == INFINITY):
+            return self.count_live()
+        return count_below(<Body>self.body, nextafter(score, INFINITY) if or_at else score, Text(b"", 0))
+
+    def below_member(self, member, *, or_at=False) -> int:
+        return self.python().below_member(member, or_at=or_at)
+
+    def slice(self, Py_ssize_t start, Py_ssize_t stop, *, bint reverse=False) -> list:
+        cdef list found = []
+        stop = min(stop, self.count_live())
+        if not 0 <= start < stop:
+            return found
+        cdef Walk walk = walk_from(<Body>self.body, start, True)
+        cdef uint8_t* data = next_cell(&walk)
+        while data != NULL and len(found) < stop - start:
+            found.append((bytes_of(text_at(data)), score_at(data)))
+            data = next_cell(&walk)
+        if reverse:
+            found.reverse()
+        return found
+
+
+@cython.final
+@cython.no_gc
+cdef class ListView(View):
+    """The list at one key."""
+
+    cdef inline object items(self):
+        return () if self.body is None else self.body.items
+
+    def __len__(self) -> int:
+        return len(self.items())
+
+    def __getitem__(self, index) -> bytes:
+        return self.items()[index]
+
+    def __iter__(self):
+        return iter(self.items())
+
+    def __reversed__(self):
+        return reversed(self.items())
+
+    def slice(self, start, stop) -> list:
+        return [] if self.body is None else elements_between(<Sequence?>self.body.items, start, stop)
+
+    def find(self, element, most, *, backwards=False, within=0) -> list:
+        size = len(self.items())
+        return self.body.items.find(element, min(most, size) or size, backwards, within or size) if size else []
+
+    def push(self, values, *, bint left) -> None:
+        cdef Access access = self.access
+        cdef list elements = list(values)
+        if self.body is not None:
+            self.patch([b"push", <int>left, elements])
+            return
+        cdef Site site = self.site()
+        if not access.merger.is_free(site, access.next_stamp()):
+            self.python().push(values, left=left)
+            self.body = access.merger.record_at(self.site())[4]
+            return
+        if left:
+            elements.reverse()
+        self.body = access.merger.make_list(site, self.key, access.take_stamp(), elements)
+        if not is_none(access.effects):
+            access.add_effect(WHOLE, self.slot, self.key, [LIST, elements], 0)
+
+    def pop(self, count, *, bint left) -> list:
+        cdef Py_ssize_t size = len(self.items())
+        if count < size:
+            return self.patch([b"pop", <int>left, count])
+        cdef list everything = elements_between(<Sequence?>self.body.items, 0, size) if size else []
+        if not left:
+            everything.reverse()
+        self.drop()
+        return everything
+
+    def set(self, index, value) -> None:
+        self.patch([b"set", index, value])
+
+    def insert(self, index, value) -> None:
+        self.patch([b"insert", index, value])
+
+    def remove(self, indexes) -> None:
+        if len(indexes) == len(self.items()):
+            self.drop()
+        elif indexes:
+            self.patch([b"remove", list(indexes)])
+
+    def keep(self, start, stop) -> None:
+        if start >= stop:
+            self.drop()
+        elif start or stop < len(self.items()):
+            self.patch([b"keep", start, stop])
+
+    cdef int drop(self) except -1:
+        if self.body is not None:
+            self.access.delete_at(self.site(), self.key)
+            self.body = None
+        return 0
+
+
+@cython.final
+@cython.no_gc
+cdef class StreamView(View):
+    """The stream at one key."""
+
+    def change(self, *operation):
+        return self.written_by_python("change", operation) if self.body is None else self.patch(operation)
