@@ -1,9 +1,8 @@
 """A three-rack cluster as the subject of comparisons: every request to a node drawn by chance.
 
 The same request goes to the cluster and to Valkey, with its keys put where a conversation wants them: in one
-slot, or apart, in slots of several primaries. What writes keys of several primaries is refused there with
-CROSSSLOT, which a single server never says, and is not asked about. After a conversation every node's own
-copy must be what Valkey has.
+slot, or apart, in slots of several primaries. After a conversation every node's own copy must be what
+Valkey has.
 """
 
 import socket
@@ -17,9 +16,6 @@ from tests.conformance.compare import Request, assert_same, comparable, planted
 from tests.conformance.draws import assert_same_draw, draws
 from tests.conformance.families import KEYS_OF_ALL
 from tests.conformance.oracle import Connection
-from trio_dynomite.commands.row import Gather, Row, Spread
-from trio_dynomite.commands.table import find
-from trio_dynomite.errors import CommandError
 from trio_dynomite.testing.local import LocalCluster, wait_until
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -36,8 +32,6 @@ READINGS: dict[bytes, list[Request]] = {
     b"+none": [],
 }
 """What shows all that a key of each type holds; the key follows the name, or XINFO's subcommand."""
-_SPLIT = frozenset(["blpop", "brpop", "bzpopmin", "bzpopmax"])
-"""They wait for the keys of each primary there."""
 TOGETHER = {key: TAG + key for key in KEYS_OF_ALL}
 APART = {key: key for key in KEYS_OF_ALL} | {b"m": b"n"}
 
@@ -101,23 +95,6 @@ def primaries(keys: Sequence[bytes]) -> int:
     return len({redis_slot(key) * 3 // 16384 for key in keys})
 
 
-def is_cross_slot(request: Request) -> bool:
-    """Is it refused where its keys have several primaries, because it writes some, or waits for them?"""
-    row, args = find(list(request)), list(request)
-    if row is None or not row.takes(len(request)) or row.spread is not Spread.KEY:
-        return False
-    if row.name in _SPLIT or (row.gather is not Gather.NO and not _waits(row, args)):
-        return False
-    return primaries(row.keys(args)) > 1
-
-
-def _waits(row: Row, args: list[bytes]) -> bool:
-    try:
-        return row.blocking is not None and row.blocking(args) >= 0
-    except CommandError:
-        return False
-
-
 def run_both(subject: ClusterSubject, valkey: Connection, request: Request) -> None:
     """Give both the request, and compare the replies."""
     if request[0] == b"PLANT":
@@ -126,11 +103,7 @@ def run_both(subject: ClusterSubject, valkey: Connection, request: Request) -> N
     elif draws(request):
         assert_same_draw(subject, valkey, request)
     else:
-        ours = subject(*request)
-        if ours.startswith(b"-CROSSSLOT"):
-            assert is_cross_slot(request), request
-        else:
-            assert_same(request, ours, valkey(*request))
+        assert_same(request, subject(*request), valkey(*request))
 
 
 def assert_same_copies(subject: ClusterSubject, valkey: Connection, keys: list[bytes]) -> None:

@@ -14,7 +14,6 @@ from tests.conformance.cluster_subject import (
     TOGETHER,
     ClusterSubject,
     assert_same_copies,
-    is_cross_slot,
     placed,
 )
 from tests.conformance.compare import Request, assert_same, planted
@@ -43,7 +42,7 @@ def pipelined(conversation: list[Request], keys: dict[bytes, bytes]) -> list[Req
         request = placed(drawn, keys)
         if request[0] == b"PLANT":
             requests += planted(request[1])
-        elif not draws(request) and not is_cross_slot(request):
+        elif not draws(request):
             requests.append(request)
     return requests
 

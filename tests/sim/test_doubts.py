@@ -99,7 +99,11 @@ WITHDRAWN = [b"95", b"100", b"105"]
 @pytest.mark.parametrize("racks", [3, 5])
 def test_an_overruled_transaction_is_withdrawn(racks: int, level: Level) -> None:
     cluster = started([1] * racks)
-    overruled(cluster, level)
+    if racks == 3:
+        overruled(cluster, level)
+    else:  # a transaction would go to the borrower
+        cluster.lose(cluster.names[0], "MSET {t}a 90 {t}b 110", level)
+        cluster.write(cluster.names[1], "MSET {t}a 95 {t}c 105")
     cluster.heal()
     assert cluster.held() == WITHDRAWN
     assert cluster.logged("doubt.withdrawn") == 1

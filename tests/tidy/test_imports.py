@@ -33,9 +33,10 @@ FOLDERS = {
     "commands": ({""}, {"scripting"}),
     "coordinator": (
         {"requests", "routing", "counters"},
+        {"execute"},
         {"forwarding"},
         {"replication", "multi_key", "limits"},
-        {"blocking", "all_keys"},
+        {"blocking", "all_keys", "loans"},
         {""},
         {"remote"},
     ),

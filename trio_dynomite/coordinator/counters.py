@@ -12,5 +12,16 @@ class Counters:
     refused: int = 0
     """Requests that did not run, because of a limit or a level that cannot be reached."""
     read_repairs: int = 0
+    spanning: int = 0
+    """Requests of this node's clients that went to the borrower."""
+    spanning_s: float = 0.0
+    """The time that they took."""
+    loan_waits: int = 0
+    """Other commands that waited here for a lent key."""
+    loan_wait_s: float = 0.0
+    borrowed: int = 0
+    """Keys that this node has borrowed."""
+    trials: int = 0
+    """Runs on the borrower that were undone, because scripts needed more keys."""
     internal_errors: int = 0
     """Exceptions in our code."""

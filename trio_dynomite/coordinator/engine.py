@@ -37,7 +37,12 @@ from trio_dynomite.coordinator.limits.expiry import Expiry
 from trio_dynomite.coordinator.limits.full_disk import FullDisk
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.limits.load import Load
-from trio_dynomite.coordinator.multi_key import atomic, scatter
+from trio_dynomite.coordinator.loans.borrower import Borrower
+from trio_dynomite.coordinator.loans.lender import Lender
+from trio_dynomite.coordinator.loans.messages import Post
+from trio_dynomite.coordinator.loans.recalls import Recalls
+from trio_dynomite.coordinator.loans.spanning import Spanning
+from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.replication.comparison import Comparing
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.messages import HeldMessages
@@ -48,6 +53,7 @@ from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
+from trio_dynomite.coordinator.requests.internal_commands import script_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
@@ -117,6 +123,12 @@ class Engine:
     eviction: Eviction = field(init=False)
     repair: AntiEntropy = field(init=False)
     disk: FullDisk = field(init=False)
+    recalls: Recalls = field(init=False)
+    lender: Lender = field(init=False)
+    borrower: Borrower = field(init=False)
+    spanning: Spanning = field(init=False)
+    lent: dict[bytes, int] = field(init=False)
+    """Empty unless keys are on loan."""
     read_repair: ReadRepair | None = None
     """Compares some reads at DC_ONE, with `repair.read_chance`."""
     read_your_writes: ReadYourWrites = field(factory=ReadYourWrites)
@@ -157,13 +169,26 @@ class Engine:
         )
         self.expiry = Expiry(self.keyspace, self.turn)
         self.disk = FullDisk(roster, self.sender, self.eviction, self.counters)
-        surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk)
+        self._make_loans()
+        surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk, self.lender)
         self.walker = Walker(surveyor, groups, self.parking, roster.peers)
         self.acknowledgements = Acknowledgements(
             self.node, self.turn, self.table, self.broadcasts, self.parking
         )
         self.store.on_expired = self._expired
         roster.coordinator = self
+
+    def _make_loans(self) -> None:
+        post = Post(self.roster, self.table, self.executor, self.sender, self.deadlines)
+        self.lent, self.recalls = self.store.watched.lent, Recalls(post, self.forwarder)
+        self.borrower = Borrower(self, post, self.load, self.disk)
+        self.spanning = Spanning(self, self.roster, self.load, self.borrower, self.parking)
+        self.quorums.on_loan = self.recalls.read_again
+        self.blocking.when_free, self.blocking.is_for_borrower = (
+            self.recalls.when_free,
+            self.spanning.is_for_borrower,
+        )
+        self.lender = Lender(post, self.recalls, self.disk)
 
     # Turns
 
@@ -204,6 +229,9 @@ class Engine:
         self.roster.set_handicap(self.disk.handicap)
         self.unsettled.tick()
         self.repair.tick()
+        self.borrower.tick()
+        self.recalls.tick()
+        self.lender.trails.tick()
         self.parking.retry()
         self.read_your_writes.expire(self.turn.mono_s)
         self.blocking.tick()
@@ -231,6 +259,8 @@ class Engine:
             or self.eviction.is_due
             or self.repair.is_under_way
             or self.load.in_flight
+            or self.borrower.is_busy
+            or self.recalls.is_busy
         )
 
     def _expiry_s(self) -> float:
@@ -253,15 +283,30 @@ class Engine:
         if row.spread is Spread.KEY:
             if row.blocking is not None:
                 return self.blocking.submit(row, args, caller)
-            return atomic.submit(self, row, args, caller)
+            return self.spanning.submit(row, args, caller, script_of(self.keyspace, row, args))
         if row.spread is Spread.KEYSPACE:
             return keyspace_commands.submit(self.walker, row, args, caller)
         return scatter.submit(self, row, args, caller)
+
+    def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
+        """As in `Router`."""
+        return self.spanning.submit(row, args, caller, script)
+
+    @property
+    def may_borrow(self) -> bool:
+        """As in `Router`."""
+        return self.spanning.is_possible
+
+    def are_free(self, keys: list[bytes]) -> bool:
+        """As in `Router`."""
+        return self.recalls.are_free(keys)
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""
         if row.write:
             if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
+                if self.lent and self.recalls.holds(route, row, args, caller):
+                    return None
                 if self.eviction.is_limited and (refusal := self.disk.refusal(row, args)) is not None:
                     return refusal
                 need = route.acks[caller.write_level]
@@ -281,6 +326,8 @@ class Engine:
                 caller.wait_for(batch, need, reply)
                 return None
         elif route.serves and not ((lanes := caller.lanes) and lanes.hold_read(route)):
+            if self.lent and self.recalls.holds(route, row, args, caller):
+                return None
             if not caller.read_level:
                 if self.read_repair is not None:
                     self.read_repair.sample(route, row, args)
@@ -369,6 +416,8 @@ class Engine:
         """Try again what waits: something may be possible now."""
         self.turn.soon(self.parking.retry)
         self.turn.soon(self.blocking.reroute)
+        if self.borrower.is_busy:
+            self.borrower.wake()
 
     def _set_table(self, table: RouteTable) -> None:
         """Use this route table from now on.
@@ -548,6 +597,10 @@ class Engine:
     def unreplicated(self, effects: Flat) -> None:
         """A link has ended before any replica acknowledged these writes at `DC_ONE`."""
         self.unsettled.spare(effects)
+
+    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
+        """Return the places of a peer's questions for digests that are about lent keys."""
+        return self.recalls.lent_among(peer, questions)
 
     def fill_gaps(self, link: Link, gap: Gap) -> None:
         """Send a peer the records that it asks for."""

@@ -7,7 +7,7 @@ keyspace on which terms the command runs: protocol, user, whether it may block, 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
@@ -22,6 +22,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Batch
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.data.effect import Flat
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
 _INTERNAL = replies.error("ERR internal error; the node's log tells more")
@@ -40,6 +41,9 @@ class Executor:
     """Called with every request that failed here, and its error message."""
     route: Route | None = field(default=None, init=False)
     """The route of the running command; a script may use no other."""
+    followed: Mapping[bytes, object] = field(factory=dict, init=False)
+    on_followed: Callable[[Flat], None] = field(init=False)
+    """Called with the effects of each write to one of these keys, even if no other node has a copy."""
     _is_nested: bool = field(default=False, init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -63,6 +67,8 @@ class Executor:
             self.collect(route, batch)
             if not row.has_one_key:
                 batch.is_joint = True
+            if self.followed and not self.followed.keys().isdisjoint(row.keys(args)):
+                return self._follow(row, args, resp, route)
         try:
             if keyspace.wants_events and row.write and not row.is_module:
                 for key in row.own_keys(args):
@@ -70,6 +76,17 @@ class Executor:
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
             return self.failed(row, error)
+
+    def _follow(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes:
+        keyspace = self.keyspace
+        own: Flat = []
+        effects, keyspace.effects = keyspace.effects, own
+        reply = self.execute(row, args, resp, route)
+        keyspace.effects = effects
+        if effects is not None:
+            effects.extend(own)
+        self.on_followed(own)
+        return reply
 
     def collect(self, route: Route, batch: Batch) -> None:
         """Add the effects of the next changes to `batch`, which is sent at the end of the turn."""

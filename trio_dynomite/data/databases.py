@@ -3,12 +3,18 @@ r"""Names: the keys of records, with their database.
 In database 0 the name is the key itself. In others the database precedes the key: `\xff{db1}user:7`. The same
 applies in database 0 to a key that looks like such a name. Code that merges, moves or stores records handles
 names only. A name has the same position on the ring as its key (`topology/partitioner.py`).
+
+Each datacenter also has a **hidden** database, whose number has ten digits, for `coordinator/loans/`. Its
+keys are names, so a hidden record has the position of the key that it is about.
 """
 
 import re
+from zlib import crc32
 
 MARK = b"\xff{db"
 """The prefix of names with a database. Names that sort before it have none."""
+HIDDEN = 1_000_000_000
+"""The lowest number of a hidden database."""
 _NUMBERED = re.compile(rb"\xff\{db(0|[1-9][0-9]{0,9})\}")
 
 
@@ -30,4 +36,22 @@ def split(name: bytes) -> tuple[int, bytes]:
 
 def key_of(name: bytes) -> bytes:
     """Return the key of a name, as clients see it."""
-    return name if name < MARK else split(name)[1]
+    if name < MARK:
+        return name
+    database, key = split(name)
+    return key if database < HIDDEN else split(key)[1]
+
+
+def is_hidden(name: bytes) -> bool:
+    """Whether a name is one that clients never see."""
+    return name >= MARK and split(name)[0] >= HIDDEN
+
+
+def hidden_prefix(datacenter: str) -> bytes:
+    """Return the prefix of a datacenter's hidden names."""
+    return prefix_of(HIDDEN + crc32(datacenter.encode()))
+
+
+def journal_of(datacenter: str) -> bytes:
+    """Return the name of a datacenter's journal. What follows the prefix is the name of no key."""
+    return hidden_prefix(datacenter) + prefix_of(0) + b"journal"

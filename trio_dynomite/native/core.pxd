@@ -18,6 +18,7 @@ cdef class Core:
     cdef Runner runner
     cdef public bint is_on  # whether it may run the requests of clients
     cdef public bint pauses_writes  # CLIENT PAUSE WRITE
+    cdef public bint is_wide  # whether quorum writes of several keys are for the borrower (`loans/spanning.py`)
     cdef public object show  # for MONITOR: called with a session and the requests that the core has taken; or None
     cdef list unshown  # the arguments for those calls
     cdef public double read_chance  # `repair.read_chance`

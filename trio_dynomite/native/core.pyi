@@ -17,6 +17,7 @@ class Core:
     placer: Placer
     is_on: bool
     pauses_writes: bool
+    is_wide: bool
     show: Callable[[Any, bytes], None] | None
     script_announces: Callable[[list[bytes]], int]
     read_chance: float

@@ -240,6 +240,8 @@ cdef class Core:
         if command.writes:
             if self.pauses_writes or self.steady_ms + (self.now_ns - self.turn_ns) * 1e-6 >= client.until_ms:
                 return DECLINED
+            if self.is_wide and client.write_level and request.last > request.first and not command.many:
+                return DECLINED
         elif self.pauses_writes and command.native == NULL:
             return DECLINED  # a pause holds PFCOUNT, too
         if client.division is not None and len(client.division.lists) > PARTS_MAX - 2:

@@ -5,6 +5,7 @@ from libc.stdint cimport int64_t
 
 from trio_dynomite.native.buffers cimport add, release
 from trio_dynomite.native.clients cimport Route
+from trio_dynomite.native.keys cimport mark_size
 from trio_dynomite.native.keyspace cimport EVICTED, Keyspace, is_live
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.records cimport IS_OBJECT, Entry, key_of
@@ -32,8 +33,8 @@ cdef class Evictor(Judge):
         self.placer.ring.locate(key_of(entry), entry.key_size, &self.place)
         if not (<Route>self.placer.routes[self.place.route]).is_ready():
             return False
-        if self.keyspace.is_lent(key_of(entry), entry.key_size):
-            return False
+        if self.keyspace.is_lent(key_of(entry), entry.key_size) or mark_size(key_of(entry), entry.key_size) == 15:
+            return False  # the second is a hidden name, whose database has ten digits
         if entry.form & IS_OBJECT:
             return not 0 < self.keyspace.table.record(entry)[3] <= self.keyspace.now_ms
         return is_live(entry, self.keyspace.now_ms)

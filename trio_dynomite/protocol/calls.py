@@ -460,6 +460,83 @@ class KeepWrites(NodeCall):
     """The writes to large collections, which are not among the records."""
 
 
+# Loans (`coordinator/loans/`).
+# These calls need `Ability.LOANS`. The answer None asks to try again; bytes are the ticket of a newer loan.
+
+
+class Copy(Fields):
+    """A key in `Lent`."""
+
+    record: bytes | None
+    """Its encoded record; empty if there is none. None: the borrower's copy, after `changes`."""
+    floor: bytes
+    cutoff: bytes
+    is_inherited: bool
+    """An earlier primary has written this version."""
+    is_awaited: bool
+    """Blocked commands wait for the key."""
+    changes: list[bytes] = []
+    """The effects since the key was given back, encoded as in frames."""
+    digest: int = 0
+    """That of the record, if there are changes."""
+
+
+class Lent(Fields):
+    """Answers `Borrow`."""
+
+    stamp: bytes
+    """Later than all records of the keys."""
+    is_full: bool
+    """The lender has no memory for writes."""
+    copies: list[Copy]
+    refusals: dict[bytes, str] = {}
+    """The keys that its storage cannot have, with the errors. If there are any, nothing was lent."""
+
+
+class Borrow(NodeCall):
+    """Asks for keys of one route. `digests` are those of the borrower's earlier copies, or 0."""
+
+    name, answer_form = b"borrow", Lent
+    ticket: bytes
+    keys: list[bytes]
+    digests: list[int]
+
+
+class Applied(Fields):
+    """Answers `Apply`."""
+
+    gaps: list[bytes]
+    """The keys whose versions are not those that the effects build on."""
+    unlent: list[bytes]
+    """The keys without a loan."""
+    is_full: bool
+
+
+class Apply(NodeCall):
+    """Sends committed effects on keys of one route, encoded as in frames."""
+
+    name, answer_form = b"apply", Applied
+    keys: list[bytes]
+    bodies: list[bytes]
+
+
+class GiveBack(NodeCall):
+    """Ends the loans of keys of one route. The answer is True."""
+
+    name = b"give back"
+    ticket: bytes
+    keys: list[bytes]
+    kept: list[bytes] = []
+    """Those of which the borrower keeps its copy."""
+
+
+class Recall(NodeCall):
+    """Asks the borrower to give back keys. The answer is True when it has."""
+
+    name = b"recall"
+    keys: list[bytes]
+
+
 def _subclasses(base: Any) -> list[Any]:
     return [form for child in base.__subclasses__() for form in (child, *_subclasses(child))]
 

@@ -66,6 +66,7 @@ class Ability(enum.IntEnum):
     ANY_GROUPS = 1 << 20  # groups with any commands on keys of one route, and groups of reads at any level
     PARTIAL_CUTOFFS = 1 << 24  # the node copies a slot afresh if a collection of tombstones has left it out
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
+    LOANS = 1 << 21  # loans, and the calls and commands of requests on keys of several primaries
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)

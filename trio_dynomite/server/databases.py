@@ -8,6 +8,7 @@ from attrs import frozen
 
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import DB_OUT_OF_RANGE
+from trio_dynomite.data.databases import HIDDEN
 from trio_dynomite.errors import CommandError
 
 if TYPE_CHECKING:
@@ -29,7 +30,7 @@ class Databases:
     def number_of(self, word: bytes) -> int:
         """Return the database that an argument names. Raises CommandError if it may not be used."""
         number = integer_argument(word)
-        if not 0 <= number < self.count:
+        if not 0 <= number < min(self.count, HIDDEN):
             raise CommandError(DB_OUT_OF_RANGE)
         if number and (why := self.refusal) is not None:
             raise CommandError(why)

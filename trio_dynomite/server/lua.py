@@ -25,10 +25,16 @@ from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.machine import LUA_LIBRARY
 from trio_dynomite.commands.scripting.shared import Change
 from trio_dynomite.commands.table import lookup
-from trio_dynomite.coordinator.all_keys.in_scripts import LISTING, list_keys, tagged_key
+from trio_dynomite.coordinator.all_keys.in_scripts import (
+    LISTING,
+    ON_BORROWER,
+    list_keys,
+    tagged_key,
+    why_incomplete,
+)
 from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.coordinator.multi_key.atomic import may_touch
-from trio_dynomite.coordinator.requests.internal_commands import AS, IN, PROBE
+from trio_dynomite.coordinator.requests.internal_commands import AS, IN, PROBE, RUNS_SCRIPTS
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import lua_bridge
@@ -39,12 +45,11 @@ from trio_dynomite.storage.undo import Undo
 from trio_dynomite.topology.partitioner import SLOTS
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
-    from trio_dynomite.storage.store import Store
 
 SCRIPTS = b"scripts"
-RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
 _NAMELESS = "NOPERM a user with limited permissions needs a name to run scripts"
 """Between nodes, the empty name stands for no limits."""
 
@@ -54,16 +59,16 @@ def host_scripts(server: Server) -> ScriptHost:
     engine = server.engine
 
     def may_run(args: list[bytes]) -> str | None:
-        user = server.users.find(engine.keyspace.user) if engine.keyspace.user else None
+        name = host.keyspace.user
+        user = server.users.find(name) if name else None
         if user is None:
-            return None if not engine.keyspace.user else "NOPERM the user was deleted"
+            return None if not name else "NOPERM the user was deleted"
         refusal = gate.denial(server.users, user, lookup(args), args, host.calls.database)
         return None if refusal is None else refusal.reply
 
     def touch(row: Row, args: list[bytes]) -> str | None:
-        if row.name in LISTING and (key := tagged_key(engine.table.view.partitioner, row, args)) is not None:
-            row, args = PROBE, [PROBE.name.encode(), key]
-        if (refusal := may_touch(engine, row, args) or _why_not_fetched(engine.store, row, args)) is not None:
+        # On the copies of the borrower, a script may use any key.
+        if host.keyspace is engine.keyspace and (refusal := _why_not_here(engine, row, args)) is not None:
             raise OutOfReachError(refusal)
         # As in Redis, a script that has begun to write may finish.
         if (
@@ -82,7 +87,7 @@ def host_scripts(server: Server) -> ScriptHost:
             lambda row, args: _about_the_node(server, row, args),
             server.script_runs,
             server.databases.number_of,
-            checks_only_keys=lambda: not (engine.keyspace.user or engine.eviction.is_full),
+            checks_only_keys=lambda: not (host.keyspace.user or engine.eviction.is_full),
         ),
         clock=ScriptClock(engine.roster).read,
         begin_undo=Undo,
@@ -114,14 +119,14 @@ def _keep_libraries(server: Server) -> None:
         server.engine.store.keep_libraries(libraries)
 
 
-def _why_not_fetched(store: Store, row: Row, args: list[bytes]) -> str | None:
-    """Return the error for a key that a storage server has, and that the script has not declared."""
-    try:
-        for key in row.keys(args) if store.capabilities.is_remote else ():
-            store.get(store.slot_of(key), key)
-    except CommandError as refusal:
-        return str(refusal)
-    return None
+def _why_not_here(engine: Engine, row: Row, args: list[bytes]) -> str | None:
+    """Return why a script on this node's own copy must stop at a command."""
+    if row.name not in LISTING:
+        return may_touch(engine, row, args)
+    key = tagged_key(engine.table.view.partitioner, row, args)
+    if key is not None and (refusal := may_touch(engine, PROBE, [PROBE.name.encode(), key])) is not None:
+        return refusal
+    return why_incomplete(engine.walker.surveyor, key)
 
 
 def share(server: Server, change: Change, then: Callable[[], None]) -> None:
@@ -160,12 +165,14 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
     pubsub = server.pubsub
     match row.name:
         case "time":
-            now_ms = server.engine.turn.now_ms
+            now_ms = server.scripts.keyspace.now_ms
             return array([bulk(b"%d" % (now_ms // 1000)), bulk(b"%d" % (now_ms % 1000 * 1000))])
         case "ping":
             return PONG if len(args) == 1 else bulk(args[1])
         case "echo":
             return bulk(args[1])
+        case "keys" | "scan" if server.scripts.keyspace is not server.engine.keyspace:
+            raise CommandError(ON_BORROWER)
         case "keys" | "scan":
             return list_keys(server.engine.walker.surveyor, row, args, server.scripts.calls.database)
         case "select":
@@ -188,4 +195,6 @@ def _publish_later(server: Server, call: Publish, deliver: Callable[[bytes, byte
         engine.broadcasts.send_all(call)
         deliver(call.channel, call.message)
 
-    server.scripts.undo.hold(partial(engine.messages.add, engine.executor.route, publish))
+    # The borrower holds it until its commit.
+    route = engine.executor.route if server.scripts.keyspace is engine.keyspace else None
+    server.scripts.undo.hold(partial(engine.messages.add, route, publish))

@@ -25,14 +25,14 @@ from trio_dynomite.coordinator.forwarding.bundles import Bundles
 from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.requests.announcements import of_script
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, RUNS_SCRIPTS, script_of
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
-from trio_dynomite.server.lua import RUNS_SCRIPTS, for_nodes
+from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import TURN_BYTES, Paced
 from trio_dynomite.server.statistics.tallies import FAILURES
@@ -204,6 +204,7 @@ class NativeServer:
         if table.view is not self._view:
             self._view = table.view
             _set_ring(self.core, table)
+            self.core.is_wide = self.server.engine.spanning.is_wide
 
     def catch_up(self) -> None:
         """Count what the core has run since the last time."""
@@ -245,6 +246,8 @@ def _prepare(
         if session is not None:
             if server.modes & MONITORED and row.name in RUNS_SCRIPTS:
                 return None  # it must be shown before its commands are
+            if script_of(server.engine.keyspace, row, args) and server.engine.spanning.may_stray():
+                return None  # it may have to go on to the borrower
             is_free = session.user.is_all
             if not is_free and gate.denial(server.users, session.user, row, args, session.database):
                 return None

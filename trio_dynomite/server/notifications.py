@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
-from trio_dynomite.data.databases import split
+from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.calls import KeyEvents, NotifyClasses
 
@@ -123,7 +123,7 @@ class Notifications:
 
     def _is_new(self, key: bytes) -> None:
         """Publish the event of a new key, which its primary creates."""
-        if self.engine.table.of_key(key).is_primary:
+        if self.engine.table.of_key(key).is_primary and not is_hidden(key):
             self._happened("new", key)
 
     def _publish(self, event: bytes, name: bytes, letters: frozenset[str]) -> None:

@@ -34,6 +34,7 @@ class ScriptClock:
             self._turn_s, self._due_s = roster.turn.mono_s, now_s + roster.settings.heartbeat_s
         elif now_s >= self._due_s:
             self._due_s = now_s + roster.settings.heartbeat_s
+            roster.busy_s = now_s
             for acceptor in roster.acceptors:
                 acceptor.send_busy()
         return self.cpu_s()

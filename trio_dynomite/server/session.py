@@ -16,6 +16,7 @@ from attrs import define, field
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.pipeline import divide
+from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
@@ -23,7 +24,7 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import guards, permission
-from trio_dynomite.server.lua import RUNS_SCRIPTS, for_nodes
+from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, QUIET, TRACKING
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced

@@ -19,6 +19,9 @@ def expire(store: Store, now_ms: int, limit: int) -> int:
 
 def expire_key(store: Store, key: bytes, now_ms: int) -> None:
     """Remove what has expired of one key, or plan the next check."""
+    if key in store.hidden.loans:  # the borrower may have changed its expiry time
+        store.expiry_index.plan(key, now_ms + 1)
+        return
     slot = store.slot_of(key)
     record = store.records[slot].get(key, ABSENT)
     is_empty = record[VALUE] is None

@@ -38,6 +38,11 @@ class Replaced:
         if self._has(body):
             self.inverses.append(_of_operation(body, operation))
 
+    def add(self, later: "Replaced") -> None:
+        """Take over the inverses of later changes, if these are of the same body."""
+        if later is not self and later.record is not None and self._has(later.record[COUNTS]):
+            self.inverses += later.inverses
+
     def _has(self, body: Any) -> bool:
         return self.record is not None and self.record[COUNTS] is body
 

@@ -87,6 +87,10 @@ class StoreKeyspace(Reads):
     """The node's script host."""
     replaced: dict[bytes, Replaced] | None = None
     """The keys that the running script writes, which must hear of every change of a body in place."""
+    undo: Any = None
+    """What can undo the writes of the running script, or of a request around it (`undo.py`)."""
+    reach: Any = None
+    """The keys that the running request may use, if it is only tried here (`internal_commands.Reach`)."""
     on_event: Callable[[str, bytes], None] | None = None
     """Called with keyspace events, if anybody listens."""
     wants_events: bool = False

@@ -8,10 +8,11 @@ from typing import TypeAlias
 
 from attrs import define, field
 
-from trio_dynomite.data.databases import MARK, split
+from trio_dynomite.data.databases import HIDDEN, MARK, split
 from trio_dynomite.data.record import ABSENT, DIGEST_MASK, EXPIRES, VALUE, Record, is_live
 from trio_dynomite.data.record import kind as kind_of
 from trio_dynomite.storage.contract import SLOTS, Records
+from trio_dynomite.storage.hidden import Hidden
 
 
 @define(repr=False)
@@ -57,12 +58,14 @@ class Listing(Dates):
     """For each slot, the records by key, with tombstones."""
     dead: list[int] = field(init=False)
     """For each slot, how many records have no value."""
+    hidden: Hidden = field(factory=Hidden, init=False)
     _is_numbered: bool = field(default=False, init=False)
 
     def key_count(self, first: int, last: int) -> int:
         """Count the keys with a value in the slots `first` to `last`, with expired ones that were not removed
         yet."""
-        return sum(map(len, self.records[first : last + 1])) - sum(self.dead[first : last + 1])
+        count = sum(map(len, self.records[first : last + 1])) - sum(self.dead[first : last + 1])
+        return count - self.hidden.count(first, last)
 
     def filled(self, slots: Sequence[int]) -> list[int]:
         """Return the slots that have records."""
@@ -85,7 +88,7 @@ class Listing(Dates):
                 if split(name)[0] == database and not 0 < due_ms <= now_ms
             )
         living = self.living(slot, now_ms)
-        if not self.is_numbered:
+        if not (self.is_numbered or self.hidden.records):
             return living
         return ((name, kind) for name, kind in living if name < MARK or not split(name)[0])
 
@@ -104,7 +107,14 @@ class Listing(Dates):
     def note_numbered(self, name: bytes) -> None:
         """Note a record whose name may contain a database."""
         if name >= MARK and not self._is_numbered:
-            self._is_numbered = split(name)[0] > 0
+            self._is_numbered = 0 < split(name)[0] < HIDDEN
+
+    def note_marked(self, slot: int, name: bytes, stamp: int, *, has_value: bool) -> None:
+        """Note a record whose name may be numbered or hidden."""
+        if split(name)[0] >= HIDDEN:
+            self.hidden.note(slot, name, stamp, has_value=has_value)
+        else:
+            self.note_numbered(name)
 
     def marked(self, slot: int) -> Iterable[bytes]:
         """Return the names in a slot that may contain a database."""
@@ -122,7 +132,7 @@ class Listing(Dates):
         found: dict[int, Tally] = {}
         for slot in self.filled(slots) if self.is_numbered else ():
             for name, _, due_ms in self.numbered(slot):
-                if database := split(name)[0]:
+                if 0 < (database := split(name)[0]) < HIDDEN:
                     keys, expiring, left_ms = found.get(database, NOTHING)
                     left_ms += max(0, due_ms - now_ms) if due_ms else 0
                     found[database] = (keys + 1, expiring + (due_ms > 0), left_ms)

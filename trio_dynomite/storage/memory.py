@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Chance
+from trio_dynomite.data.databases import HIDDEN
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import HybridClock
@@ -137,7 +138,7 @@ class NativeStore(MemoryStore):
 
     def tally(self, slots: Sequence[int], now_ms: int) -> Mapping[int, Tally]:
         """Count the keys of each numbered database in some slots."""
-        return self._table.tally(slots, now_ms)
+        return {number: one for number, one in self._table.tally(slots, now_ms).items() if number < HIDDEN}
 
     def digest_of(self, keys: list[bytes], *, is_mixed: bool = True) -> int:
         """Return the joint digest of some keys, in order."""

@@ -187,6 +187,10 @@ class Store(Listing):
         turn."""
         return True
 
+    def refusal(self, keys: Iterable[bytes]) -> str | None:
+        """Return why such keys cannot exist, or None."""
+        return None
+
     def is_open(self, slots: Iterable[int], *, is_full: bool = True) -> bool:
         """Whether these slots can be read now. `is_full`: with the records of all keys."""
         return True
@@ -233,7 +237,7 @@ class Store(Listing):
         if self.on_new is not None and value is not None and (old is None or old[1] is None):
             self.on_new(key)
         if key >= MARK:
-            self.note_numbered(key)
+            self.note_marked(slot, key, stamp, has_value=value is not None)
 
     def set(self, slot: int, key: bytes, new: Record, before: int | None = None) -> None:
         """Replace the record at `key`.
@@ -259,7 +263,7 @@ class Store(Listing):
         if self.on_new is not None and new[VALUE] is not None and old[VALUE] is None:
             self.on_new(key)
         if key >= MARK:
-            self.note_numbered(key)
+            self.note_marked(slot, key, new[STAMP], has_value=new[VALUE] is not None)
 
     def _plan(self, slot: int, key: bytes, record: Record) -> None:
         """Note what will expire or can be collected of a stored record."""
@@ -363,7 +367,9 @@ class Store(Listing):
         fields, is_counted = iter(effects), self.usage is not None
         if self.written is not None:
             self.written.extend(effects[2::FIELDS])
-        self.note_numbered(max(effects[2::FIELDS], default=b""))
+        if not self.is_numbered and max(effects[2::FIELDS], default=b"") >= MARK:
+            for key in effects[2::FIELDS]:
+                self.note_numbered(key)
         for kind, slot, key, clock, payload, expires_ms in zip(*[fields] * FIELDS, strict=True):
             stamp = clock << NODE_BITS | origin
             if kind == PUT and payload is not None and not expires_ms and not is_counted:
@@ -417,6 +423,7 @@ class Store(Listing):
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""
         self.was_flushed = True
+        self.hidden.flushed(first, last, stamp)
         floors, absent_at, cutoffs = self.floors, self.absent_at, self.cutoffs
         for slot, records in enumerate(self.records[first : last + 1], first):
             if stamp > floors[slot]:
@@ -451,6 +458,7 @@ class Store(Listing):
         if self.usage is not None:
             self.usage.forget(key)
         del self.records[slot][key]
+        self.hidden.note(slot, key, 0, has_value=False)
 
     def _rebuild(self, slot: int, floor: int) -> None:
         flushed = tombstone(floor)

@@ -3,6 +3,8 @@
 Nobody has seen them: a script runs in one turn, its effects are sent at the end of the turn, and its events
 wait here. The undo keeps each key's record as it was, and notes what each change of its body has replaced. So
 it costs as much as the writes do, whatever the size of the collections.
+
+A request that may have to run again has an undo around those of its scripts, which takes theirs over.
 """
 
 from collections.abc import Callable, Iterable
@@ -29,11 +31,18 @@ class Undo:
     """Events and messages in order, and whether each is published even after a rollback."""
     _effects: int = field(init=False)
     _listeners: tuple[Any, Any, Any] = field(init=False)
+    _outer: "Undo | None" = field(init=False)
+    _first_held: int = 0
+    """Where its own events begin: it shares the list with the undo around it."""
 
     def __attrs_post_init__(self) -> None:
         keyspace, store = self.keyspace, self.keyspace.store
         self._effects, keyspace.replaced = len(keyspace.effects or ()), self._replaced
         on_event, on_new, on_expired = self._listeners = keyspace.on_event, store.on_new, store.on_expired
+        self._outer, keyspace.undo = keyspace.undo, self
+        if self._outer is not None:
+            self._held, self._first_held = self._outer._held, len(self._outer._held)
+            return
         if on_event is not None:
             keyspace.on_event = lambda name, key: self.hold(partial(on_event, name, key))
             # Expired fields stay removed. An expired key is restored, and expires again.
@@ -55,7 +64,7 @@ class Undo:
     def keep(self, keys: Iterable[bytes]) -> None:
         """Keep the records of these keys, which are written next."""
         store = self.keyspace.store
-        if not self._replaced:
+        if not self._replaced and not (self._outer and self._outer._replaced):
             store.keep_bodies()
         for key in keys:
             if key not in self._replaced:
@@ -64,9 +73,17 @@ class Undo:
 
     def commit(self) -> None:
         """Keep the writes, and publish the events."""
-        self._end()
-        for publish, _ in self._held:
+        for publish in self.close():
             publish()
+
+    def close(self) -> list[Callable[[], object]]:
+        """Keep the writes, and return what publishes the events."""
+        self._end()
+        if self._outer is None:
+            return [publish for publish, _ in self._held]
+        for key, replaced in self._replaced.items():
+            self._outer._replaced.setdefault(key, replaced).add(replaced)
+        return []
 
     def roll_back(self) -> None:
         """Restore all records, and drop the effects and events."""
@@ -75,9 +92,9 @@ class Undo:
         if self.keyspace.effects is not None:
             cut(self.keyspace.effects, self._effects)
         self._end()
-        for publish, is_certain in self._held:
-            if is_certain:
-                publish()
+        self._held[self._first_held :] = [one for one in self._held[self._first_held :] if one[1]]
+        for publish, _ in self._held if self._outer is None else ():
+            publish()
 
     def _restore(self, key: bytes, replaced: Replaced) -> None:
         store, slot, record = self.keyspace.store, replaced.slot, replaced.record
@@ -94,6 +111,7 @@ class Undo:
 
     def _end(self) -> None:
         keyspace, store = self.keyspace, self.keyspace.store
-        keyspace.replaced = None
+        keyspace.undo, keyspace.replaced = self._outer, self._outer._replaced if self._outer else None
         keyspace.on_event, store.on_new, store.on_expired = self._listeners
-        store.release_bodies()
+        if self._outer is None:
+            store.release_bodies()

@@ -1,6 +1,6 @@
 """The keys whose writes somebody wants to know."""
 
-from collections.abc import Set
+from collections.abc import Iterable, Set
 from typing import Any
 
 from attrs import define, field
@@ -20,7 +20,28 @@ class Watched:
     prefixes: dict[bytes, Any] = field(factory=dict)
     """Has the prefixes of such keys."""
     lent: dict[bytes, int] = field(factory=dict)
-    """Has the names that the core must leave to Python, for reads as well: they are on loan, or requests wait
-    for them (`coordinator/loans/`). This holds also while no written keys are listed."""
+    """Has the names that the core must leave to Python, for reads as well: they are on loan, commands wait
+    for them, or they have a trail (`coordinator/loans/`). This holds also while no keys are listed."""
     followers: Set[object] = frozenset()
     """The peers that want all written keys."""
+
+    def mark(self, names: Iterable[bytes]) -> None:
+        """Add names to `lent`, which counts them."""
+        count_up(self.lent, names)
+
+    def unmark(self, names: Iterable[bytes]) -> None:
+        """Take back one `mark`."""
+        count_down(self.lent, names)
+
+
+def count_up(counts: dict[bytes, int], names: Iterable[bytes]) -> None:
+    """Count each name once more."""
+    for name in names:
+        counts[name] = counts.get(name, 0) + 1
+
+
+def count_down(counts: dict[bytes, int], names: Iterable[bytes]) -> None:
+    """Count each name once less, and remove it at 0."""
+    for name in names:
+        if count := counts.pop(name) - 1:
+            counts[name] = count

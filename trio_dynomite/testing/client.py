@@ -48,6 +48,8 @@ class Client:
         """As `wait`: no request follows."""
         return self
 
+    stall = block
+
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """Send `reply` once `batch` has `need` acknowledgements."""
         batch.waiting.append((need, self, reply))

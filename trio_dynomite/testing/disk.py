@@ -17,6 +17,7 @@ from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.data.record import newest
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.watched import Watched
 from trio_dynomite.topology.partitioner import Partitioner
 
 _WORK_EVERY_S = 1.0
@@ -85,6 +86,7 @@ class SimDisk:
             snapshot.load(io.BytesIO(self._backup).read, store, "")
             self._backup = None
         store.written = store.on_new = store.usage = None
+        store.watched = Watched()
         stamps = [newest(record) for records in store.records for record in records.values()]
         store.newest = max([*store.absent_at, *stamps])
         store.is_restored = bool(stamps)

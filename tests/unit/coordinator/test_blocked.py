@@ -224,8 +224,7 @@ def test_other_types_and_commands_block_too(cluster: Simulation) -> None:
     several = wait(cluster, NODES[1], b"BLMPOP", b"0", b"1", b"l", b"LEFT", b"COUNT", b"2")
     read = wait(cluster, NODES[2], b"XREAD", b"BLOCK", b"0", b"STREAMS", b"s", b"$")
     chained = wait(cluster, NODES[0], b"BLMOVE", b"m", b"l", b"LEFT", b"RIGHT", b"0")
-    if chained:
-        assert chained[0].startswith(b"-CROSSSLOT")
+    assert not chained
     cluster.ask(NODES[1], QUORUM, b"ZADD", b"z", b"1", b"one")
     cluster.ask(NODES[1], QUORUM, b"RPUSH", b"l", b"1", b"2", b"3")
     cluster.ask(NODES[1], QUORUM, b"XADD", b"s", b"5-1", b"f", b"v")

@@ -121,7 +121,7 @@ def test_sort_finds_weights_of_other_primaries(cluster: Simulation) -> None:
             cluster.ask(name, QUORUM, b"SET", b"w_0", b"0")
 
 
-def test_in_a_transaction_sort_may_not_lead_away(cluster: Simulation) -> None:
+def test_in_a_transaction_sort_reads_the_weights_of_any_primary(cluster: Simulation) -> None:
     def in_transaction(*args: bytes) -> bytes:
         commands = [(lookup(list(args)), list(args))]
         first = sorted(cluster.nodes)[0]
@@ -129,10 +129,12 @@ def test_in_a_transaction_sort_may_not_lead_away(cluster: Simulation) -> None:
             cluster, first, lambda node, client: submit_transaction(node.engine, commands, [], client)
         )
 
-    denied = b"*1\r\n-ERR %s option of SORT denied in cluster mode when keys formed by the pattern may be in"
-    denied += b" different slots.\r\n"
-    assert in_transaction(b"SORT", b"list", b"BY", b"w_*") == denied % b"BY"
-    assert in_transaction(b"SORT_RO", b"{x}", b"BY", b"nosort", b"GET", b"{y}*") == denied % b"GET"
+    first = sorted(cluster.nodes)[0]
+    cluster.ask(first, QUORUM, b"RPUSH", b"list", b"a", b"b", b"c")
+    cluster.ask(first, QUORUM, b"MSET", b"w_a", b"2", b"w_b", b"3", b"w_c", b"1")
+    assert in_transaction(b"SORT", b"list", b"BY", b"w_*") == array(
+        [array([bulk(b"c"), bulk(b"a"), bulk(b"b")])]
+    )
     assert in_transaction(b"SORT", b"{x}", b"BY", b"w_{x}_*", b"GET", b"#") == b"*1\r\n*0\r\n"
 
 
@@ -165,16 +167,6 @@ def test_of_peers_leave_no_trace(cluster: Simulation) -> None:
     assert {
         name: sum(map(len, n.engine.keyspace.store.records)) for name, n in cluster.nodes.items()
     } == sizes
-
-
-def test_what_writes_several_keys_is_refused_when_they_live_apart(cluster: Simulation) -> None:
-    first, second = apart(cluster, 2)
-    name = sorted(cluster.nodes)[0]
-    cluster.ask(name, QUORUM, b"SADD", first, b"a")
-    for request in ([b"SMOVE", first, second, b"a"], [b"RENAME", first, second], [b"LMOVE", first, second]):
-        args = [*request, b"LEFT", b"LEFT"] if request[0] == b"LMOVE" else request
-        assert cluster.ask(name, QUORUM, *args).startswith(b"-CROSSSLOT")
-    assert cluster.ask(name, QUORUM, b"SCARD", first) == b":1\r\n"
 
 
 def in_turn(cluster: Simulation, name: str, act: Callable[[SimNode, Client], bytes | None]) -> bytes:
@@ -230,17 +222,6 @@ def test_a_key_that_came_and_went_has_changed(cluster: Simulation) -> None:
             after = version_of(cluster, name, key)
             assert after != before
             before = after
-
-
-def test_a_transaction_over_keys_that_live_apart_is_refused(cluster: Simulation) -> None:
-    first, second = apart(cluster, 2)
-    commands = [(lookup([b"INCR", key]), [b"INCR", key]) for key in (first, second)]
-    reply = in_turn(
-        cluster,
-        sorted(cluster.nodes)[0],
-        lambda node, client: submit_transaction(node.engine, commands, [], client),
-    )
-    assert reply.startswith(b"-CROSSSLOT")
 
 
 @pytest.mark.parametrize("command", [[b"MGET"], [b"MSET"], [b"DEL"]])

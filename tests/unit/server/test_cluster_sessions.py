@@ -155,14 +155,14 @@ def test_a_transaction_runs_at_its_keys_primary_and_sees_other_clients(
     assert other("GET", key) == b"3"
 
 
-def test_a_transaction_over_several_primaries_is_refused_whole(cluster: Cluster) -> None:
+def test_a_transaction_over_several_primaries_runs_whole(cluster: Cluster) -> None:
     client = cluster.client(ONE)
     keys = [cluster.key_led_by(name, 2) for name in (ONE, TWO)]
     client("MULTI")
     for key in keys:
         client("SET", key, "v")
-    assert client.raw("EXEC").startswith(b"-CROSSSLOT")
-    assert [client("GET", key) for key in keys] == [None, None]
+    assert client.raw("EXEC") == b"*2\r\n+OK\r\n+OK\r\n"
+    assert [client("GET", key) for key in keys] == [b"v", b"v"]
 
 
 def test_who_publishes_while_a_node_dies_is_answered(cluster: Cluster) -> None:

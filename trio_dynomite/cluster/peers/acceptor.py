@@ -13,6 +13,7 @@ from trio_dynomite.cluster.peers.deltas import deltas_for
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue, frame_queue_of, keys_of
 from trio_dynomite.cluster.peers.gaps import Gaps
 from trio_dynomite.cluster.peers.joint_frames import JointFrames
+from trio_dynomite.cluster.peers.link import LENT
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.sync_pages import SyncPage
 from trio_dynomite.data.stamp import NODE_BITS, pack
@@ -176,7 +177,11 @@ class Acceptor:
 
     def _on_digest(self, asked: Digest) -> None:
         digest_of, is_mixed = self.roster.replica.digest_of, asked.is_mixed
-        self.pipe.write(Digests([digest_of(keys, is_mixed=is_mixed) for keys in asked.keys]).encoded())
+        assert self.peer is not None
+        digests = [digest_of(keys, is_mixed=is_mixed) for keys in asked.keys]
+        for at in self.roster.coordinator.lent_among(self.peer, asked.keys):
+            digests[at] = LENT
+        self.pipe.write(Digests(digests).encoded())
 
     def _on_fetch(self, fetch: Fetch) -> None:
         roster = self.roster

@@ -41,6 +41,8 @@ class Batch:
     on_done: Callable[[bool], None] | None = None
     """Called when no replica is outstanding, with whether all have acknowledged."""
     losses: int = 0
+    origin: int = 0
+    """The id of the node that made the effects, if that is not their primary (`coordinator/loans/`)."""
     is_hinted: bool = False
     """Its effects are in the hints already, so a loss adds none."""
 

@@ -70,6 +70,9 @@ class Coordinator(Protocol):
     def unreplicated(self, effects: Flat) -> None:
         """A link has ended before any replica acknowledged these writes at `DC_ONE`."""
 
+    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
+        """Return the places of a peer's questions for digests that are about lent keys."""
+
     def fill_gaps(self, link: Link, gap: Gap) -> None:
         """Send a peer the records that it asks for."""
 

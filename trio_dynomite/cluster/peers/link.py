@@ -74,6 +74,8 @@ _LONG_BYTES = 1 << 20
 LATE_S = 0.1
 """If a digest takes longer, other replicas are asked instead."""
 LATE = -1
+LENT = 1
+"""In place of a digest: a key is on loan, so its record may be outdated."""
 LOST = object()
 """The answer to a request whose link has ended."""
 Answer = Callable[..., None]

@@ -79,6 +79,8 @@ class Roster:
     identity: Identity = field(init=False)
     holdings: Holdings = field(init=False)
     runs: Runs = field(init=False)
+    busy_s: float = -inf
+    """When this node last told its peers that it runs a long script."""
     has_served: bool = False
     """This node has been NORMAL since its start."""
     acceptors: dict[Acceptor, None] = field(factory=dict)

@@ -162,6 +162,8 @@ class TombstoneCollection:
                 self.round = self._begin()
             return
         self.round.drop_broken()
+        # Effects that are newer than a loan may still come, with their original timestamps.
+        self.round.slots -= self.roster.store.hidden.slots_until(self.round.cutoff)
         if not self.round.slots:
             self.round = None
         elif self.round.go_on(now_s, self.roster.settings.down_after_s):

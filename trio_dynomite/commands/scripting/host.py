@@ -109,6 +109,8 @@ class ScriptHost:
     libraries: Libraries = field(init=False)
     undo: Undo = field(init=False, repr=False, eq=False)
     """That of the running script."""
+    keyspace: Any = field(init=False, repr=False, eq=False)
+    """The one on which it runs."""
 
     def __attrs_post_init__(self) -> None:
         self.scripts = Scripts(lambda: self._machine(is_eval=True))
@@ -146,6 +148,11 @@ class ScriptHost:
             function = self.libraries.function(name)
             return None if function is None else self.libraries.by_name[function.library].code
         return name if command == b"eval" else self.scripts.sources.get(name.lower())
+
+    def start_random(self, seed: int) -> None:
+        """Let math.random start from `seed`, so that a script can run again with the same numbers."""
+        for machine in (self.scripts.machine, self.libraries.machine):
+            machine.start_random(seed)
 
     def refuse_too_many(self, new: Iterable[bytes], *, without: Collection[bytes] = ()) -> None:
         """Raise CommandError if new sources would exceed the maximum size, `without` some libraries."""
@@ -233,6 +240,7 @@ class ScriptHost:
             readonly = readonly or "no-writes" in flags
         self.allows_oom = flags is not None
         self.undo = undo = self.begin_undo(ks)
+        self.keyspace = ks
         run, will_write = self.calls.run, None if readonly else undo.keep
 
         def call(command: list[bytes], resp: int) -> bytes:
@@ -244,7 +252,7 @@ class ScriptHost:
             is_stopped = machine.was_stopped
             return reply
         finally:
-            del self.undo
+            del self.undo, self.keyspace
             self.calls.database = database  # SELECT in a script applies until it ends
             self.calls.reached.clear()
             if is_stopped:

@@ -165,6 +165,12 @@ class Machine:
             raise failure
         return reply
 
+    def start_random(self, seed: int) -> None:
+        """Let math.random start from `seed`."""
+        self._lift()
+        self._box.seed(seed)
+        self._limit()
+
     def _is_stopped(self) -> bool:
         self._lift()
         return bool(self._box.was_stopped)

@@ -10,10 +10,12 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.patterns import pattern_argument
 from trio_dynomite.coordinator.all_keys import keyspace_commands, survey
+from trio_dynomite.coordinator.requests.internal_commands import TOO_EARLY
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import ListKeys, Scan
 from trio_dynomite.protocol.replies import array, bulk, bulk_array
+from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
@@ -25,6 +27,10 @@ _ON_SERVER = "ERR scripts cannot list keys that are stored in a Redis or memcach
 _SPREAD = (
     "ERR scripts can list keys only if the pattern has a hash tag before any wildcard, or if one node is"
     " primary for all keys (cluster.primaries)"
+)
+ON_BORROWER = (
+    "ERR a script that uses keys of several slots cannot list keys: declare a key with the pattern's hash tag"
+    " and use no other, or call KEYS or SCAN outside"
 )
 _LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
 _ESCAPED = re.compile(rb"\\(.)", re.DOTALL)
@@ -40,6 +46,20 @@ def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes |
     start = prefix.find(opening) + 1
     end = prefix.find(closing, start)
     return prefix[start - 1 : end + 1] if 0 < start < end else None
+
+
+def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
+    """Return why the keys with the hash tag of `key`, or all, cannot be listed for a moment."""
+    recalls, reach = surveyor.lender.recalls, surveyor.router.keyspace.reach
+    if key is None and not all([route.is_ready for route in surveyor.table.routes]):
+        return None  # they never can
+    slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
+    if not (lent := recalls.between(*slots)):
+        return None
+    recalls.recall(lent, lambda: None)
+    if reach is not None:
+        reach.failure = TOO_EARLY
+    return "TRYAGAIN some of these keys are on loan for a transaction"
 
 
 def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int) -> bytes:

@@ -31,6 +31,7 @@ from trio_dynomite.topology.partitioner import Partitioner
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
+    from trio_dynomite.coordinator.loans.lender import Lender
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.storage.store import Store
@@ -58,23 +59,53 @@ class Surveyor:
     store: Store
     turn: Turn
     disk: FullDisk
+    lender: Lender
 
 
 def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
-    """Survey a stretch."""
+    """Survey a stretch, when it has the effects of the transactions on its lent keys."""
+    recalls, slots = surveyor.lender.recalls, _slots(surveyor, survey.first, survey.last)
+    if not isinstance(survey, Flush) and (lent := recalls.between(slots[0], slots[-1])):
+        recalls.recall(lent, lambda: _perform(surveyor, survey, answer))
+    else:
+        _perform(surveyor, survey, answer)
+
+
+def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     first, last = survey.first, survey.last
     until_ms = survey.until_ms if isinstance(survey, Flush | Empty) else None
     is_late = until_ms is not None and until_ms <= surveyor.turn.steady_ms
     if is_late or not _is_one_stretch(surveyor, first, last):
         answer(None)
+    elif isinstance(survey, Flush | Empty) and not _has_keys_back(surveyor, survey, answer):
+        return
     elif isinstance(survey, Flush):
         _flush(surveyor, first, last, survey.level, answer)
     elif isinstance(survey, Empty):
         _empty(surveyor, first, last, survey.level, survey.database, answer)
     elif surveyor.store.when_open(
-        _to_look_at(surveyor, survey), lambda: perform(surveyor, survey, answer), is_full=False
+        _to_look_at(surveyor, survey), lambda: _perform(surveyor, survey, answer), is_full=False
     ):
         answer(_LOOKS[type(survey)](surveyor, survey))
+
+
+def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) -> bool:
+    """Whether a flush can run: its floor would end the loans, while the borrower has copies. If not, it is
+    tried again until its deadline."""
+    turn, route = surveyor.turn, surveyor.table.of_position(survey.first)
+    if not route.is_ready or (isinstance(survey, Empty) and (surveyor.store.is_numbered or survey.database)):
+        return True
+    slots, asked_ms = _slots(surveyor, survey.first, survey.last), turn.steady_ms
+
+    def again() -> None:
+        if survey.until_ms is None:
+            survey.until_ms = int(asked_ms + surveyor.lender.post.deadlines.patience_s * 1000)
+        if survey.until_ms <= turn.steady_ms:
+            answer(nothing_done("keys are on loan for a transaction, and did not come back in time"))
+        else:
+            _perform(surveyor, survey, answer)
+
+    return surveyor.lender.when_back(route, slots, again)
 
 
 def _to_look_at(surveyor: Surveyor, survey: Survey) -> list[int]:

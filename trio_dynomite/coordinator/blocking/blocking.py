@@ -26,12 +26,14 @@ from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.streams.reads import resolve_ids
 from trio_dynomite.commands.table import find, lookup
+from trio_dynomite.coordinator.blocking.moves import Move
 from trio_dynomite.coordinator.blocking.split import MOVES, STREAMS, check_groups, joined, split
 from trio_dynomite.coordinator.blocking.undo import to_put_back
 from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, WaitingRoom
 from trio_dynomite.coordinator.forwarding.forward import may_wait
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
-from trio_dynomite.coordinator.multi_key.gather import Gather
+from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT
+from trio_dynomite.coordinator.requests.internal_commands import AWAIT, INTERNAL
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request
 from trio_dynomite.coordinator.requests.router import ask
@@ -53,7 +55,6 @@ if TYPE_CHECKING:
     from trio_dynomite.turn import Turn
 
 _UNBLOCKED = error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
-CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
 _TYPES = {"bl": "list", "br": "list", "bz": "zset", "xr": "stream"}
 """The type that commands with these first letters wait for."""
 
@@ -109,6 +110,8 @@ class Blocked(Request):
     """False for XREADGROUP without BLOCK."""
     is_expired: bool = False
     """Whether its timeout has passed. Keys that were never tried still are."""
+    move: Move | None = None
+    """Its command, if the borrower must run that. This one is AWAIT then."""
     _running: Stake = field(init=False)
     """The stake that ran here last."""
 
@@ -156,6 +159,8 @@ class Blocked(Request):
             earlier = [] if self.row.name in STREAMS else self.stakes[: self.stakes.index(stake)]
             for one in (*earlier, stake):
                 one.is_due = True
+            if self.move is not None:
+                self.move.is_due = self.move.has_waited = True
         self._go_on()
 
     def _go_on(self) -> None:
@@ -186,8 +191,11 @@ class Blocked(Request):
     def _attempt(self, stake: Stake) -> None:
         """Try a stake on its primary, or park it until there is one."""
         primary = stake.route.primary
-        if stake.route.may_block(self.write_level if self.row.write else self.read_level):
-            if self.blocking.store.when_here(self.row.keys(stake.args), partial(self._unpark, stake)):
+        if self.move is not None and self.move.is_due:
+            self.executed = self.is_checking = True
+            self.move.attempt(self.blocking.router, self, self._moved)
+        elif stake.route.may_block(self.write_level if self.row.write else self.read_level):
+            if self.blocking.when_usable(self.row.keys(stake.args), partial(self._unpark, stake)):
                 self._attempt_here(stake)
             else:
                 self._note_parked(stake)
@@ -195,6 +203,12 @@ class Blocked(Request):
             self._attempt_there(stake, primary)
         else:
             self.park(stake)
+
+    def _moved(self, reply: bytes | None) -> None:
+        self.executed = self.is_checking = False
+        if reply is not None or self.is_expired:
+            self.finish(reply or self.null)
+        self._go_on()
 
     def park(self, stake: Stake) -> None:
         """Try a stake when something has changed."""
@@ -270,7 +284,9 @@ class Blocked(Request):
 
     def _replied(self, stake: Stake, reply: bytes) -> None:
         """Take the reply of a stake. That of streams is kept until the others were tried."""
-        if self.row.name in STREAMS and len(self.stakes) > 1 and not is_error(reply):
+        if self.move is not None and not is_error(reply):  # its source has elements
+            self.move.is_due, self.move.has_waited, stake.is_due = True, False, True
+        elif self.row.name in STREAMS and len(self.stakes) > 1 and not is_error(reply):
             stake.reply = reply
             self._leave(stake)
         else:
@@ -338,6 +354,9 @@ class Blocked(Request):
 
     def stake(self, args: list[bytes]) -> None:
         """Wait for the keys of `args`, each at its route."""
+        if self.row.name in MOVES and self.blocking.is_for_borrower(self.row, args, self):
+            self.move, self.row = Move(self.row, args), AWAIT
+            self.args = args = [AWAIT.name.encode(), args[1]]
         parts = split(self.blocking.router, self.row, args)
         self.stakes += [Stake(route, part, self.blocking.next_token()) for route, part in parts]
 
@@ -383,6 +402,9 @@ class Blocking:
     """Called when a command starts to wait here: writes must be noticed from then on."""
     call_again: Callable[[list[bytes], int], None] = field(init=False)
     """Has the commands behind a number in the queues of these keys called."""
+    when_free: Callable[[list[bytes], Callable[[], None]], bool] = field(init=False)
+    is_for_borrower: Callable[[Row, list[bytes], Caller], bool] = field(init=False)
+    """As in `loans/recalls.py` and `loans/spanning.py`."""
     room: WaitingRoom = field(factory=WaitingRoom)
     blocked: dict[Caller, Blocked] = field(factory=dict)
     """The commands of this node's clients."""
@@ -426,6 +448,10 @@ class Blocking:
             entry.held_until_s = 0.0
             self._call_next(entry)
 
+    def when_usable(self, keys: list[bytes], then: Callable[[], None]) -> bool:
+        """Whether these keys are in memory, and not on loan. If not, `then` is called to try again."""
+        return self.when_free(keys, then) and self.store.when_here(keys, then)
+
     def run(self, row: Row, args: list[bytes], route: Route, caller: Caller) -> bytes | None:
         """Try a command; this node is the primary. Return BLOCKED if there is nothing to take."""
         with self.router.executor.blocking():
@@ -454,12 +480,12 @@ class Blocking:
         except CommandError:
             # The handler refuses it, unless something else is wrong first. It reads no key before.
             return self.router.submit_to(next(iter(routes)), row, args, caller)
-        if len(routes) > 1 and row.name in MOVES:
+        if len(routes) > 1 and row.name in MOVES and not self.router.may_borrow:
             return CROSS_SLOT
         if timeout_s < 0 and len(routes) == 1:
             return self.router.submit_to(next(iter(routes)), row, args, caller)
         if timeout_s < 0 and not row.write:
-            return Gather.start(self.router, row, args, caller)
+            return self.router.submit_joint(row, args, caller, b"")
         levels = (caller.read_level, caller.write_level)
         blocked = Blocked(row, args, *levels, caller.resp, NO_LANES, NOBODY, owner=caller, blocking=self)
         blocked.waits, timeout_s = timeout_s >= 0, max(timeout_s, 0)
@@ -540,17 +566,17 @@ class Blocking:
 
     def _on_block(self, acceptor: Acceptor, call: Block, answer: Callable[[Any], None]) -> None:
         token, number, args, until_ms = call.waiter_id, call.number, call.args, call.until_ms
-        row = find(args)
+        row = INTERNAL.get(args[0]) or find(args)
         assert row is not None
         keys = row.keys(args)
-        if acceptor.is_closed or not self.store.when_here(
-            keys, lambda: self._on_block(acceptor, call, answer)
-        ):
-            return
         route = self.router.table.of_key(keys[0])
-        was_held = self._dequeue(acceptor, token)
         level = call.write_level if row.write else call.read_level
-        if not route.may_block(level) or (until_ms is not None and until_ms <= self.turn.steady_ms):
+        may_run = route.may_block(level) and (until_ms is None or until_ms > self.turn.steady_ms)
+        again = partial(self._on_block, acceptor, call, answer)
+        if acceptor.is_closed or (may_run and not self.when_usable(keys, again)):
+            return
+        was_held = self._dequeue(acceptor, token)
+        if not may_run:
             answer(None)
             return
         # The reply is None if this node is no longer primary for the keys.

@@ -135,6 +135,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
     pipeline: Pipeline | None = None
     parts: dict[Route, Here | Away] = {}
     done: list[Row] = []
+    lent = forwarder.router.keyspace.store.watched.lent
     for args in commands:
         row = QUICK.get(args[0])
         if row is None or not row.takes(len(args)):
@@ -143,6 +144,8 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
         route = locate(named[row.first])
         if row.announces and unanswered.hold(row.announces, route):
             break
+        if named[row.first] in lent:
+            break  # it waits in its lane
         part = parts.get(route)
         if part is None:
             goes_away = row.write and route.is_away

@@ -19,6 +19,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, may_grow
+from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.record import is_live
 from trio_dynomite.protocol.calls import KeysRead
 from trio_dynomite.protocol.frames import Ability
@@ -54,6 +55,13 @@ _SURCHARGE = 220
 """About the bytes that a string takes more without the native core."""
 
 
+def refusal_when_full(row: Row, args: list[bytes]) -> bytes | None:
+    """Return the error for a write that needs memory."""
+    if row is TRANSACTION:
+        return _ABORTED if may_grow(args) else None
+    return _REFUSED if "denyoom" in row.flags else None
+
+
 @define(eq=False)
 class Eviction:
     """Keeps the keys of one node below `maxmemory`."""
@@ -76,6 +84,8 @@ class Eviction:
     """Number of evicted keys."""
     share: float = 1.0
     """The part of its keys that this node is primary for, as of the last tick."""
+    lenders_are_full: bool | None = None
+    """Set while the borrower runs a request, whose keys take the memory of other nodes."""
     remote_reads: RemoteReads = field(init=False)
     _to_free: int = 0
     """Bytes that this node still has to free."""
@@ -109,6 +119,8 @@ class Eviction:
     @property
     def is_full(self) -> bool:
         """Whether the last write found nothing to evict, above the limit."""
+        if self.lenders_are_full is not None:
+            return self.lenders_are_full
         return self._stuck_at == self.evicted and self._excess > 0
 
     def configure(self, **changed: Any) -> None:
@@ -221,9 +233,7 @@ class Eviction:
         if self.policy.startswith("allkeys") and 0 < self.share < 1:
             return None  # the other keys have other primaries, which evict them
         self._stuck_at = self.evicted
-        if row is TRANSACTION:
-            return _ABORTED if may_grow(args) else None
-        return _REFUSED if "denyoom" in row.flags else None
+        return refusal_when_full(row, args)
 
     def _goal(self) -> int:
         """Return how many bytes this node should free: the part of the excess that it is primary for."""
@@ -248,7 +258,7 @@ class Eviction:
     def _may_evict(self, key: bytes) -> bool:
         """Whether this node may evict a key now."""
         store = self.store
-        if not self.table.of_key(key).is_ready or key in store.watched.lent:
+        if not self.table.of_key(key).is_ready or key in store.watched.lent or is_hidden(key):
             return False
         return is_live(store.get(store.slot_of(key), key), self.keyspace.now_ms)
 

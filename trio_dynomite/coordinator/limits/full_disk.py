@@ -17,7 +17,15 @@ from typing import TYPE_CHECKING
 from attrs import define
 
 from trio_dynomite.commands.row import Row
-from trio_dynomite.coordinator.requests.internal_commands import OWNED, TRANSACTION, VERSIONS, may_grow
+from trio_dynomite.coordinator.requests.internal_commands import (
+    OWNED,
+    PROBE,
+    TRANSACTION,
+    TRY,
+    VERSIONS,
+    inner_of,
+    may_grow,
+)
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import error
 
@@ -118,6 +126,8 @@ class FullDisk:
     def refusal(self, row: Row, args: list[bytes]) -> bytes | None:
         """Return the error for a write that cannot be stored; None if it can."""
         store = self.roster.store
+        if row is TRY:
+            row, args = inner_of(args)
         if store.failure is None:
             if store.shortage is not None:
                 return self._too_large(row, args, store.shortage)
@@ -127,6 +137,13 @@ class FullDisk:
         self.refused += 1
         where = "" if store.capabilities.is_remote else " to its disk"
         return self._misconfigured(f"{where}: {store.failure}")
+
+    def makes_no_room(self) -> bool:
+        """Evict keys as before a write. Return whether writes that need memory are refused all the same."""
+        if not self.eviction.is_limited:
+            return False
+        self.eviction.refusal(PROBE, [])
+        return self.eviction.is_full or self.roster.store.shortage is not None
 
     def refusal_of_flush(self) -> bytes | None:
         """Return the error for a flush that would only be kept in memory, and be undone by a crash."""

@@ -121,6 +121,7 @@ class EarlyCollection:
         """Return the slots with tombstones that this node is primary for, as a whole."""
         store, view = self.roster.store, self.table.view
         garbage, size = slots_with_garbage(store), view.partitioner.ring_size // len(store.records)
+        garbage -= store.hidden.slots  # effects of lent keys may still come, with older timestamps
         found: dict[Route, list[int]] = {}
         for part in view.ranges:
             route = self.table.of_position(part.first)

@@ -1,8 +1,9 @@
 """Commands on several keys, or on none, that run without interruption at one primary.
 
 Keys of one slot always have the same primary. If all keys of a command have one route, it runs there, as on a
-single server. Otherwise a command that only reads the other keys runs on copies of them (`gather.py`), and
-any other is refused. Also here: WATCH and transactions.
+single server. Otherwise it is one for the borrower (`loans/spanning.py`). Where that is not used, a command
+that only reads the other keys runs on copies of them (`gather.py`), and any other is refused. Also here:
+WATCH and transactions.
 """
 
 from __future__ import annotations
@@ -14,7 +15,18 @@ from trio_dynomite.commands.row import Gather as How
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.gather import Gather
-from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, VERSIONS, pack_transaction
+from trio_dynomite.coordinator.requests.internal_commands import (
+    BLOCKED_BY_LOAN,
+    STRAYED,
+    TRANSACTION,
+    TRY,
+    TRY_READING,
+    VERSIONS,
+    Reach,
+    pack_transaction,
+    script_of,
+)
+from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, error
 
 if TYPE_CHECKING:
@@ -23,12 +35,17 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
 
 CROSS_SLOT = error("CROSSSLOT Keys in request don't hash to the same slot")
+ANY_KEYS = b"*"
+"""In place of a script: the request is known to use keys of other slots."""
+_NOT_LOCAL = "ERR Attempted to access a non local key in a cluster node"
 
 
 def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
     """Route a command with several keys, or with keys in places of their own."""
     routes = routes_of(router, row.keys(args))
     if len(routes) > 1 or reads_more_keys(router, row, args):
+        if row is TRY or row is TRY_READING:
+            return STRAYED  # the ring has changed
         if row.gather is How.NO:
             return CROSS_SLOT
         return Gather.start(router, row, args, caller)
@@ -54,9 +71,43 @@ def routes_of(router: Router, keys: list[bytes]) -> list[Route]:
 
 def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
     """Return why a script that runs here may not call this command; None if it may."""
-    if all(router.table.of_key(key) is router.executor.route for key in row.keys(args)):
-        return _why_patterns_are_refused(router, row, args)
-    return "ERR Attempted to access a non local key in a cluster node"
+    keys, reach = row.keys(args), router.keyspace.reach
+    if reach is None:
+        is_local = all([router.table.of_key(key) is router.executor.route for key in keys])
+    else:
+        keys = [key for key in keys if key not in reach.keys]
+        is_local = not keys or _are_beside(router, reach, keys)
+    failure = STRAYED
+    refusal = (
+        (_why_patterns_are_refused(router, row, args) or _why_not_here(router, keys))
+        if is_local
+        else _NOT_LOCAL
+    )
+    if refusal is None and keys and not router.are_free(keys):
+        refusal, failure = _NOT_LOCAL, BLOCKED_BY_LOAN
+    if refusal is not None and reach is not None:
+        reach.failure = failure
+    return refusal
+
+
+def _are_beside(router: Router, reach: Reach, keys: list[bytes]) -> bool:
+    """Whether undeclared keys are here in any ring. Keys that are here by chance do not count: a script that
+    strays must do so from its first run, before it is pipelined."""
+    position_of = router.table.view.partitioner.position
+    if reach.positions is None:
+        reach.positions = set(map(position_of, reach.keys))
+    return len(router.table.routes) == 1 or reach.positions.issuperset(map(position_of, keys))
+
+
+def _why_not_here(router: Router, keys: list[bytes]) -> str | None:
+    """Return the error for a key that a storage server has, and that the script has not declared."""
+    store = router.keyspace.store
+    try:
+        for key in keys if store.capabilities.is_remote else ():
+            store.get(store.slot_of(key), key)
+    except CommandError as refusal:
+        return str(refusal)
+    return None
 
 
 def _why_patterns_are_refused(router: Router, row: Row, args: list[bytes]) -> str | None:
@@ -100,14 +151,19 @@ def submit_transaction(
         caller.lanes.is_watching = False
     keys = [key for key, _ in watched]
     requests: list[list[bytes] | bytes] = []
+    scripts: dict[bytes, None] = {}
     for row, args in commands:
         refusal = None
         if row is not None and isinstance(args, list):
             keys += row.keys(args)
+            scripts[script_of(router.keyspace, row, args)] = None
             refusal = _why_patterns_are_refused(router, row, args)
+            if refusal is not None and router.may_borrow:
+                refusal, scripts[ANY_KEYS] = None, None
         requests.append(args if refusal is None else error(refusal))
     packed = pack_transaction(watched, requests)
     request = [TRANSACTION.name.encode(), packed, *dict.fromkeys(keys)]
     if not keys and all(row is None for row, _ in commands):
         return array([args for _, args in commands if isinstance(args, bytes)])
-    return submit(router, TRANSACTION, request, caller)
+    script = ANY_KEYS if ANY_KEYS in scripts else b"".join(scripts)
+    return router.submit_joint(TRANSACTION, request, caller, script)

@@ -85,7 +85,7 @@ class Gather(Request):
             self.asked.add(key)
             groups.setdefault(self.router.table.of_key(key), []).append(key)
         for route, some in groups.items():
-            row = self._asking(route)
+            row = self._asking(route) if route is self.route or self.router.are_free(some) else RECORDS
             if row is not None:
                 self._ask(route, row, some)
 

@@ -70,6 +70,8 @@ class FetchingEngine(Engine):
         """Route a command to `route`, after fetching the records that are missing."""
         if row.has_one_key and args[row.first] in self.store.cache.young:  # type: ignore[attr-defined]
             return Engine.submit_to(self, route, row, args, caller)  # most of all requests
+        if self.lent and self._waits_for_loan(route, row, args, caller):
+            return None
         if row.is_module:
             return modules.submit_to(self, route, row, args, caller)
         is_held = (lanes := caller.lanes) and lanes.hold(route)
@@ -82,6 +84,12 @@ class FetchingEngine(Engine):
             if missing:
                 return self._submit_cold(store, route, row, args, caller, missing)
         return Engine.submit_to(self, route, row, args, caller)
+
+    def _waits_for_loan(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
+        """Hold a command on lent keys before the server can get it."""
+        is_held = (lanes := caller.lanes) and lanes.hold(route)
+        may_run = not is_held and (route.is_ready if row.write else route.serves)
+        return may_run and self.recalls.holds(route, row, args, caller)
 
     def _submit_cold(
         self,

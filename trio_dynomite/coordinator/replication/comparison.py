@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch, Waiter
-from trio_dynomite.cluster.peers.link import LATE, LOST, Link
+from trio_dynomite.cluster.peers.link import LATE, LENT, LOST, Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.pull import Pull
@@ -111,6 +111,8 @@ class Comparison:
         if theirs is None or theirs == LATE:
             self._replace(peer, is_late=theirs is not None)
             return
+        if theirs == LENT and self.leaves_for_loan():
+            return
         if theirs != ours:
             self.differing.append(peer)
         elif not (self.has_agreed or self.is_reply_of(ours)):
@@ -186,6 +188,8 @@ class Comparison:
         if len(compared) < len(self.compared):
             self._fail(f"{self.level.name}: a replica went away meanwhile")
             return
+        if self._has_loan() and self.leaves_for_loan():
+            return
         self.is_outdated, self.differing = False, []
         self.reply = self.answer()
         self._ask_all(compared)
@@ -205,6 +209,8 @@ class Comparison:
 
     def _send_back(self) -> None:
         """Send the merged records to all replicas that were asked."""
+        if self._has_loan() and self.leaves_for_loan():
+            return
         may_offer = all([peer.takes_deltas for peer in self.compared])
         effects = as_partial(self.comparing.replica.records_of(self.keys, may_offer=may_offer))
         self.reply = self.answer()
@@ -238,6 +244,13 @@ class Comparison:
             self._finish(self.reply)
         else:
             self._fail(f"{self.level.name}: a replica went away during a repair")
+
+    def _has_loan(self) -> bool:
+        return not self.comparing.replica.store.hidden.loans.keys().isdisjoint(self.keys)
+
+    def leaves_for_loan(self) -> bool:
+        """Whether the comparison ends, because a key is on loan. By default, the replicas just differ."""
+        return False
 
     def try_again(self, reason: str) -> None:
         """End a comparison that failed because the ring has changed."""

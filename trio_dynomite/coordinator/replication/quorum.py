@@ -5,6 +5,7 @@ These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUOR
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -75,11 +76,20 @@ class QuorumRead(Comparison):
         else:
             self.try_again(f"{self.level.name}: the ring has changed meanwhile")
 
+    def _again(self) -> Request:
+        self._end()
+        return Request(self.row, self.args, self.level, self.level, self.resp, self.lanes, self.waiter)
+
+    def leaves_for_loan(self) -> bool:
+        """Read again when the key is back: the borrower may have committed newer writes."""
+        again = self._again()
+        again.deadline_s = self.deadline_s
+        self.quorums.on_loan(self.route, self.row, self.args, again)
+        return True
+
     def try_again(self, reason: str) -> None:
         """Route the read again."""
-        self._end()
-        terms = (self.level, self.level, self.resp, self.lanes)
-        again, forwarder = Request(self.row, self.args, *terms, self.waiter), self.quorums.forwarder
+        again, forwarder = self._again(), self.quorums.forwarder
         forwarder.parking.call(lambda: forwarder.wait(self.route, self.row, self.args, again))
 
     def is_reply_of(self, digest: int) -> bool:
@@ -153,6 +163,8 @@ class Quorums:
     comparing: Comparing
     executor: Executor
     forwarder: Forwarder
+    on_loan: Callable[[Route, Row, list[bytes], Caller], None] = field(init=False)
+    """Repeats a read that has met a loan."""
 
     def read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Read here, and ask the other replicas."""

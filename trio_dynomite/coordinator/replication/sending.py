@@ -58,6 +58,13 @@ class Sender:
         for route in dirty:
             self._send_batches(route)
 
+    def send_apart(self, route: Route, batch: Batch) -> None:
+        """Send a batch of another origin now, behind the earlier writes of its route."""
+        self._send_batches(route)
+        route.sent = batch
+        self._replicate(route, batch)
+        self.deadlines.watch(batch, self.turn.mono_s)
+
     def relay(self, origin: int, effects: Flat) -> None:
         """Pass on effects to the other racks of this datacenter: this node is the gateway."""
         for route, group in self.table.by_route(effects).items():
@@ -126,7 +133,7 @@ class Sender:
     ) -> None:
         if not peers and not gateways:
             return
-        origin = self.node.id
+        origin = batch.origin or self.node.id
         body = body or encode_effects(origin, effects)
         for peer in peers:
             if peer.is_open:

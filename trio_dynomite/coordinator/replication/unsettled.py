@@ -119,7 +119,7 @@ class Unsettled:
             if route.is_in_doubt:
                 self.doubts.spare(route, batch.effects[2::FIELDS])
             return False
-        body = encode_effects(self.roster.node.id, batch.effects)
+        body = encode_effects(batch.origin or self.roster.node.id, batch.effects)
         pending = Pending(self, route, batch, batch.effects, body, self._since(route), spread)
         self._pending.setdefault(route, deque()).append(pending)
         if not route.is_in_doubt:

@@ -11,6 +11,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.data.databases import MARK, is_hidden
+
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.commands.row import Row
@@ -91,6 +93,8 @@ class WrittenKeys:
         store.written = None if not self.listeners and blocking.is_quiet else []
         if self._read_elsewhere:
             written, self._read_elsewhere = [*(written or ()), *self._read_elsewhere], []
+        if written and self.listeners and max(written) >= MARK:
+            written = [name for name in written if not is_hidden(name)]
         if written:
             for listener in list(self.listeners):
                 listener(written)

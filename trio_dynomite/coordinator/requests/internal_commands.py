@@ -1,7 +1,7 @@
 """Commands between nodes. Clients cannot call them; they are routed and served like any other.
 
-They carry the version of a key (WATCH), whole records (commands on keys with different primaries), and
-transactions.
+They carry the version of a key (WATCH), whole records (commands on keys with different primaries),
+transactions, and requests for the borrower (`loans/`).
 """
 
 from collections.abc import Mapping
@@ -9,18 +9,38 @@ from types import MappingProxyType
 from typing import Any
 
 import msgspec
+from attrs import define
 
 from trio_dynomite.commands.databases import MOVE
+from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.memcached.rows import MEMCACHED_ROWS
 from trio_dynomite.commands.row import Row, Spread
-from trio_dynomite.commands.table import find
+from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
+from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.record import digest, is_live, newest
 from trio_dynomite.protocol.replies import NULL_ARRAY, OK, array, bulk, error, integer
+from trio_dynomite.storage.undo import Undo
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
+
+STRAYED, BLOCKED_BY_LOAN, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\n"
+"""Replies to TRY, which no script can give: it has used a key of another slot, has used one on loan, or has
+listed a slot with loans."""
+RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
+
+
+@define(eq=False)
+class Reach:
+    """The declared keys of a request that is tried at their primary."""
+
+    keys: set[bytes]
+    positions: set[int] | None = None
+    """Their places on the ring, once these are needed."""
+    failure: bytes = b""
+    """Its reply, once a script has used a key that it cannot have here."""
 
 
 def version(ks: Any, key: bytes) -> int:
@@ -70,6 +90,49 @@ def _in_database(ks: Any, args: list[bytes]) -> bytes:
 def _keys_within(args: list[bytes]) -> list[bytes]:
     row = INTERNAL.get(args[2]) or find(args[2:])
     return [] if row is None else row.keys(args[2:])
+
+
+def inner_of(args: list[bytes]) -> tuple[Row, list[bytes]]:
+    """Return the request within SPAN or TRY."""
+    return INTERNAL.get(args[1]) or lookup(args[1:]), args[1:]
+
+
+def _inner_keys(args: list[bytes]) -> list[bytes]:
+    return _keys_within([b"", *args])
+
+
+def script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
+    """Return what identifies the script that a request runs, if that may use undeclared keys."""
+    while row is AS or row is IN:
+        row, args = inner_of(args[1:])
+    if row.name not in RUNS_SCRIPTS:
+        return b""
+    if row.name.startswith("eval"):
+        source = ks.scripts.scripts.source(args[1]) if row.name.startswith("evalsha") else args[1]
+        if source is not None and uses_declared_keys_only(source):
+            return b""
+    return b" " + args[1]
+
+
+def _try(ks: Any, args: list[bytes]) -> bytes:
+    """Run a request with scripts, or nothing of it."""
+    ks.reach = reach = Reach(set(_inner_keys(args)))
+    last, undo = ks.clock.last, Undo(ks) if INTERNAL.get(args[1]) is TRANSACTION else None
+    try:
+        if undo is not None:  # a single script has its own
+            undo.keep(reach.keys)
+        reply = _run(ks, args[1:])
+    finally:
+        ks.reach = None
+        if undo is not None:
+            (undo.roll_back if reach.failure else undo.commit)()
+    if reach.failure:
+        ks.clock.last = last  # else the client's node would wait for effects with these timestamps
+    return reach.failure or reply
+
+
+def _await(ks: Any, args: list[bytes]) -> bytes:
+    return OK if ks.kind(args[1]) == "list" else BLOCKED
 
 
 def _drop(ks: Any, args: list[bytes]) -> bytes:
@@ -131,12 +194,19 @@ IN = _row("\0in", "write", _in_database, keys_of=_keys_within)
 """Arguments: the number of a database, then the command that runs a script, with its original keys."""
 DROP = _row("\0drop", "write", _drop, first=1, last=-1)
 """Delete keys without events, because their whole database is deleted."""
+COMPARE = _row("\0compare", "readonly", _probe, first=1, last=-1, spread=Spread.SCATTER)
+"""Like PROBE, for keys of any routes."""
+SPAN = _row("\0span", "write", None)
+"""Arguments: a request for the borrower."""
+TRY = _row("\0try", "write", _try, keys_of=_inner_keys)
+TRY_READING = _row("\0try_ro", "readonly", _try, keys_of=_inner_keys)
+"""Arguments: a request with scripts, which the borrower runs if they stray from its declared keys."""
+AWAIT = _row("\0await", "write", _await, first=1, last=1)
+"""Blocks until its key is a list."""
 
+_ROWS = (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, COMPARE, SPAN, TRY, TRY_READING, AWAIT)
 INTERNAL: Mapping[bytes, Row] = MappingProxyType(
-    {
-        row.name.encode(): row
-        for row in (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, MOVE, *MEMCACHED_ROWS)
-    }
+    {row.name.encode(): row for row in (*_ROWS, MOVE, *MEMCACHED_ROWS)}
 )
 
 

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from bisect import insort
 from collections import deque
+from collections.abc import Callable
 from math import inf
 from typing import TYPE_CHECKING, Protocol
 
@@ -134,6 +135,10 @@ class Lane:
             former.remove(self)
             for lane in list(self.client.values()):
                 lane.go_on()
+        if self.client.when_idle and not self.client.are_busy:
+            acts, self.client.when_idle = self.client.when_idle, ()
+            for act in acts:
+                act()
 
     def _one_less(self, request: Ordered) -> None:
         request.is_ordered = False
@@ -146,7 +151,7 @@ class Lane:
 class Lanes(dict["Route", Lane]):
     """All lanes of one client. It has none until a request must go to another node."""
 
-    __slots__ = ("count", "former", "is_remote", "is_watching", "until_ms")
+    __slots__ = ("count", "former", "is_remote", "is_watching", "until_ms", "when_idle")
 
     def __init__(self, *, is_remote: bool = False) -> None:
         self.is_remote = is_remote
@@ -159,6 +164,8 @@ class Lanes(dict["Route", Lane]):
         """Whether it watches keys (WATCH): its reads must be as current as their versions."""
         self.until_ms = inf
         """Its next writes must start before this time (`Turn.steady_ms`)."""
+        self.when_idle: tuple[Callable[[], None], ...] = ()
+        """Called when no request is with another node any more."""
 
     def of(self, route: Route) -> Lane:
         """Return the lane of `route`."""

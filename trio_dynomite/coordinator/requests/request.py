@@ -57,8 +57,11 @@ class Caller(Protocol):
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """Send `reply` when `batch` has `need` acknowledgements."""
 
-    def block(self) -> Waiter:
+    def stall(self) -> Waiter:
         """Like `wait`, and hold this caller's next commands until the reply has come."""
+
+    def block(self) -> Waiter:
+        """Like `stall`, for a reply that may take long: messages do not wait behind it."""
 
     def note(self, reading: Route | None, change: int) -> None:
         """Count a part of a read that waits (1), or that has its answer (-1)."""
@@ -147,6 +150,8 @@ class Request:
     def block(self) -> Waiter:
         """Like `wait`: no other command follows."""
         return self.wait()
+
+    stall = block
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """Send `reply` when `batch` has `need` acknowledgements."""

@@ -26,8 +26,19 @@ class Router(Protocol):
     executor: Executor
     turn: Turn
 
+    @property
+    def may_borrow(self) -> bool:
+        """Whether requests may use keys of several primaries: all members know loans."""
+
+    def are_free(self, keys: list[bytes]) -> bool:
+        """Whether no loan keeps commands away from these keys on this node."""
+
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
+
+    def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
+        """Route a request that runs in one step, on any number of keys. `script` is not empty if it may use
+        keys that it does not name, and then identifies what does so."""
 
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""

@@ -93,7 +93,9 @@ class ListedStore(RemoteStore):
         records = self.records[slot]
         records.size = len(heads)
         for key, head in heads.items():
-            self.note_numbered(key)
+            if key >= MARK:
+                is_live = head.kind is not None and head.newest >= self.floors[slot]
+                self.note_marked(slot, key, head.newest, has_value=is_live)
             self.sums[slot] += hash_of(key) * head.digest
             self.dead[slot] += head.kind is None
             self.newest = max(self.newest, head.newest)

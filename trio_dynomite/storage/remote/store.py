@@ -90,7 +90,7 @@ class RemoteStore(Store):
         return [key for key in keys if find(key) is None]
 
     def refusal(self, keys: Iterable[bytes]) -> str | None:
-        """Return why such keys cannot exist, or None."""
+        """As in `Store`."""
         return next(filter(None, map(self.driver.refusal, keys)), None)
 
     def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:

@@ -5,6 +5,7 @@ Besides the records, the bodies, the journal and the calendar, the database has 
     "F", first slot, last slot (2 bytes each) → the timestamp of the newest flush of just those slots
     "C", slot → its cutoff
     "D" → empty; present if any name contains a database
+    "H" → empty; present if any name is hidden
     "I" → the identity of the node that owns the data
     "L" → the libraries of functions
     "M" → the data format and the partitioner
@@ -21,7 +22,8 @@ from typing import ClassVar
 
 from attrs import define, field
 
-from trio_dynomite.data.record import COUNTS, Record
+from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError
 from trio_dynomite.model import ENGINES, Capabilities
@@ -38,7 +40,7 @@ from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
 
 _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, _ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
-_LIBRARIES, _UNSETTLED = b"L", b"U"
+_LIBRARIES, _UNSETTLED, _HIDDEN = b"L", b"U", b"H"
 _FORMAT = 3
 _LOOK_EVERY_S = 0.5
 _REOPENING_TAKES = 80 << 20
@@ -60,6 +62,7 @@ class RocksStore(Store):
     on_commit: Callable[[], None] = lambda: None
     """Called when the gate has a commit to wait for."""
     _look_s: float = 0.0
+    _has_hidden: bool = False
     records: list[Slot] = field(init=False)
     _book: Book = field(init=False)
     _calendar: DiskExpiryIndex = field(init=False)
@@ -91,6 +94,11 @@ class RocksStore(Store):
         self.members = self.disk.area(_MEMBERS).get(_MEMBERS) or b""
         self.libraries = self.disk.area(_LIBRARIES).get(_LIBRARIES) or b""
         self.unsettled = partial(bytes, self.disk.area(_UNSETTLED).get(_UNSETTLED) or b"")
+        self._has_hidden = self.disk.area(_HIDDEN).get(_HIDDEN) is not None
+        for slot in self.filled(range(SLOTS)) if self._has_hidden else ():
+            for name in filter(is_hidden, list(self.marked(slot))):
+                record = self.records[slot][name]
+                self.note_marked(slot, name, record[STAMP], has_value=record[VALUE] is not None)
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
@@ -120,6 +128,13 @@ class RocksStore(Store):
         super().note_numbered(name)
         if self._is_numbered and not was_numbered:
             self.disk.area(_DATABASES).put(_DATABASES, b"")
+
+    def note_marked(self, slot: int, name: bytes, stamp: int, *, has_value: bool) -> None:
+        """As in `Store`. The turn's commit also writes that the next start must look for hidden names."""
+        super().note_marked(slot, name, stamp, has_value=has_value)
+        if self.hidden.records and not self._has_hidden:
+            self._has_hidden = True
+            self.disk.area(_HIDDEN).put(_HIDDEN, b"")
 
     def marked(self, slot: int) -> Iterable[bytes]:
         """As in `Store`."""

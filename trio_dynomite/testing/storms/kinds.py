@@ -9,6 +9,7 @@ from trio_dynomite.testing.storms.evicting import EvictingStorm
 from trio_dynomite.testing.storms.forgetting import ForgettingStorm
 from trio_dynomite.testing.storms.growing import GrowingStorm, RestartingStorm
 from trio_dynomite.testing.storms.pipelining import PipelinedStorm
+from trio_dynomite.testing.storms.spanning import SpanningStorm, SpreadingStorm
 from trio_dynomite.testing.storms.storm import (
     FlushedStorm,
     LastingStorm,
@@ -33,6 +34,8 @@ _KINDS = (
     TransactingStorm,
     ForgettingStorm,
     EvictingStorm,
+    SpanningStorm,
+    SpreadingStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

@@ -129,7 +129,7 @@ class Target:
         return left or set(outcomes)
 
     def count_copies(self, crashes: int) -> None:
-        """Check that a quorum has the acknowledged state, except for nodes that have crashed since."""
+        """Check that a quorum has the acknowledged state or a loan, except for nodes that crashed since."""
         racks, copies = 0, 0
         nodes = self.workload.simulation.nodes
         home = nodes[self.home[0]].engine
@@ -140,7 +140,12 @@ class Target:
                 return  # the former ring may have acknowledged it
             if is_near and route.is_replica:
                 held = self.held(record_on(engine), engine.turn.now_ms)
-                racks, copies = racks + 1, copies + self.is_allowed(held)
+                # The journal has the effects of a lent key first.
+                slot = engine.store.slot_of(self.key)
+                racks, copies = (
+                    racks + 1,
+                    copies + bool(self.is_allowed(held) or engine.recalls.between(slot, slot)),
+                )
         if copies + self.workload.simulation.crashes - crashes < quorum(racks):
             self.workload.fault(
                 f"{self.key!r} = {self.allowed} acknowledged with {copies} copies in {racks} racks"

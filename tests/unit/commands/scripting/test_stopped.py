@@ -86,9 +86,10 @@ def test_a_script_that_fails_by_itself_keeps_its_writes_and_events(subject: Nati
 
 
 @pytest.mark.parametrize("call", ["redis.call(", "redis.pcall(", "return pcall(redis.call, "])
-def test_a_key_of_another_primary_stops_a_script(subject: NativeSubject, call: str) -> None:
+def test_a_key_that_cannot_be_borrowed_stops_a_script(subject: NativeSubject, call: str) -> None:
     wire, table = subject.connect(), subject.server.engine.table
     other = next(key for key in "abcdefgh" if table.of_key(key.encode()) is not table.of_key(b"k"))
+    subject.server.engine.roster.peers["n2"].ring = 1  # it has reported, and knows no loans
 
     reply = ask(subject, wire, "EVAL", f"redis.call('SET', KEYS[1], 1) {call}'GET', '{other}')", "1", "k")
     assert reply.startswith(b"-ERR Attempted to access a non local key")

@@ -12,6 +12,7 @@ from attrs import define
 
 from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.record import EXPIRES
 from trio_dynomite.protocol.replies import simple
 
@@ -53,7 +54,7 @@ class Digest:
                 if not store.when_open([self._slot], self._later):
                     return None
                 if self._keys is None:
-                    self._keys = [key for key, _ in store.scan(self._slot)]
+                    self._keys = [key for key, _ in store.scan(self._slot) if not is_hidden(key)]
                 # Records on a server have to be fetched again in a later turn.
                 size = len(self._keys) if store.capabilities.is_remote else left
                 some = self._keys[-size:]

@@ -1,0 +1,300 @@
+"""Requests on keys of several primaries behave as on one server, together with all other features."""
+
+from collections.abc import Callable
+from typing import Any
+
+import pytest
+
+from tests.sim.spanning import ONE, QUORUM, Cluster, started
+from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.testing.simulation import Simulation
+
+TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "$a", "$b"]
+BOTH = ("MULTI", "INCR $a", "INCR $b", "EXEC")
+
+
+def without_core(simulation: Simulation) -> None:
+    for node in simulation.nodes.values():
+        node.has_core = False
+
+
+@pytest.mark.parametrize(
+    ("racks", "prepare", "level"),
+    [
+        ([2, 2, 2], Simulation.give_disks, ONE),
+        ([1, 1, 1], without_core, QUORUM),
+        ([1, 1, 1], Simulation.give_servers, Level.DC_SAFE_QUORUM),
+        ([3], without_core, ONE),
+    ],
+)
+def test_commands_work_on_any_keys_and_are_read_immediately(
+    racks: list[int], prepare: Callable[[Simulation], None], level: Level
+) -> None:
+    cluster = started(racks, prepare=prepare)
+    for name in cluster.names:
+        client = cluster.client(name, level)
+        assert client("FLUSHALL", "MSETNX $a 1 $b 2") == 1
+        assert client.all("MSETNX $b 3 $c 3", "MGET $a $b $c") == [0, [b"1", b"2", None]]
+        assert client.all(*BOTH, TRANSFER, "GET $a", "GET $b")[3:] == [[2, 3], 4, b"1", b"4"]
+        assert client("EXPIRE $a 100", "RENAME $a $c", "TTL $c") == 100
+        assert client("DEL $b $c", "RPUSH $a x y z", "LMOVE $a $b LEFT LEFT", "LRANGE $b 0 -1") == [b"x"]
+        assert client("LMPOP 2 $c $a RIGHT") == [cluster.keys["$a"], [b"z"]]
+        assert client("COPY $a $b REPLACE", "DEL $a", "SADD $a m", "SMOVE $a $c m", "SMEMBERS $c") == [b"m"]
+        assert client.all("DBSIZE", "LRANGE $b 0 -1") == [2, [b"y"]]
+    cluster.run_until(lambda: not cluster.has_loans)
+
+
+def test_watch_sees_writes_at_the_primary_and_at_the_borrower() -> None:
+    cluster = started()
+    client, other = cluster.client(), cluster.client(cluster.borrower)
+    assert client("WATCH $a $c", *BOTH) == [1, 1]
+    for write in (["INCR $a"], BOTH):
+        client("WATCH $a $c")
+        other(*write)
+        assert client(*BOTH) is None
+    assert client("WATCH $a $b", *BOTH) == [4, 3]
+
+
+def test_transaction_whose_second_script_strays_runs_once() -> None:
+    cluster = started()
+    client, listener = cluster.client(), cluster.client(cluster.borrower)
+    listener("HELLO 3", "CONFIG SET notify-keyspace-events El")
+    listener.connection.send([[b"SUBSCRIBE", b"news", b"__keyevent@0__:rpush"]], [])
+    cluster.simulation.run_for(0.1)
+    push = "redis.call('PUBLISH', 'news', 1) return redis.call('RPUSH', ARGV[1], 'x')"
+    scripts = [["EVAL", push, "1", "$a", key] for key in ("$a", "$b")]
+
+    assert client("RPUSH $a x", "MULTI", "RPUSH $a x", *scripts, "EXEC") == [2, 3, 1]
+    assert client.all("LLEN $a", "LLEN $b") == [3, 1]
+    cluster.simulation.run_for(0.2)
+    heard = [message[1][-4:] for message in listener.pushed if message[0] == b"message"]
+    assert sorted(heard) == [b"news"] * 2 + [b"push"] * 4
+
+
+@pytest.mark.parametrize(
+    "name", ["math.random(1e9)", "redis.call('TIME')[2]", "redis.call('SRANDMEMBER', KEYS[1])"]
+)
+def test_script_finds_keys_that_depend_on_time_or_chance(name: str) -> None:
+    client = started().client()
+    client(["SADD", "$a", *map(str, range(500))])
+    assert client(["EVAL", f"return redis.call('INCR', 'n' .. {name})", "1", "$a"]) == 1
+    assert client("DBSIZE") == 2
+
+
+def test_pipeline_keeps_its_order_around_a_script_that_strays() -> None:
+    cluster = started([2, 2, 2])
+    for name in cluster.names:
+        replies = cluster.client(name).all("SET $b 10", TRANSFER, "INCR $b", TRANSFER, TRANSFER, "GET $b")
+        assert replies == [b"OK", 11, 12, 13, 14, b"14"]
+
+
+def test_scripts_with_hash_tags_borrow_nothing() -> None:
+    cluster = started()
+    script = ["EVAL", "return redis.call('INCR', KEYS[1] .. ':n')", "1", "{t}"]
+    for name in cluster.names:
+        cluster.client(name).all(*[script] * 5)
+    assert (cluster.client()("GET {t}:n"), cluster.count("spanning")) == (b"15", 0)
+
+
+def test_script_lists_a_key_that_a_transaction_has_just_made() -> None:
+    cluster = started()
+    listing = ["EVAL", "return redis.call('KEYS', KEYS[1] .. '*')", "1", "{t}"]
+    assert cluster.client()(*BOTH, "MSETNX {t}new 1 $c 1 other 1", listing) == [b"{t}new"]
+
+
+def test_user_and_database_of_a_script_hold_at_the_borrower() -> None:
+    cluster = started()
+    client, allowed = cluster.client(), cluster.keys["$a"].decode()
+    assert client("SELECT 3", TRANSFER, "MGET $a $b") == [b"-1", b"1"]
+    assert client("SELECT 0", "MGET $a $b") == [None, None]
+    assert (
+        client(f"ACL SETUSER u on >pw +@all ~{allowed} ~{cluster.keys['$c'].decode()}", "AUTH u pw") == b"OK"
+    )
+    denied = client(["EVAL", "redis.call('GET', ARGV[1])", "2", "$a", "$c", "$b"])
+    assert "ACL failure in script" in denied
+    cluster.client()("ACL SETUSER u -incr")
+    cluster.simulation.run_for(0.1)
+    denied = client(["EVAL", "redis.call('GET', KEYS[1]) redis.call('INCR', KEYS[1])", "2", "$a", "$c"])
+    assert "ACL failure in script" in denied
+
+
+def test_hidden_records_never_show() -> None:
+    cluster = started()
+    client, cache = cluster.client(), cluster.client(cluster.borrower)
+    cache("HELLO 3", "CLIENT TRACKING on BCAST", "CONFIG SET notify-keyspace-events KEAn")
+    cache.connection.send([[b"PSUBSCRIBE", b"__keyspace*"]], [])
+    keys = sorted([cluster.keys["$a"], cluster.keys["$b"]])
+
+    assert sorted(client(*BOTH, "KEYS *")) == sorted(client(*BOTH, "SCAN 0 COUNT 1000")[1]) == keys
+    assert client(*BOTH, "DBSIZE") == 2
+    assert client(*BOTH, "RANDOMKEY") in keys
+    assert b"db0:keys=2," in client(*BOTH, "INFO keyspace")
+    assert cluster.has_loans
+    assert not any([node.engine.store.is_numbered for node in cluster.simulation.nodes.values()])
+    cluster.run_until(lambda: not cluster.has_loans)
+    assert {key for message in cache.pushed if message[0] == b"invalidate" for key in message[1]} == {*keys}
+    assert {message[2][15:] for message in cache.pushed if message[0] == b"pmessage"} == {*keys}
+
+
+def test_cached_key_is_invalidated_before_the_transaction_is_answered() -> None:
+    cluster = started()
+    for name in cluster.names:
+        client = cluster.client(name)
+        client("HELLO 3", "CLIENT TRACKING on", "GET $a")
+        client(*BOTH)
+        assert client.pushed == [[b"invalidate", [cluster.keys["$a"]]]]
+        cluster.run_until(lambda: not cluster.has_loans)
+
+
+def hammer(cluster: Cluster, commands: Any, clients: int, replies: list[Any]) -> Callable[[], None]:
+    """Let clients repeat commands. Return what stops them."""
+    running = [cluster.client(cluster.names[at % len(cluster.names)], QUORUM) for at in range(clients)]
+
+    def go_on(client: Any, got: list[Any]) -> None:
+        if len(got) == len(commands):
+            replies.append(got[-1])
+            got = client.send(*commands) if running else []
+        if running:
+            cluster.simulation.timeline.after(0.002, lambda: go_on(client, got))
+
+    for client in running:
+        go_on(client, client.send(*commands))
+    return running.clear
+
+
+@pytest.mark.parametrize("flush", ["FLUSHALL", "FLUSHDB"])
+def test_flush_deletes_keys_that_are_lent_all_the_time(flush: str) -> None:
+    cluster, replies = started(), list[Any]()
+    client = cluster.client()
+    client("MSET $a 1000 $b 1000")
+    stop = hammer(cluster, BOTH, 3, replies)
+    cluster.simulation.run_for(0.05)
+
+    assert client(flush) == b"OK"
+    assert max(client(*BOTH)) < 1000
+    stop()
+    assert all([isinstance(reply, list) for reply in replies])
+
+
+def test_hot_keys_starve_nobody() -> None:
+    cluster = started()
+    kinds: list[Any] = [BOTH, [TRANSFER], ["INCR $a"], ["GET $b"], ("MULTI", "INCR $b", "INCR $c", "EXEC")]
+    replies: list[list[Any]] = [[] for _ in kinds]
+    for commands, got in zip(kinds, replies, strict=True):
+        hammer(cluster, commands, 6, got)
+    cluster.simulation.run_for(0.4)
+
+    assert min(map(len, replies)) > 20
+    assert not [reply for got in replies for reply in got if isinstance(reply, str)]
+
+
+def test_blocked_moves_are_served_in_their_order() -> None:
+    cluster = started([2, 2, 2])
+    waiting = []
+    for name in cluster.names:
+        waiting.append(cluster.client(name).send("BRPOPLPUSH $a $b 0"))
+        cluster.simulation.run_for(0.05)
+    client, popper = cluster.client(), cluster.client().send("BLPOP $b 0")
+    client("SET $a other", "DEL $a", "LPUSH $a 1 2 3", "RPUSH $c 4", "LMOVE $c $a LEFT LEFT")
+    cluster.simulation.run_for(0.2)
+
+    assert waiting == [[b"1"], [b"2"], [b"3"], [b"4"], [], []]
+    assert popper[0][1] == b"1"
+    assert client("BLMOVE $a $c LEFT LEFT 0.05") is None
+    assert client("SET $c text", "BLMOVE $b $c LEFT LEFT 0").startswith("WRONGTYPE")
+
+
+@pytest.mark.parametrize("racks", [[1, 1, 1], [3]])
+@pytest.mark.parametrize(("write", "read"), [("RPUSH $a", "LLEN $a"), ("SADD $a", "SCARD $a")])
+def test_large_value_is_sent_once(racks: list[int], write: str, read: str) -> None:
+    cluster = started(racks)
+    client = cluster.client(level=QUORUM)
+    client([*write.split(), *[f"element{at:040}" for at in range(2000)]])
+    client("MULTI", f"{write} first", "INCR $b", "EXEC")
+    cluster.run_until(lambda: not cluster.has_loans)
+    before = cluster.simulation.network.sent
+
+    for at in range(5):
+        assert (
+            client(f"{write} x{at}", "MULTI", f"{write} y{at}", read, "INCR $b", "EXEC")[1] == 2003 + 2 * at
+        )
+    assert cluster.simulation.network.sent - before < 50_000
+
+
+def test_key_that_is_persisted_at_the_borrower_does_not_expire() -> None:
+    cluster = started()
+    client = cluster.client()
+    client("SADD $a m", "PEXPIRE $a 30", *BOTH, "MULTI", "PERSIST $a", "PEXPIRE $b 30", "EXEC")
+    cluster.simulation.run_for(0.5)
+    assert client.all("SMEMBERS $a", "GET $b", "DBSIZE") == [[b"m"], None, 1]
+
+
+def test_full_lender_refuses_what_needs_memory() -> None:
+    cluster = started()
+    client = cluster.client()
+    client("SET $a 1", "CONFIG SET maxmemory 1")
+    assert client(*BOTH).startswith("EXECABORT")
+    assert "OOM" in client(["EVAL", "redis.call('INCR', KEYS[2])", "2", "$a", "$b"])
+    assert client("MULTI", "DEL $a", "DEL $b", "EXEC") == [1, 0]
+
+
+def test_eviction_leaves_lent_keys_and_hidden_records() -> None:
+    cluster = started()
+    client, lender = cluster.client(), cluster.simulation.nodes[cluster.primary(cluster.keys["$a"])]
+    client(*BOTH, "CONFIG SET maxmemory-policy allkeys-random maxmemory 1")
+    lender.turn(lender.engine.eviction.tick)
+    assert any(map(is_hidden, lender.engine.store.hidden.records))
+    assert lender.engine.eviction.evicted == 0
+
+
+def test_requests_are_refused_until_all_members_know_loans() -> None:
+    cluster = started()
+    old, client = cluster.simulation.nodes[cluster.borrower].engine.own, cluster.client()
+    old.abilities &= ~Ability.LOANS
+    cluster.simulation.run_for(0.5)
+
+    for commands in (BOTH, ["RENAME $a $b"], ["BLMOVE $a $b LEFT LEFT 0"]):
+        assert client(*commands).startswith("CROSSSLOT")
+    assert client(TRANSFER).startswith("ERR Attempted to access a non local key")
+    assert client("DBSIZE") == 0
+    old.abilities |= Ability.LOANS
+    cluster.simulation.run_for(0.5)
+    assert client(*BOTH) == [1, 1]
+
+
+@pytest.mark.parametrize(("racks", "level", "works"), [(2, ONE, True), (2, QUORUM, False), (3, ONE, False)])
+def test_last_rack_goes_on_only_if_it_is_one_of_two(racks: int, level: Level, works: bool) -> None:
+    cluster = started([1] * racks)
+    client = cluster.client(level=level)
+    client(*BOTH)
+    for name in cluster.names:
+        if name != cluster.primary(cluster.keys["$a"]):
+            cluster.simulation.crash(name)
+    cluster.simulation.run_for(1.5)
+    reply = client(*BOTH)
+    assert reply == [2, 2] if works else reply.startswith("NOREPLICAS")
+
+
+def test_datacenters_see_each_others_transactions_at_the_highest_level() -> None:
+    cluster = started([1, 1, 1], [1, 1])
+    clients = [cluster.client(name, Level.DC_EACH_SAFE_QUORUM) for name in ("d1r1n1", "d2r1n1")]
+    for count in range(1, 7):
+        assert clients[count % 2](*BOTH) == [count, count]
+    assert cluster.client("d1r1n1", QUORUM)(*BOTH) == [7, 7]
+    assert clients[1]("GET $a") == b"7"
+
+
+def test_transaction_of_a_minority_of_five_racks_is_whole_or_absent() -> None:
+    cluster = started([1] * 5)
+    order = cluster.simulation.nodes["d1r1n1"].engine.table.of_key(b"{t}").local_names
+    first, other = cluster.client(order[0], QUORUM), cluster.client(order[2], QUORUM)
+    first("MSET {t}a 100 {t}b 100 {t}c 100")
+    cluster.simulation.isolate(order[:2])
+    assert isinstance(first("MULTI", "SET {t}a 90", "SET {t}b 110", "EXEC"), str)
+    cluster.simulation.run_for(1.5)
+    assert other("MULTI", "SET {t}a 95", "SET {t}c 105", "EXEC") == [b"OK", b"OK"]
+    cluster.simulation.network.heal()
+    cluster.simulation.run_for(2.5)
+    assert first("MGET {t}a {t}b {t}c") == [b"95", b"100", b"105"]

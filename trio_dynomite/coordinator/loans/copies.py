@@ -1,0 +1,206 @@
+"""The borrower's copies of keys, and the requests that run on them.
+
+They are in a store of their own, in memory, so nothing else on this node can see what is not committed. A
+script may use keys that it has not declared. Those that are not borrowed count as absent, and the run is a
+**trial**: it is undone, and has found the keys to borrow.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+import xxhash
+from attrs import define, field
+
+from trio_dynomite.coordinator.execute import Executor
+from trio_dynomite.data.digests import mixed
+from trio_dynomite.data.effect import FIELDS, PATCH, Flat, record_effect, unpack_record
+from trio_dynomite.data.record import ABSENT
+from trio_dynomite.data.stamp import unpack
+from trio_dynomite.protocol.frames import decode_body, decode_effects
+from trio_dynomite.storage.expiry_index import NoExpiryIndex
+from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.sizes import LARGE_BYTES, weight_of_any
+from trio_dynomite.storage.undo import Undo
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.protocol.calls import Copy
+
+KEPT_S = 30.0
+_KEPT_BYTES = 256 << 20
+"""How long the copy of a large value stays after its loan, and how much memory all of these take at most."""
+
+
+@define(eq=False)
+class Draw:
+    """A time and random numbers that can be repeated, so that a script computes the same keys again."""
+
+    now_ms: int
+    seed: int
+    drawn: int = 0
+
+    def random(self) -> float:
+        """In [0, 1)."""
+        self.drawn += 1
+        return (xxhash.xxh3_64_intdigest(b"%d" % self.drawn, self.seed) >> 11) / (1 << 53)
+
+    def randrange(self, stop: int, /) -> int:
+        """In 0..stop-1."""
+        return int(self.random() * stop)
+
+
+@define(eq=False)
+class Run:
+    """What a request has done."""
+
+    reply: bytes = b""
+    keys: dict[bytes, None] = field(factory=dict)
+    """The keys that it has used."""
+    effects: list[Flat] = field(factory=list)
+    events: list[Callable[[], object]] = field(factory=list)
+    """Each publishes an event or a message."""
+
+
+@define(eq=False)
+class Noting(Executor):
+    """An executor that notes the keys of all commands, also within scripts."""
+
+    run: Run = field(factory=Run)
+
+    def execute(
+        self, row: Row, args: list[bytes], resp: int, route: Route | None = None, batch: Batch | None = None
+    ) -> bytes:
+        """As for any executor."""
+        self.run.keys.update(dict.fromkeys(row.keys(args)))
+        if row.more_keys is not None:
+            self.run.keys.update(dict.fromkeys(row.more_keys(self.keyspace, args)))
+        return Executor.execute(self, row, args, resp, route)
+
+
+@define(eq=False)
+class Copies:
+    """The copies in one term of the borrower."""
+
+    own: Executor
+    """The node's."""
+    route: Route
+    """That of the journal, which gets the effects."""
+    inherited: set[bytes] = field(factory=set)
+    """Keys whose first patch must be sent as the whole value."""
+    _executor: Noting = field(init=False)
+    _store: MemoryStore = field(init=False)
+    _kept: dict[bytes, tuple[float, int]] = field(factory=dict)
+    """For large values that were returned, when that was and their bytes; the oldest first."""
+    _kept_bytes: int = 0
+
+    def __attrs_post_init__(self) -> None:
+        own, clock = self.own, self.own.keyspace.clock
+        self._store = MemoryStore(own.keyspace.store.slot_of, expiry_index=NoExpiryIndex())
+        keyspace = StoreKeyspace(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
+        self._executor = Noting(keyspace, counters=own.counters, log=own.log, on_failed=own.on_failed)
+
+    # Records
+
+    def digest_of(self, key: bytes) -> int:
+        """Return the digest of a copy; 0 if there is none."""
+        total = self._store.digest_here(self._store.slot_of(key), key)
+        return total and mixed(total)
+
+    def take(self, key: bytes, copy: Copy) -> bool:
+        """Take what a lender has sent of a key. False: its changes do not fit, and the copy is dropped."""
+        store, slot = self._store, self._store.slot_of(key)
+        if copy.record is not None:
+            self._drop(key)
+            if copy.record:
+                store.set(slot, key, unpack_record(decode_body(copy.record)))
+        store.floors[slot] = max(store.floors[slot], unpack(copy.floor))
+        store.set_cutoff(slot, max(store.cutoffs[slot], unpack(copy.cutoff)))
+        (self.inherited.add if copy.is_inherited else self.inherited.discard)(key)
+        for body in copy.changes:
+            store.apply(*decode_effects(memoryview(body)))
+        is_right = not copy.changes or self.digest_of(key) == copy.digest
+        if not is_right:
+            self._drop(key)
+        return is_right
+
+    def whole(self, key: bytes) -> Flat | None:
+        """Return an effect with the whole copy of a key, if there is one."""
+        slot = self._store.slot_of(key)
+        record = self._store.records[slot].get(key)
+        return None if record is None else record_effect(slot, key, record)
+
+    def need(self, key: bytes) -> None:
+        """Keep the copy of a key that is being borrowed."""
+        self._kept_bytes -= self._kept.pop(key, (0.0, 0))[1]
+
+    def leave(self, key: bytes, now_s: float) -> bool:
+        """End the use of a copy. Return whether it is kept, so that the next loan need not send it."""
+        self.need(key)
+        self.inherited.discard(key)
+        size = weight_of_any(key, self._store.records[self._store.slot_of(key)].get(key, ABSENT))
+        if size <= LARGE_BYTES:
+            self._drop(key)
+            return False
+        self._kept[key] = now_s, size
+        self._kept_bytes += size
+        return True
+
+    def tidy(self, now_s: float) -> None:
+        """Drop the kept copies that are too old or too many."""
+        while self._kept:
+            key, (since_s, _) = next(iter(self._kept.items()))
+            if now_s - since_s < KEPT_S and self._kept_bytes <= _KEPT_BYTES:
+                return
+            self.need(key)
+            self._drop(key)
+
+    def _drop(self, key: bytes) -> None:
+        slot = self._store.slot_of(key)
+        if key in self._store.records[slot]:
+            self._store.forget(slot, key)
+
+    # Requests
+
+    def run(
+        self, row: Row, args: list[bytes], resp: int, draw: Draw | None, are_lent: Callable[[Run], bool]
+    ) -> Run | None:
+        """Run a request. If `are_lent` says that it lacked keys, undo it and return None."""
+        keyspace, own = self._executor.keyspace, self.own.keyspace
+        keyspace.scripts, keyspace.string_max, keyspace.on_event = own.scripts, own.string_max, own.on_event
+        keyspace.wants_events, keyspace.event_classes = own.wants_events, own.event_classes
+        keyspace.effects = effects = list[Any]()
+        self._executor.run = run = Run()
+        self._store.on_expired = lambda name, key: self._expired(run, name, key)
+        undo, now_ms = Undo(keyspace), keyspace.now_ms
+        undo.keep(row.keys(args))
+        if draw is not None:
+            keyspace.rng, keyspace.clock.now_ms, draw.drawn = draw, draw.now_ms, 0
+            own.scripts.start_random(draw.seed)
+        run.reply = self._executor.execute(row, args, resp, self.route)
+        keyspace.rng, keyspace.clock.now_ms = own.rng, now_ms
+        hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
+        if not are_lent(run):
+            undo.roll_back()
+            return None
+        own.hits, own.misses = own.hits + hits, own.misses + misses
+        run.events = undo.close()
+        run.effects = [effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS)]
+        if self.inherited:
+            self._replace_patches(run)
+        return run
+
+    def _expired(self, run: Run, name: str, key: bytes) -> None:
+        """Report the expiry of a key that a request overwrites. Its lender reports any other."""
+        if name == "expired" and any([effect[2] == key for effect in run.effects]):
+            self.own.keyspace.event(name, key)
+
+    def _replace_patches(self, run: Run) -> None:
+        keys = {key: None for kind, _, key, *_ in run.effects if kind == PATCH and key in self.inherited}
+        self.inherited.difference_update(keys)
+        run.effects = [effect for effect in run.effects if effect[2] not in keys]
+        run.effects += filter(None, map(self.whole, keys))

@@ -1,0 +1,73 @@
+"""The journal: a hidden list with the committed effects that their lenders may still lack.
+
+A commit appends one element. So it is whole or absent wherever the list goes, with any number of racks.
+Effects are idempotent, and may stay here after they were merged.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.coordinator.loans.messages import Effect, Outcome, Post, bodies_of
+from trio_dynomite.data.effect import FIELDS
+from trio_dynomite.protocol.frames import decode_body, decode_effects, encode_body
+from trio_dynomite.storage.reads import NOT_READ
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.routing.routes import Route
+
+_SLACK = 200
+"""The journal is rewritten when it is this much longer than twice the effects that are still needed."""
+
+
+@define(eq=False)
+class Journal:
+    """The journal in one term of its primary. Its record must be in memory."""
+
+    post: Post
+    route: Route
+    _size: int = 0
+    """Its effects and elements."""
+
+    def take_over(self, then: Outcome) -> list[Effect]:
+        """Return the effects in the journal. They are committed once `then` is called without an error."""
+        keyspace = self.post.roster.keyspace
+        keyspace.looked = NOT_READ
+        bodies = [body for element in keyspace.list_at(self.post.journal) for body in decode_body(element)]
+        found = [
+            (origin, effects[at : at + FIELDS])
+            for origin, effects in [decode_effects(memoryview(body)) for body in bodies]
+            for at in range(0, len(effects), FIELDS)
+        ]
+        self._write(found, then, replaces=True)
+        return found
+
+    def commit(
+        self, new: list[Effect], count: int, needed: Callable[[], list[Effect]], then: Outcome
+    ) -> None:
+        """Add effects. `needed` returns the `count` effects that are not merged yet, with the new ones."""
+        if count == len(new) or self._size > 2 * count + _SLACK:
+            self._write(new if count == len(new) else needed(), then, replaces=True)
+        else:
+            self._write(new, then, replaces=False)
+
+    def clear(self, then: Outcome) -> None:
+        """Delete the journal: all effects are merged."""
+
+        def change() -> None:
+            self.post.roster.keyspace.delete(self.post.journal)
+
+        self.post.write(self.route, change, then, for_all=False)
+
+    def _write(self, effects: list[Effect], then: Outcome, *, replaces: bool) -> None:
+        def change() -> None:
+            elements = self.post.roster.keyspace.list_at(self.post.journal)
+            elements.push([encode_body(bodies_of(effects))], left=False)
+            if replaces:
+                elements.keep(len(elements) - 1, len(elements))
+
+        self._size = 1 + len(effects) + (0 if replaces else self._size)
+        self.post.write(self.route, change, then, for_all=False)

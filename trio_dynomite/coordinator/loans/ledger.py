@@ -1,0 +1,342 @@
+"""The ledger: the loans of the borrower in one term, and the effects that their lenders still lack.
+
+A key has one call under way at most, and a call that fails is repeated with the next tick. If a commit fails,
+or another node may have been primary of the journal, the ledger is dropped with its copies. The next one
+begins with what the journal has.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable
+from math import inf
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.coordinator.loans.messages import Effect, Outcome, bodies_of
+from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
+from trio_dynomite.protocol.calls import Applied, Apply, Borrow, GiveBack, Lent
+from trio_dynomite.protocol.replies import error
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.broadcast import Reply
+    from trio_dynomite.coordinator.loans.copies import Copies, Run
+    from trio_dynomite.coordinator.loans.journal import Journal
+    from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.routing.routes import Route
+
+_WAVE_S = 0.02
+"""Effects and returns that nobody waits for are collected for this long."""
+_IDLE_S = 0.1
+"""A key that was not used for this long is returned."""
+_RENEW_S = 2.0
+"""A key that is used all the time is borrowed again after this long, which shows that its loan is in use."""
+_KEYS_MAX = 1000
+"""The most keys in one call."""
+
+
+@define(eq=False)
+class Loan:
+    """A key that is borrowed, is to be borrowed, or may still be lent."""
+
+    used_s: float
+    serves: float = 0
+    """The number of the last request that may use the copy; 0: there is no valid copy."""
+    since_s: float = 0.0
+    effects: list[Effect] = field(factory=list)
+    """In order; the lender may lack them."""
+    committed: int = 0
+    """How many of them are committed."""
+    is_busy: bool = False
+    """Whether a call is under way, or has just failed."""
+    is_awaited: bool = False
+    """Whether blocked commands wait for the key, so that its effects must not."""
+    is_full: bool = False
+    """Whether the lender has no memory left."""
+    refusal: bytes | None = None
+    """The error, if the lender's storage can have no such key."""
+
+
+@define(eq=False)
+class Ledger:
+    """The loans of one term."""
+
+    post: Post
+    journal: Journal
+    copies: Copies
+    wake: Callable[[], None]
+    """Has the borrower go on."""
+    loans: dict[bytes, Loan] = field(factory=dict)
+    is_open: bool = False
+    """Whether a majority has the journal as this term has found it."""
+    _term: int = field(init=False)
+    _has_failed: bool = False
+    _epoch: bytes = field(init=False)
+    """The first part of its tickets."""
+    _calls: int = 0
+    _new: list[Effect] = field(factory=list)
+    """The effects for the next commit."""
+    _count: int = 0
+    """The effects of all loans."""
+    _commits: int = 0
+    """Those under way."""
+    _wanted: dict[bytes, None] = field(factory=dict)
+    """Keys to borrow."""
+    _urgent: dict[bytes, None] = field(factory=dict)
+    """Keys whose effects wait for no wave."""
+    _leaving: set[bytes] = field(factory=set)
+    """Keys that a recall waits for."""
+    _failed: list[bytes] = field(factory=list)
+    _wave_s: float = 0.0
+
+    def __attrs_post_init__(self) -> None:
+        self._term, self._epoch = self.journal.route.term, pack(self.post.roster.keyspace.clock.next())
+        for effect in self.journal.take_over(self._opened):
+            loan = self._loan(effect[1][2])
+            loan.effects.append(effect)
+            loan.committed, loan.used_s = len(loan.effects), -inf
+            self._count += 1
+
+    def _opened(self, failure: bytes) -> None:
+        self.is_open, self._has_failed = not failure, bool(failure)
+        if not failure:
+            self.wake()
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether nobody else can have written the journal since this term began, and no write of it is
+        open."""
+        route = self.journal.route
+        return route.is_ready and route.term == self._term and not self._has_failed
+
+    @property
+    def _now_s(self) -> float:
+        return self.post.roster.turn.mono_s
+
+    def _loan(self, key: bytes) -> Loan:
+        loan = self.loans.get(key)
+        if loan is None:
+            loan = self.loans[key] = Loan(self._now_s)
+        return loan
+
+    # Requests
+
+    def expect(self, keys: Iterable[bytes]) -> None:
+        """Borrow the missing keys of a request, whose turn may come later."""
+        for key in keys:
+            if not ((loan := self._loan(key)).serves or loan.is_busy):
+                self._wanted[key] = None
+
+    def has(self, keys: Iterable[bytes], number: int) -> bool:
+        """Whether the request with this number may use these keys. If not, they are borrowed."""
+        lacking = [key for key in keys if self._loan(key).serves < number]
+        self._wanted.update(dict.fromkeys(lacking))
+        return not lacking
+
+    def refusal(self, keys: Iterable[bytes]) -> bytes | None:
+        """Return the error for a key that cannot exist."""
+        return next(filter(None, [self._loan(key).refusal for key in keys]), None)
+
+    def is_full(self, keys: Iterable[bytes]) -> bool:
+        """Whether a lender of these keys has no memory left."""
+        return any([self.loans[key].is_full for key in keys])
+
+    def add(self, run: Run) -> None:
+        """Note what a request has done, for the next commit."""
+        now_s, origin = self._now_s, self.post.roster.node.id
+        for key in run.keys:
+            self.loans[key].used_s = now_s
+        self._note([(origin, effect) for effect in run.effects])
+
+    def _note(self, effects: list[Effect]) -> None:
+        for effect in effects:
+            self.loans[effect[1][2]].effects.append(effect)
+        self._new += effects
+        self._count += len(effects)
+
+    @property
+    def has_news(self) -> bool:
+        """Whether there are effects to commit."""
+        return bool(self._new)
+
+    def commit(self, then: Outcome) -> None:
+        """Write the new effects to the journal, even if there are none: a majority confirms this term."""
+        new, self._new = self._new, []
+
+        def needed() -> list[Effect]:
+            return [effect for loan in self.loans.values() for effect in loan.effects]
+
+        def written(failure: bytes) -> None:
+            self._commits -= 1
+            if failure:
+                self._has_failed = True
+            elif not self._has_failed:
+                self._committed(new)
+            then(failure)
+
+        self._commits += 1
+        self.journal.commit(new, self._count, needed, written)
+
+    def _committed(self, effects: list[Effect]) -> None:
+        for _, (_, _, key, *_) in effects:
+            loan = self.loans[key]
+            loan.committed += 1
+            if loan.is_awaited:
+                self._urgent[key] = None
+        if self._urgent or self._now_s >= self._wave_s:
+            self.wake()
+
+    def give_back(self, keys: Collection[bytes], answer: Reply) -> bool:
+        """Return recalled keys, and answer when their lenders have them. False: they must wait for their
+        effects, and no request may use them meanwhile."""
+        loans = [self._loan(key) for key in keys]
+        for loan in loans:
+            loan.serves = 0
+        if any([loan.is_busy or loan.effects for loan in loans]):
+            self._leaving.update(keys)
+            self._urgent.update(dict.fromkeys(keys))
+            return False
+        groups, answers = self.post.by_route(keys), list[Any]()
+
+        def answered(value: Any) -> None:
+            answers.append(value)
+            if len(answers) == len(groups):
+                answer(all([one is True for one in answers]) or None)
+
+        for route, some in groups.items():
+            self._give_back(route, some, answered)
+        return True
+
+    # Calls
+
+    def tick(self) -> None:
+        """Let the calls that have failed be repeated."""
+        failed, self._failed = self._failed, []
+        for key in failed:
+            self.loans[key].is_busy = False
+        self.copies.tidy(self._now_s)
+
+    def call_lenders(self, number: int, needed: set[bytes]) -> None:
+        """Send what is due. `number` is that of the last request; `needed` has the keys of waiting ones."""
+        wanted = [key for key in self._wanted if key in needed and key not in self._leaving]
+        self._urgent.update({key: None for key in wanted if self._loan(key).effects})
+        loans = self.loans
+        for route, keys in self._groups(
+            [key for key in wanted if not (loans[key].effects or loans[key].refusal)]
+        ):
+            self._borrow(route, keys, number)
+        is_wave = self._now_s >= self._wave_s
+        due = [key for key in (loans if is_wave else self._urgent) if key in loans and loans[key].committed]
+        for route, keys in self._groups(due):
+            self._apply(route, keys)
+        self._urgent = {key: None for key in self._urgent if key in loans and loans[key].effects}
+        self._wanted, self._leaving = {}, set()
+        if is_wave:
+            self._wave(number, needed)
+
+    def _wave(self, number: int, needed: set[bytes]) -> None:
+        now_s, idle = self._now_s, []
+        self._wave_s = now_s + _WAVE_S
+        for key, loan in self.loans.items():
+            if now_s - loan.used_s > _IDLE_S and not loan.effects and key not in needed:
+                idle.append(key)
+            elif loan.serves > number and now_s - loan.since_s > _RENEW_S:
+                loan.serves = number
+        for route, keys in self._groups(idle):
+            self._give_back(route, keys, lambda answer: None)
+        if not (self.loans or self._commits) and self.post.journal in self.post.roster.store.hidden.records:
+            self.journal.clear(self._cleared)
+
+    def _cleared(self, failure: bytes) -> None:
+        self._has_failed |= bool(failure)
+
+    def _groups(self, keys: list[bytes]) -> list[tuple[Route, list[bytes]]]:
+        """Divide those of some keys that have no call under way into calls."""
+        groups = self.post.by_route([key for key in keys if not self.loans[key].is_busy])
+        return [
+            (route, some[at : at + _KEYS_MAX])
+            for route, some in groups.items()
+            for at in range(0, len(some), _KEYS_MAX)
+        ]
+
+    def _ticket(self) -> bytes:
+        self._calls += 1
+        return self._epoch + self._calls.to_bytes(8)
+
+    def _call(self, route: Route, call: Borrow | Apply | GiveBack, then: Reply, also: Reply) -> None:
+        """Send a call. `then` gets its answer if it was served, `also` in any case."""
+
+        def answered(answer: Any) -> None:
+            if isinstance(answer, bytes) and answer[:STAMP_BYTES] > self._epoch:
+                # Either this term is over, or an earlier borrower's clock was ahead. A new term settles it.
+                self.post.roster.keyspace.clock.hear(unpack(answer[:STAMP_BYTES]))
+                self._has_failed = True
+            if answer is None or isinstance(answer, bytes):
+                self._failed += call.keys
+            else:
+                for key in call.keys:
+                    self.loans[key].is_busy = False
+                then(answer)
+            also(answer)
+
+        for key in call.keys:
+            self.loans[key].is_busy = True
+        self.post.call(route, call, answered)
+
+    def _borrow(self, route: Route, keys: list[bytes], number: int) -> None:
+        def lent(answer: Lent) -> None:
+            self.wake()
+            for key, refusal in answer.refusals.items():
+                self.loans[key].refusal = error(refusal)
+            if answer.refusals:
+                return
+            self.post.roster.keyspace.clock.hear(unpack(answer.stamp))
+            self.post.executor.counters.borrowed += len(keys)
+            # Other datacenters do not know the loan, so a copy is current only for requests that came before.
+            serves = number if route.remote or answer.is_full else inf
+            for key, copy in zip(keys, answer.copies, strict=True):
+                loan = self.loans[key]
+                loan.serves = serves if self.copies.take(key, copy) else 0
+                loan.is_full, loan.is_awaited = answer.is_full, copy.is_awaited
+                loan.since_s = loan.used_s = self._now_s
+
+        for key in keys:
+            self.loans[key].serves = 0
+            self.copies.need(key)
+        call = Borrow(self._ticket(), keys, [self.copies.digest_of(key) for key in keys])
+        self._call(route, call, lent, lambda answer: None)
+
+    def _apply(self, route: Route, keys: list[bytes]) -> None:
+        counts = [self.loans[key].committed for key in keys]
+
+        def applied(answer: Applied) -> None:
+            for key, count in zip(keys, counts, strict=True):
+                loan = self.loans[key]
+                del loan.effects[:count]
+                loan.committed -= count
+                self._count -= count
+                if answer.is_full:
+                    loan.serves = 0
+            for key in answer.unlent:  # another datacenter's flush, or a loss of data, has ended the loan
+                self.loans[key].serves = 0
+            gaps = [key for key in dict.fromkeys(answer.gaps) if key not in answer.unlent]
+            origin = self.post.roster.node.id
+            self._note([(origin, whole) for whole in map(self.copies.whole, gaps) if whole is not None])
+            if self._urgent or gaps or self._now_s >= self._wave_s:
+                self.wake()
+
+        effects = [
+            one for key, count in zip(keys, counts, strict=True) for one in self.loans[key].effects[:count]
+        ]
+        self._call(route, Apply(keys, bodies_of(effects)), applied, lambda answer: None)
+
+    def _give_back(self, route: Route, keys: list[bytes], also: Reply) -> None:
+        def given(answer: object) -> None:
+            for key in keys:
+                del self.loans[key]
+            self.wake()
+
+        for key in keys:
+            self.loans[key].serves = 0
+        kept = [key for key in keys if self.copies.leave(key, self._now_s)]
+        self._call(route, GiveBack(self._ticket(), keys, kept), given, also)

@@ -1,0 +1,170 @@
+"""The lender: what the primary of some keys does for the borrower.
+
+It lends the keys, merges the committed effects, and takes the keys back. Each is answered when a majority has
+it, and can be repeated. A loan holds the borrower's **ticket**, which grows with each of its calls and from
+one borrower to the next. So a call that comes late ends no newer loan.
+"""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.coordinator.loans.messages import may_write
+from trio_dynomite.coordinator.loans.trails import Trails
+from trio_dynomite.coordinator.requests.internal_commands import PROBE
+from trio_dynomite.data.digests import mixed
+from trio_dynomite.data.effect import OFFER, RECORD, pack_record
+from trio_dynomite.data.record import ABSENT, STAMP, VALUE, digest, written
+from trio_dynomite.data.stamp import NODE_BITS, pack
+from trio_dynomite.protocol.calls import Applied, Apply, Borrow, Copy, GiveBack, Lent
+from trio_dynomite.protocol.frames import encode_body
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.broadcast import Reply
+    from trio_dynomite.coordinator.limits.full_disk import FullDisk
+    from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.loans.recalls import Recalls
+    from trio_dynomite.coordinator.routing.routes import Route
+
+
+@define(eq=False)
+class Lender:
+    """Answers the borrower's calls on one node."""
+
+    post: Post
+    recalls: Recalls
+    disk: FullDisk
+    trails: Trails = field(init=False)
+    _flushes: Counter[Route] = field(factory=Counter)
+    """For each route, the flushes that wait for its keys. It lends none meanwhile."""
+
+    def __attrs_post_init__(self) -> None:
+        self.trails, executor = Trails(self.post.roster), self.post.executor
+        executor.followed, executor.on_followed = self.trails.of_key, self.trails.add
+        self.post.listen(Borrow, self._lend)
+        self.post.listen(Apply, self._apply)
+        self.post.listen(GiveBack, self._take_back)
+
+    def _route(self, keys: list[bytes], answer: Reply, again: Callable[[], None]) -> Route | None:
+        """Return the route of a call that can be served now. Otherwise it is answered, or repeated when its
+        records are in memory."""
+        route, *others = self.post.by_route(keys)
+        if others or not may_write(route):
+            answer(None)
+            return None
+        store, prefix = self.post.roster.store, self.recalls.prefix
+        if not store.capabilities.is_remote:
+            return route
+        names = [name for key in keys for name in (key, prefix + key) if not store.refusal([name])]
+        return route if store.when_here(names, again) else None
+
+    def _newer_ticket(self, call: Borrow | GiveBack) -> bytes | None:
+        """Return the ticket of a loan that is newer than the call."""
+        store, recalls = self.post.roster.store, self.recalls
+        names = [recalls.prefix + key for key in call.keys if key in recalls.loans]
+        newest: bytes = max(
+            [store.get(store.hidden.records[name][0], name)[VALUE] for name in names] or [b""]
+        )
+        return newest if newest > call.ticket else None
+
+    def _write_loan(self, slot: int, key: bytes, ticket: bytes | None) -> None:
+        """As a whole record, so that the index of hidden records sees it on every replica."""
+        keyspace, name = self.post.roster.keyspace, self.recalls.prefix + key
+        record = written(keyspace.clock.next(), ticket)
+        keyspace.store.set(slot, name, record)
+        keyspace.add_effect(RECORD, slot, name, record[STAMP] >> NODE_BITS, pack_record(record), 0)
+
+    def _lend(self, call: Borrow, answer: Reply) -> None:
+        route = self._route(call.keys, answer, partial(self._lend, call, answer))
+        if route is None:
+            return
+        keyspace, store = self.post.roster.keyspace, self.post.roster.store
+        if (newer := self._newer_ticket(call)) or self._flushes[route] or store.failure is not None:
+            answer(newer)
+            return
+        if store.refusal(call.keys):
+            answer(Lent(b"", False, [], {key: why for key in call.keys if (why := store.refusal([key]))}))
+            return
+        lent = Lent(b"", self.disk.makes_no_room(), [])
+
+        def change() -> None:
+            for key, kept in zip(call.keys, call.digests, strict=True):
+                slot = store.slot_of(key)
+                lent.copies.append(self._copy(route, slot, key, kept))
+                # A replica acknowledges an offer when it has this version: the borrower reads no other.
+                offer = mixed(store.digest_here(slot, key))
+                keyspace.add_effect(OFFER, slot, key, keyspace.clock.last >> NODE_BITS, offer, 0)
+                self._write_loan(slot, key, call.ticket)
+            lent.stamp = pack(keyspace.clock.last)
+
+        # Clients' caches drop the keys now, as on the other replicas: the effects come after the replies.
+        self.recalls.forwarder.on_read_elsewhere(PROBE, [b"", *call.keys])
+        self.post.write(route, change, lambda failure: answer(None if failure else lent), for_all=True)
+
+    def _copy(self, route: Route, slot: int, key: bytes, kept: int) -> Copy:
+        """Describe a key for the borrower, which has the version with the digest `kept`."""
+        store = self.post.roster.store
+        record = store.records[slot].get(key, ABSENT)
+        now, trail = mixed(digest(record)), self.trails.end(key)
+        changes = trail.bodies if trail is not None and trail.digest == kept != now else []
+        is_kept = kept != 0 and (kept == now or bool(changes))
+        return Copy(
+            None if is_kept else b"" if record is ABSENT else encode_body(pack_record(record)),
+            pack(store.floors[slot]),
+            pack(store.cutoffs[slot]),
+            is_inherited=record[VALUE] is not None and record[STAMP] >> NODE_BITS <= route.ready_clock,
+            is_awaited=key in store.watched.awaited,
+            changes=changes,
+            digest=now if changes else 0,
+        )
+
+    def _apply(self, call: Apply, answer: Reply) -> None:
+        route = self._route(call.keys, answer, partial(self._apply, call, answer))
+        if route is None:
+            return
+        replica, loans = self.post.roster.replica, self.recalls.loans
+        applied = Applied([], [key for key in call.keys if key not in loans], self.disk.makes_no_room())
+        batches = []
+        for body in call.bodies:
+            origin, effects = replica.store.read_effects(memoryview(body))
+            applied.gaps += replica.merge_effects(origin, effects)
+            batches.append(Batch(effects, origin=origin))
+        self.post.pass_on(route, batches, lambda failure: answer(None if failure else applied))
+
+    def _take_back(self, call: GiveBack, answer: Reply) -> None:
+        route = self._route(call.keys, answer, partial(self._take_back, call, answer))
+        if route is None:
+            return
+        if newer := self._newer_ticket(call):
+            answer(newer)
+            return
+
+        def change() -> None:
+            for key in call.keys:  # also without a loan here: another replica may have one
+                self._write_loan(self.post.roster.store.slot_of(key), key, None)
+
+        self.post.write(route, change, lambda failure: answer(None if failure else True), for_all=True)
+        for key in call.kept:
+            self.trails.begin(key)
+        self.recalls.wake(route)
+
+    def when_back(self, route: Route, slots: range, then: Callable[[], None]) -> bool:
+        """Whether no key of a route is lent in these slots, so that they can be flushed. If not, they are
+        recalled, and `then` is called to try again."""
+        of_key = self.post.table.of_key
+        keys = [key for key in self.recalls.between(slots[0], slots[-1]) if of_key(key) is route]
+
+        def recalled() -> None:
+            self._flushes -= Counter([route])
+            then()
+
+        if keys:
+            self._flushes[route] += 1
+            self.recalls.recall(keys, recalled)
+        return not keys

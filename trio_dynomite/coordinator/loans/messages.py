@@ -1,0 +1,163 @@
+"""How the borrower and the lenders reach each other, and how each writes to its replicas."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+from functools import partial
+from itertools import groupby
+from operator import itemgetter
+from typing import TYPE_CHECKING, Any, TypeVar
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.peers.packed import encode_effects
+from trio_dynomite.coordinator.requests.request import ReplyTo
+from trio_dynomite.data.databases import journal_of
+from trio_dynomite.data.effect import Flat
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import NodeCall
+from trio_dynomite.storage.reads import NOT_READ
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.broadcast import Reply
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.execute import Executor
+    from trio_dynomite.coordinator.limits.deadlines import Deadlines
+    from trio_dynomite.coordinator.replication.sending import Sender
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
+
+C = TypeVar("C", bound=NodeCall)
+Effect = tuple[int, Flat]
+"""The id of the node that made an effect, and its values."""
+Outcome = Callable[[bytes], None]
+"""Called with b"" when a majority has a write, or with the error."""
+
+_SLOW_S = 0.1
+"""A replica beyond the majority is awaited for this long at most."""
+
+
+def bodies_of(effects: Iterable[Effect]) -> list[bytes]:
+    """Encode effects as in frames, which have one origin each."""
+    runs = groupby(effects, itemgetter(0))
+    return [encode_effects(origin, [value for _, one in run for value in one]) for origin, run in runs]
+
+
+def level_on(route: Route) -> Level:
+    """Return the level at which loans and the journal are written on a route.
+
+    Of two racks, one goes on alone, for requests at `DC_ONE`. It has every write of a majority, and no
+    request reaches a quorum meanwhile."""
+    is_alone = len(route.order) == 2 and route.write_shortfall[Level.DC_QUORUM] is not None
+    return Level.DC_ONE if is_alone else Level.DC_QUORUM
+
+
+def may_write(route: Route) -> bool:
+    """Whether this node can write loans or the journal on a route now."""
+    return route.is_ready and route.acks[level_on(route)] >= 0
+
+
+@define(eq=False)
+class Post:
+    """The calls and writes of one node."""
+
+    roster: Roster
+    table: RouteTable
+    executor: Executor
+    sender: Sender
+    deadlines: Deadlines
+    journal: bytes = field(init=False)
+    """The name of this datacenter's journal."""
+    _listeners: dict[type[NodeCall], Callable[[Any, Reply], None]] = field(factory=dict)
+
+    def __attrs_post_init__(self) -> None:
+        self.journal = journal_of(self.roster.node.datacenter)
+
+    def listen(self, form: type[C], listener: Callable[[C, Reply], None]) -> None:
+        """Pass the calls of this class to `listener`, also those of this node."""
+        self._listeners[form] = listener
+        self.roster.broadcasts.listen_late(form, lambda acceptor, call, answer: listener(call, answer))
+
+    def call(self, route: Route, call: NodeCall, answer: Reply) -> None:
+        """Send a call to the primary of a route. The answer comes in a later turn; None: try again."""
+        primary, soon = route.primary, self.roster.turn.soon
+        if route.is_primary:
+            soon(partial(self._listeners[type(call)], call, answer))
+        elif primary is not None and primary.is_open:
+            self.roster.broadcasts.send(primary, call, lambda value: answer(None if value is LOST else value))
+        else:
+            soon(partial(answer, None))
+
+    def by_route(self, keys: Iterable[bytes]) -> dict[Route, list[bytes]]:
+        """Group keys by route."""
+        groups: dict[Route, list[bytes]] = {}
+        of_key = self.table.of_key
+        for key in keys:
+            groups.setdefault(of_key(key), []).append(key)
+        return groups
+
+    def write(self, route: Route, change: Callable[[], None], then: Outcome, *, for_all: bool) -> None:
+        """Make a quorum write as the primary. `for_all`: as for `_wait`."""
+        batch = route.batch
+        first = len(batch.effects)
+        self.executor.collect(route, batch)
+        self.roster.keyspace.looked = NOT_READ
+        change()
+        if route.acks[level_on(route)]:
+            self.sender.unsettled.guard(batch, first)
+        self._wait(route, batch, then, for_all)
+
+    def pass_on(self, route: Route, batches: list[Batch], then: Outcome) -> None:
+        """Replicate committed effects of the borrower. They need no guard: the journal has them."""
+        self._wait(route, batches[-1], then, True)
+        if not route.is_alone:
+            for batch in batches:
+                self.sender.send_apart(route, batch)
+
+    def _wait(self, route: Route, batch: Batch, then: Outcome, for_all: bool) -> None:
+        """Call `then` when a majority has the batch. `for_all`: also wait for the other replicas, unless they
+        are slow, so that reads at `DC_ONE` find the write on any of them."""
+        need, now_s = route.acks[level_on(route)], self.roster.turn.mono_s
+        links = [peer.link for peer in route.copies if for_all and peer.acknowledges]
+        prompt = sum([link is not None and link.lag_s(now_s) < _SLOW_S for link in links])
+        if prompt > need:
+            everybody = _Everybody(then, is_safe=not need)
+            batch.waiting.append((prompt, everybody, b""))
+            self.deadlines.watch(everybody, now_s, now_s + _SLOW_S)
+            then = everybody.majority
+        elif not need:
+            then(b"")
+        if need:
+            batch.waiting.append((need, ReplyTo(then), b""))
+
+
+@define(eq=False)
+class _Everybody:
+    """Delays the outcome of a write until the replicas beyond the majority have it, or are late."""
+
+    then: Outcome | None
+    is_safe: bool
+    is_awaited: bool = True
+
+    def majority(self, failure: bytes) -> None:
+        """Take the outcome of the write."""
+        self.is_safe = True
+        if failure or not self.is_awaited:
+            self._end(failure)
+
+    def done(self, reply: bytes) -> None:
+        """Stop waiting: all have the write, or some never will."""
+        self.expire()
+
+    def expire(self) -> None:
+        """Stop waiting for the others."""
+        self.is_awaited = False
+        if self.is_safe:
+            self._end(b"")
+
+    def _end(self, failure: bytes) -> None:
+        then, self.then = self.then, None
+        if then is not None:
+            then(failure)

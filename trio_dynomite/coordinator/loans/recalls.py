@@ -1,0 +1,240 @@
+"""Keep commands away from lent keys: they wait at the lender, which recalls the keys.
+
+So the borrower runs nothing but requests on several primaries, and all other commands need not know of it.
+Waiting commands run in the turn in which the keys come back, in their order, before the next loan can begin.
+Another replica cannot count on such a moment, and passes its reads to the primary.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterable, Sequence
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.link import NO_LANE
+from trio_dynomite.coordinator.forwarding.group import Group
+from trio_dynomite.data.databases import hidden_prefix
+from trio_dynomite.protocol.calls import Recall
+from trio_dynomite.storage.watched import Watched, count_down, count_up
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
+    from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.routing.routes import Route
+
+_STRAY_S = 3.0
+"""A loan that was not written for this long is one that the borrower does not know."""
+
+
+@define(eq=False)
+class Wait:
+    """Something that waits for keys of one route."""
+
+    keys: list[bytes]
+    then: Callable[[], None]
+    since_s: float
+
+
+@define(eq=False)
+class Recalls:
+    """The loans that one node knows, and what waits for them."""
+
+    post: Post
+    forwarder: Forwarder
+    loans: dict[bytes, float] = field(init=False)
+    """For each lent key, when its loan was last written here."""
+    prefix: bytes = field(init=False)
+    """Precedes a key in the name of its loan."""
+    _awaited: dict[bytes, int] = field(factory=dict)
+    """For each key, how many waits have it."""
+    _watched: Watched = field(init=False)
+    _waits: dict[Route, list[Wait]] = field(factory=dict)
+    _recalling: set[Route] = field(factory=set)
+    _returned: dict[bytes, float] = field(factory=dict)
+    """For keys whose loans have ended lately, when that was; the oldest first."""
+    _is_waking: bool = False
+    _next_s: float = 0.0
+
+    def __attrs_post_init__(self) -> None:
+        store = self.post.roster.store
+        self.prefix, self._watched = hidden_prefix(self.post.roster.node.datacenter), store.watched
+        self.loans = store.hidden.loans = {}
+        store.hidden.on_change = self._changed
+        for name in store.hidden.records:
+            self._changed(name, True)
+
+    def _changed(self, name: bytes, has_value: bool) -> None:
+        if not name.startswith(self.prefix) or name == self.post.journal:
+            return
+        key, now_s = name[len(self.prefix) :], self.post.roster.turn.mono_s
+        if self.loans.pop(key, None) is not None:
+            self._watched.unmark((key,))
+        if has_value:
+            self.loans[key] = now_s
+            self._watched.mark((key,))
+        elif not self.post.table.of_key(key).is_ready:
+            self._returned.pop(key, None)
+            self._returned[key] = now_s
+
+    def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
+        """Return the places of the questions whose digests must not confirm what `peer` has read.
+
+        The end of a loan can overtake its effects on the way to a replica. So for as long as a read can take,
+        only a primary, which has them in order, gets digests of such a key. For other datacenters, replies to
+        quorum writes wait for their effects instead."""
+        is_near = peer.node.datacenter == self.post.roster.node.datacenter
+        loans, returned, of_key = self.loans, self._returned, self.post.table.of_key
+        return [
+            at
+            for at, asked in enumerate(questions if is_near and (loans or returned) else ())
+            for key in ((asked,) if isinstance(asked, bytes) else asked)
+            if key in loans or (key in returned and of_key(key).primary is not peer)
+        ]
+
+    # Commands
+
+    def holds(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
+        """Whether a command that would run here now must wait. If so, its reply comes later."""
+        keys = row.keys(args)
+        if self.are_free(keys):
+            return False
+        of_key = self.post.table.of_key
+        keys = [key for key in keys if of_key(key) is route]  # the others are copies (`multi_key/gather.py`)
+        if self.are_free(keys):
+            return False
+        request = self.forwarder.hold(route, row, args, caller)
+        if route.is_ready:
+            self._wait(route, keys, request.resume)
+        else:
+            self._ask_primary(request)
+        return True
+
+    def read_again(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> None:
+        """Repeat a quorum read that has met a loan, which this node may not know."""
+        request = self.forwarder.hold(route, row, args, caller)
+        if route.is_ready:
+            self.recall(row.keys(args), request.resume)
+        else:
+            self._ask_primary(request)
+
+    def _ask_primary(self, request: Forward) -> None:
+        forwarder, route, primary = self.forwarder, request.route, request.route.primary
+
+        def again(failure: object = None) -> None:
+            forwarder.parking.call(request.resume)
+
+        if primary is None or not primary.is_open:
+            again()
+            return
+        forwarder.on_read_elsewhere(request.row, request.args)
+        group = Group(forwarder.groups, route, primary, lambda replies: request.done(replies[0]), again)
+        terms = (request.read_level, request.write_level, request.resp)
+        forwarder.groups.send_one(group, terms, request.args, NO_LANE, request.deadline_s, writes=False)
+
+    def are_free(self, keys: list[bytes]) -> bool:
+        """Whether these keys are not lent, and no earlier command waits for them."""
+        return self.loans.keys().isdisjoint(keys) and (
+            self._is_waking or self._awaited.keys().isdisjoint(keys)
+        )
+
+    def when_free(self, keys: list[bytes], then: Callable[[], None]) -> bool:
+        """Whether a command may run on these keys of one route. If not, `then` is called to try again."""
+        if self.are_free(keys):
+            return True
+        route = self.post.table.of_key(keys[0])
+        if route.is_ready:
+            self._wait(route, keys, then)
+        else:
+            self.forwarder.parking.call(then)
+        return False
+
+    def _wait(self, route: Route, keys: list[bytes], then: Callable[[], None]) -> None:
+        if route not in self._waits:
+            self.post.roster.turn.soon(lambda: self._recall_waited(route))
+        self._waits.setdefault(route, []).append(Wait(keys, then, self.post.roster.turn.mono_s))
+        self._watched.mark(keys)
+        count_up(self._awaited, keys)
+        self.forwarder.counters.loan_waits += 1
+
+    def wake(self, route: Route) -> None:
+        """Run what waits on a route, as far as its keys are back. What has waited too long tries again."""
+        waits, now_s = self._waits.get(route), self.post.roster.turn.mono_s
+        if not waits or self._is_waking:
+            return
+        earlier, behind = deque(waits), set[bytes]()
+        waits.clear()
+        self._is_waking = True
+        try:
+            for wait in earlier:
+                is_lent = not (self.loans.keys().isdisjoint(wait.keys) and behind.isdisjoint(wait.keys))
+                if is_lent and route.is_ready and now_s - wait.since_s < self.post.deadlines.patience_s:
+                    waits.append(wait)
+                    behind.update(wait.keys)
+                else:
+                    self._watched.unmark(wait.keys)
+                    count_down(self._awaited, wait.keys)
+                    self.forwarder.counters.loan_wait_s += now_s - wait.since_s
+                    wait.then()
+        finally:
+            self._is_waking = False
+
+    # Recalls
+
+    def _recall_waited(self, route: Route) -> None:
+        """Recall the keys of all waits together, so that all of them can run when the keys come back."""
+        if route in self._recalling:
+            return
+        self.wake(route)
+        if not self._waits.get(route):
+            self._waits.pop(route, None)
+            return
+
+        def again() -> None:
+            self._recalling.discard(route)
+            self._recall_waited(route)
+
+        self._recalling.add(route)
+        self.recall([key for wait in self._waits[route] for key in wait.keys], again)
+
+    def recall(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
+        """Have the borrower return keys, with all effects committed so far. `then` is called afterwards, or
+        a moment after this has failed. The keys may be lent again by then."""
+
+        def answered(answer: Any) -> None:
+            if answer is None:
+                self.forwarder.parking.call(then)
+            else:
+                then()
+
+        self.post.call(self.post.table.of_key(self.post.journal), Recall([*dict.fromkeys(keys)]), answered)
+
+    def between(self, first: int, last: int) -> list[bytes]:
+        """Return the lent keys in the slots `first` to `last`."""
+        records, prefix = self.post.roster.store.hidden.records, self.prefix
+        return [key for key in self.loans if first <= records[prefix + key][0] <= last]
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether a tick may have work."""
+        return bool(self._waits or self.loans)
+
+    def tick(self) -> None:
+        """Let go what has waited too long, and recall the loans that the borrower has forgotten."""
+        for route in list(self._waits):
+            self.wake(route)
+        now_s, returned = self.post.roster.turn.mono_s, self._returned
+        if now_s < self._next_s:
+            return
+        self._next_s = now_s + _STRAY_S / 5
+        oldest_s = now_s - 2 * self.post.deadlines.patience_s
+        self._returned = {key: since_s for key, since_s in returned.items() if since_s > oldest_s}
+        of_key = self.post.table.of_key
+        if strays := [
+            key for key, at_s in self.loans.items() if now_s - at_s > _STRAY_S and of_key(key).is_ready
+        ]:
+            self.recall(strays, lambda: None)

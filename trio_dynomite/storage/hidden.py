@@ -1,0 +1,48 @@
+"""The hidden records of a store that have a value: loans and journals (`coordinator/loans/`).
+
+They are stored, replicated and repaired like any others. This index lets the node leave them out of every
+count, and find the lent keys without reading a record.
+"""
+
+from collections.abc import Callable
+
+from attrs import define, field
+
+
+@define(eq=False)
+class Hidden:
+    """The index of one store."""
+
+    records: dict[bytes, tuple[int, int]] = field(factory=dict)
+    """The slot and the timestamp of each name."""
+    loans: dict[bytes, float] = field(factory=dict)
+    """The keys that are on loan in this datacenter, as `coordinator/loans/recalls.py` keeps them."""
+    on_change: Callable[[bytes, bool], None] = lambda name, has_value: None
+    """Called with a name that was written or removed."""
+
+    def note(self, slot: int, name: bytes, stamp: int, *, has_value: bool) -> None:
+        """Note what a hidden name has now."""
+        if has_value:
+            self.records[name] = slot, stamp
+        elif self.records.pop(name, None) is None:
+            return
+        self.on_change(name, has_value)
+
+    def flushed(self, first: int, last: int, floor: int) -> None:
+        """Note that everything older than `floor` was deleted in these slots."""
+        for name, (slot, stamp) in list(self.records.items()):
+            if first <= slot <= last and stamp < floor:
+                self.note(slot, name, floor, has_value=False)
+
+    def count(self, first: int, last: int) -> int:
+        """Count the records in these slots."""
+        return sum([first <= slot <= last for slot, _ in self.records.values()])
+
+    @property
+    def slots(self) -> set[int]:
+        """The slots with a record."""
+        return {slot for slot, _ in self.records.values()}
+
+    def slots_until(self, cutoff: int) -> set[int]:
+        """Return the slots with a record that is as old as `cutoff`."""
+        return {slot for slot, stamp in self.records.values() if stamp <= cutoff}

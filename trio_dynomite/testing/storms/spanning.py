@@ -1,0 +1,96 @@
+"""Storms for transactions on keys of several primaries: those of `transacting.py` without hash tags."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import ClassVar
+
+from attrs import define
+
+from trio_dynomite.config.settings import Settings
+from trio_dynomite.data.databases import journal_of
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.storms.growing import GrowingStorm
+from trio_dynomite.testing.storms.shared import Shared
+from trio_dynomite.testing.storms.transacting import Appends, Bank, Stages, TransactingStorm
+from trio_dynomite.testing.storms.workload import Workload
+
+_MOVE = b"""
+local job = redis.call('LPOP', KEYS[1])
+if job then
+  redis.call('HINCRBY', 'job:' .. job, 'moves', 1)
+  redis.call('RPUSH', ARGV[1], job)
+end"""
+
+
+@define(eq=False)
+class Dispatched(Stages):
+    """Jobs that are also moved by blocked clients, and by scripts that do not declare all their keys."""
+
+    def act(self, name: str) -> None:
+        """Add a job, or move one."""
+        source, target = self.workload.rng.sample(self.keys, 2)
+        blocking = [b"BLMOVE", source, target, b"LEFT", b"RIGHT", b"0.3"]
+        request = self.workload.rng.choice([None, None, blocking, [b"EVAL", _MOVE, b"1", source, target]])
+        if request is None:
+            super().act(name)
+        else:
+            self.workload.ask(name, self.level(), request, lambda reply: None)
+
+
+CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Dispatched)
+
+
+def _start_clients(workload: Workload, nodes: list[str]) -> None:
+    """The names of the keys, and so their primaries, differ from storm to storm."""
+    names = [b"%b%d" % (kind.__name__.encode(), workload.rng.randrange(100)) for kind in CHECKERS]
+    workload.share([kind(workload, name, nodes) for kind, name in zip(CHECKERS, names, strict=True)])
+
+
+@define(eq=False)
+class SpanningStorm(TransactingStorm):
+    """Every fault strikes the borrower or a lender, and may move on to its successor."""
+
+    kind: ClassVar[str] = "spanning"
+    layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (
+        lambda: layout([2, 2, 2]),
+        lambda: layout([1, 1, 1, 1, 1]),
+        lambda: layout([2, 1, 2], [1, 1], partitioner="murmur"),
+    )
+    few: ClassVar[tuple[Callable[[], Settings], ...]] = (
+        lambda: layout([2, 1, 1]),
+        lambda: layout([1, 1, 1, 1, 1]),
+        lambda: layout([1, 1, 1], [1], partitioner="murmur"),
+    )
+    _target: bytes = b""
+
+    def _start(self) -> None:
+        if self.seed // 6 % 4 == 2:
+            self.simulation.give_servers()
+        super()._start()
+
+    def _begin(self) -> None:
+        _start_clients(self.workload, self._datacenters()["dc1"])
+
+    def _key(self) -> bytes:
+        return self._target
+
+    def _strike(self) -> None:
+        keys = [b"%b:%d" % (shared.key, self.rng.randrange(3)) for shared in self.workload.shared]
+        self._target = self.rng.choice([journal_of("dc1"), self.rng.choice(keys)])
+        super()._strike()
+
+
+@define(eq=False)
+class SpreadingStorm(GrowingStorm):
+    """The same clients while nodes join and leave, so that loans and the journal move."""
+
+    kind: ClassVar[str] = "spreading"
+    layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (
+        lambda: layout([1, 1, 1]),
+        lambda: layout([1, 1, 1], partitioner="murmur"),
+    )
+    few = layouts
+
+    def _begin(self) -> None:
+        _start_clients(self.workload, sorted(self.simulation.nodes))
