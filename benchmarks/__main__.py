@@ -13,7 +13,20 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 
 import trio_dynomite
-from benchmarks import elements, heap, hostile, idle, memcached, proc, recovery, report, servers, stored, tls
+from benchmarks import (
+    elements,
+    heap,
+    hostile,
+    idle,
+    memcached,
+    proc,
+    real_work,
+    recovery,
+    report,
+    servers,
+    stored,
+    tls,
+)
 from benchmarks.filler import Filler
 from benchmarks.load import LoadError
 from benchmarks.measure import Plan, Row, measure
@@ -21,6 +34,7 @@ from benchmarks.scenarios import JUDGED, ONE_NODE, Part, Scenario, select
 from benchmarks.servers import StartError
 from benchmarks.slots import primary_tag
 from benchmarks.wire import ReplyError
+from benchmarks.workloads import WORKLOADS
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.native import why_missing
 
@@ -34,9 +48,12 @@ STRING = "string-bytes"
 IDLE = "idle"
 TLS = "tls"
 HOSTILE = "hostile"
-HELD = (MEMORY, PAUSES, ELEMENTS, STRING, IDLE, RECOVERY, MEMCACHED, STORED, TLS, HOSTILE)
+WORK = "workloads"
+HELD = (WORK, MEMORY, PAUSES, ELEMENTS, STRING, IDLE, RECOVERY, MEMCACHED, STORED, TLS, HOSTILE)
 """The parts that are not scenarios."""
 PARTS = (JUDGED, *(part.value for part in Part), *HELD)
+_NAMES = (*HELD, *[workload.name for workload in WORKLOADS])
+"""What `--only` takes beside scenarios."""
 QUICK_KEYS = 100_000
 """The number of keys for recovery with `--quick`."""
 OUTPUT = Path("docs/performance.md")
@@ -49,7 +66,7 @@ def parser() -> argparse.ArgumentParser:
     options.add_argument("--rounds", type=int, default=9, help="rounds per scenario (default 9)")
     parts = ", ".join(PARTS)
     options.add_argument(
-        "--only", metavar="NAME", help=f"scenarios whose name contains NAME, or one part: {parts}"
+        "--only", metavar="NAME", help=f"a workload, scenarios whose name contains NAME, or one part: {parts}"
     )
     options.add_argument("--list", action="store_true", help="print the names that --only takes and stop")
     where = f"Markdown file (default {OUTPUT}; none with --only)"
@@ -125,7 +142,8 @@ def run(options: argparse.Namespace) -> report.Results:
         date=datetime.datetime.now(datetime.UTC).date().isoformat(),
         plan=f"{plan.rounds} rounds in which each server works for {plan.cpu_s:g} s, 50 connections",
     )
-    scenarios = [] if options.only in HELD else select(options.only)
+    scenarios = [] if options.only in _NAMES else select(options.only)
+    measure_workloads(options.only, plan, results)
     for (part, shape, keys), group in itertools.groupby(scenarios, key=lambda each: each.group):
         with noted(f"{part.value}, {shape.name}, {keys.value}", results.failures):
             results.rows.extend(measure_rows(list(group), plan))
@@ -167,6 +185,16 @@ def _layouts(only: str | None) -> tuple[elements.Layout, ...]:
     if only in (JUDGED, STRING):
         return (elements.STRING,)
     return elements.LAYOUTS if only in (None, ELEMENTS) else ()
+
+
+def measure_workloads(only: str | None, plan: Plan, results: report.Results) -> None:
+    """Measure the selected workloads, and print each row."""
+    for workload in WORKLOADS:
+        if only in (None, JUDGED, WORK, workload.name):
+            with noted(workload.name, results.failures):
+                for row in real_work.measure(workload, plan):
+                    results.worked.append(row)
+                    say(" ".join(real_work.cells([row])[1]))
 
 
 def measure_stored(plan: Plan) -> Iterator[stored.Stored]:
@@ -211,7 +239,7 @@ def complaint(options: argparse.Namespace) -> str | None:
     """Why the options cannot be used, or None."""
     if options.rounds < 1:
         return "--rounds must be at least 1"
-    if options.only not in (None, *HELD) and not select(options.only):
+    if options.only not in (None, *_NAMES) and not select(options.only):
         return f"no scenario matches {options.only!r}; --list prints their names"
     needed = {
         "redis-server": "redis-server",
@@ -231,7 +259,7 @@ def main(arguments: list[str] | None = None) -> int:
     """Run the command line. Returns 0 on success, 1 after failures, 2 for wrong usage."""
     options = parser().parse_args(arguments)
     if options.list:
-        others = () if options.only else HELD
+        others = () if options.only else _NAMES
         print("\n".join([*(scenario.name for scenario in select(options.only)), *others]))
         return 0
     if problem := complaint(options):

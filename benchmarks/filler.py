@@ -1,10 +1,8 @@
-"""Write the data that a load needs: once for each server, or before every run that changes it."""
+"""Write the data that a load needs, once for each server."""
 
 from benchmarks.load import RANDOM_KEYS, Load
-from benchmarks.operations import Before
 from benchmarks.scenarios import Scenario
 from benchmarks.servers import Server
-from benchmarks.wire import Client
 
 _FILL_RANDOM = 4 * RANDOM_KEYS  # misses about 2 % of the keys
 
@@ -16,19 +14,12 @@ class Filler:
         self._filled: dict[tuple[int, str], int] = {}
         """The size of the values, by server and key pattern."""
 
-    def fill(self, server: Server, scenario: Scenario, tag: str, operations: int) -> None:
-        """Write the data that a run of `operations` needs, unless the server has it."""
-        if scenario.op.before is Before.NEVER:
-            return
-        fill = scenario.fill(tag, operations)
-        key = fill.words[1]
-        if scenario.op.before is Before.ONCE:
-            if not self._is_filled(server, key, scenario.value_bytes):
+    def fill(self, server: Server, scenario: Scenario, tag: str) -> None:
+        """Write the data that a run needs, unless the server has it."""
+        if scenario.op.fill:
+            fill = scenario.fill(tag)
+            if not self._is_filled(server, fill.words[1], scenario.value_bytes):
                 fill.write(server.port)
-            return
-        with Client(server.port, timeout_s=60.0) as client:
-            client.call("DEL", key)
-        fill.write(server.port)
 
     def fill_all(self, server: Server, work: Load, value_bytes: int) -> None:
         """Write random keys to all nodes with `work`, unless they have them."""

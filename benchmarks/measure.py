@@ -7,7 +7,6 @@ machine affects one round and not the result.
 import statistics
 import time
 from collections.abc import Callable, Sequence
-from functools import partial
 
 from attrs import evolve, frozen
 
@@ -19,7 +18,7 @@ from benchmarks.servers import VALKEY_PRIMARIES, Server
 
 # Replicas may still apply the last writes at levels that do not wait for them.
 _SETTLE_S = 0.1
-_PROBE_BATCHES = 40
+_PROBE_BATCHES = 10
 _PROBE_OPERATIONS = 1000  # the least number
 
 
@@ -165,11 +164,9 @@ class Side:
         return self.work.run([server.port for server in self.servers], operations)
 
 
-def take_turns(sides: Sequence[Side], plan: Plan, *, alike: bool = False) -> tuple[Round, ...]:
-    """Run the sides in turn. With `alike`, all run the same number of operations."""
+def take_turns(sides: Sequence[Side], plan: Plan) -> tuple[Round, ...]:
+    """Run the sides in turn."""
     counts = [side.operations(plan.cpu_s) for side in sides]
-    if alike:
-        counts = [min(counts)] * len(sides)
     return tuple(
         Round(*[side.sample(count) for side, count in zip(sides, counts, strict=True)])
         for _ in range(plan.rounds)
@@ -190,8 +187,9 @@ def measure(
     `valkeys` may be empty, one server, or a cluster."""
 
     def alone(server: Server) -> Side:
-        prepare = partial(filler.fill, server, scenario, tag)
-        return Side(servers=[server], work=scenario.work(tag), prepare=prepare)
+        return Side(
+            servers=[server], work=scenario.work(tag), prepare=lambda _: filler.fill(server, scenario, tag)
+        )
 
     def everywhere(servers: Sequence[Server], primaries: int) -> Side:
         def prepare(operations: int) -> None:
@@ -206,5 +204,4 @@ def measure(
     sides = [alone(redis), ours]
     if valkeys:
         sides.append(alone(valkeys[0]) if len(valkeys) == 1 else everywhere(valkeys, VALKEY_PRIMARIES))
-    # A load that changes the size of a collection must change it equally on all servers.
-    return Row(scenario, take_turns(sides, plan, alike=scenario.op.fills_every_run))
+    return Row(scenario, take_turns(sides, plan))

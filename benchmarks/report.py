@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 
 from attrs import asdict, field, frozen
 
-from benchmarks import hostile, memcached, recovery, stored, targets, tls
+from benchmarks import hostile, memcached, real_work, recovery, stored, targets, tls
 from benchmarks.elements import Element
 from benchmarks.heap import PAUSE_MS, Heap
 from benchmarks.hostile import Hostile
@@ -35,7 +35,7 @@ BEGIN = "<!-- results begin: python -m benchmarks -->"
 END = "<!-- results end -->"
 _TITLES = {
     Part.STRINGS: "Strings and counters",
-    Part.COMMANDS: "Every other kind of command",
+    Part.MESSAGES: "Messages to 50 subscribers",
 }
 
 
@@ -48,6 +48,7 @@ class Results:
     date: str
     plan: str
     rows: list[Row] = field(factory=list)
+    worked: list[real_work.Worked] = field(factory=list)
     heaps: list[Heap] = field(factory=list)
     elements: list[Element] = field(factory=list)
     idle: list[Idle] = field(factory=list)
@@ -154,6 +155,8 @@ def _tables(results: Results) -> list[Table]:
     judged = targets.cells(results.rows, results.elements, results.idle)
     if len(judged) > 1:
         tables.append(Table("Targets", used_columns(judged)))
+    if results.worked:
+        tables.append(Table("Workloads", real_work.cells(results.worked)))
     for part, title in _TITLES.items():
         rows = [cells(row) for row in results.rows if row.scenario.part is part]
         if rows:
@@ -226,6 +229,7 @@ def as_json(results: Results) -> str:
     elements = [asdict(each) for each in results.elements]
     about = {"machine": results.machine, "versions": results.versions, "date": results.date}
     found = {"rows": rows, "memory": heaps, "elements": elements, "failures": results.failures}
+    found["workloads"] = [asdict(each) for each in results.worked]
     found["memcached"] = [asdict(each) for each in results.memcached]
     found["stored"] = [asdict(each) for each in results.stored]
     found["idle"] = [asdict(each) for each in results.idle]

@@ -11,7 +11,7 @@ from attrs import evolve, frozen
 
 from benchmarks.fill import Fill
 from benchmarks.load import RANDOM_KEYS, Load, Work
-from benchmarks.operations import COMMANDS, INCR, SET, STRINGS, Operation
+from benchmarks.operations import INCR, PUBLISH, SET, STRINGS, Operation
 from trio_dynomite.model import Level
 
 
@@ -64,7 +64,7 @@ class Part(enum.Enum):
     """A part of the scenarios: one table of the results, and a value for `--only`."""
 
     STRINGS = "strings"
-    COMMANDS = "commands"
+    MESSAGES = "messages"
 
 
 _OWNERS_KEY = "key:{tag}"
@@ -111,14 +111,13 @@ class Scenario:
         """The load of a cluster client on the primaries of a cluster."""
         return _on_all(self.op.work(_OWNERS_KEY, self.value_bytes, self.in_flight), primaries)
 
-    def fill(self, tag: str, operations: int) -> Fill:
-        """The data for a run of `operations`."""
-        return self.op.fill_for(self._key(tag), self.value_bytes, operations)
+    def fill(self, tag: str) -> Fill:
+        """The data for a run."""
+        return self.op.fill_for(self._key(tag), self.value_bytes)
 
     def cluster_fill(self, primaries: int) -> Load:
         """Writes random keys to each primary. Only redis-benchmark knows their tags."""
-        words = self.op.fill or self.op.commands[0]
-        work = evolve(self.op, commands=(words,)).work(_OWNERS_KEY, self.value_bytes, 16)
+        work = evolve(self.op, words=self.op.fill).work(_OWNERS_KEY, self.value_bytes, 16)
         return _on_all(work, primaries)
 
     def _key(self, tag: str) -> str:
@@ -153,7 +152,7 @@ JUDGED = "targets"
 def every() -> Iterator[Scenario]:
     """All scenarios, ordered by group."""
     yield from _strings()
-    yield from _commands()
+    yield from _messages()
 
 
 def _strings() -> Iterator[Scenario]:
@@ -173,10 +172,15 @@ def _strings() -> Iterator[Scenario]:
     )
 
 
-def _commands() -> Iterator[Scenario]:
-    for shape, op, in_flight in itertools.product((ONE_NODE, RACKS_QUORUM), COMMANDS, (1, 16)):
+def _messages() -> Iterator[Scenario]:
+    for shape, in_flight in itertools.product((ONE_NODE, RACKS_QUORUM), (1, 16)):
         yield Scenario(
-            part=Part.COMMANDS, shape=shape, keys=Keys.PRIMARY, op=op, value_bytes=32, in_flight=in_flight
+            part=Part.MESSAGES,
+            shape=shape,
+            keys=Keys.PRIMARY,
+            op=PUBLISH,
+            value_bytes=32,
+            in_flight=in_flight,
         )
 
 

@@ -43,3 +43,10 @@ def primary_tag(port: int) -> str:
     """A tag whose primary is the node on `port`, according to that node."""
     with Client(port) as client:
         return tag_within(primary_ranges(client.call("CLUSTER", "SLOTS"), port))
+
+
+def primary_ports(port: int) -> list[int]:
+    """The port of each slot's primary, according to the node on `port`."""
+    with Client(port) as client:
+        ranges = sorted(client.call("CLUSTER", "SLOTS"))
+    return [int(primary[1]) for first, last, primary, *_ in ranges for _ in range(first, last + 1)]

@@ -47,6 +47,15 @@ class Client:
         self.received += len(data)
         return data
 
+    def count_replies(self) -> int:
+        """Read the received bytes, and return how many replies they complete."""
+        self._reader.feed(self.receive())
+        count = 0
+        while (reply := self._reader.gets()) is not False:
+            checked(reply)
+            count += 1
+        return count
+
     def _reply(self) -> Any:
         while (reply := self._reader.gets()) is False:
             self._reader.feed(self.receive())

@@ -40,9 +40,3 @@ def test_every_side_works_as_long_whatever_its_operations_cost() -> None:
     assert found.theirs.cpu_us[0] == pytest.approx(20, rel=0.2)
     assert found.ours.cpu_us[0] == pytest.approx(200, rel=0.2)
     assert prepared[-2:] == pytest.approx([5000, 500], rel=0.2)
-
-
-def test_what_changes_a_collection_is_done_as_often_on_all_sides() -> None:
-    prepared: list[int] = []
-    take_turns([side(20, prepared), side(200, prepared)], Plan(cpu_s=0.1, rounds=2), alike=True)
-    assert len(set(prepared[-4:])) == 1

@@ -99,12 +99,12 @@ def test_columns_in_which_nothing_is_said_are_left_out() -> None:
 
 
 def test_each_part_has_a_table_of_its_own() -> None:
-    push = Row(scenario("1-node/token-aware/LPUSH/32/1"), (Round(sample(10.0), sample(20.0)),))
+    push = Row(scenario("1-node/token-aware/PUBLISH/32/1"), (Round(sample(10.0), sample(20.0)),))
     found = results(one_node((10.0, 12.0)))
     found.rows.append(push)
     page = report.markdown(found)
-    strings, commands = page.index("## Strings and counters"), page.index("## Every other kind of command")
-    assert strings < page.index("| SET |") < commands < page.index("| LPUSH |")
+    strings, commands = page.index("## Strings and counters"), page.index("## Messages to 50")
+    assert strings < page.index("| SET |") < commands < page.index("| PUBLISH |")
     assert push.met is None
     assert "target" not in page[commands:]
 

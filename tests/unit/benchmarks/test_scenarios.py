@@ -5,7 +5,6 @@ import itertools
 import pytest
 
 from benchmarks.load import Load, Words, Work
-from benchmarks.operations import COMMANDS
 from benchmarks.scenarios import (
     JUDGED,
     ONE_NODE,
@@ -38,10 +37,9 @@ def test_all_combinations_that_were_promised_are_measured() -> None:
         assert any(each.keys is keys and each.shape is RACKS_QUORUM for each in strings)
 
 
-def test_every_other_command_is_measured_on_one_node_and_at_a_quorum() -> None:
-    seen = {(each.shape, each.op.name, each.in_flight) for each in select("commands")}
-    names = {operation.name for operation in COMMANDS}
-    assert seen == set(itertools.product((ONE_NODE, RACKS_QUORUM), names, (1, 16)))
+def test_messages_are_measured_on_one_node_and_at_a_quorum() -> None:
+    seen = {(each.shape, each.in_flight) for each in select("messages")}
+    assert seen == set(itertools.product((ONE_NODE, RACKS_QUORUM), (1, 16)))
 
 
 def test_servers_are_started_once_for_each_group() -> None:
@@ -57,8 +55,8 @@ def test_every_target_belongs_to_a_scenario() -> None:
 
 
 def test_a_selection_is_by_part_or_by_some_of_the_name() -> None:
-    assert {each.part for each in select("commands")} == {Part.COMMANDS}
-    assert {each.op.name for each in select("LPUSH")} == {"LPUSH"}
+    assert {each.part for each in select("messages")} == {Part.MESSAGES}
+    assert {each.op.name for each in select("PUBLISH")} == {"PUBLISH"}
     assert {each.shape for each in select("1-node")} == {ONE_NODE}
     assert select("no such thing") == []
     name = "1-node/any-node/GET/32/1"  # which others begin with
