@@ -14,10 +14,12 @@ from attrs import define
 from trio_dynomite.coordinator.loans.messages import Effect, Outcome, Post, bodies_of
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.protocol.frames import decode_body, decode_effects, encode_body
+from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.storage.sequences import ListView
 
 _SLACK = 200
 """The journal is rewritten when it is this much longer than twice the effects that are still needed."""
@@ -34,9 +36,8 @@ class Journal:
 
     def take_over(self, then: Outcome) -> list[Effect]:
         """Return the effects in the journal. They are committed once `then` is called without an error."""
-        keyspace = self.post.roster.keyspace
-        keyspace.looked = NOT_READ
-        bodies = [body for element in keyspace.list_at(self.post.journal) for body in decode_body(element)]
+        self.post.roster.keyspace.looked = NOT_READ
+        bodies = [body for element in self._elements() for body in decode_body(element)]
         found = [
             (origin, effects[at : at + FIELDS])
             for origin, effects in [decode_effects(memoryview(body)) for body in bodies]
@@ -58,13 +59,17 @@ class Journal:
         """Delete the journal: all effects are merged."""
 
         def change() -> None:
-            self.post.roster.keyspace.delete(self.post.journal)
+            StoreKeyspace.delete(self.post.roster.keyspace, self.post.journal)
 
         self.post.write(self.route, change, then, for_all=False)
 
+    def _elements(self) -> ListView:
+        """Not the native core's view, whose writes the index of hidden records does not see."""
+        return StoreKeyspace.list_at(self.post.roster.keyspace, self.post.journal)
+
     def _write(self, effects: list[Effect], then: Outcome, *, replaces: bool) -> None:
         def change() -> None:
-            elements = self.post.roster.keyspace.list_at(self.post.journal)
+            elements = self._elements()
             elements.push([encode_body(bodies_of(effects))], left=False)
             if replaces:
                 elements.keep(len(elements) - 1, len(elements))
