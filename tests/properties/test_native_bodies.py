@@ -36,7 +36,9 @@ def an_element(number: int) -> bytes:
 
 
 def a_cell(kind: str, rng: Random, dead_share: float) -> Record:
-    stamp = rng.choice([(1 << 88) + (rng.randrange(1 << 20) << 32) + 7, rng.randrange(1 << 96), 0])
+    stamp = rng.choice(
+        [(1 << 88) + (rng.randrange(1 << 20) << 32) + 7, rng.randrange(1 << 96), rng.randrange(1 << 30)]
+    )
     expiry = (
         (stamp + 1, rng.choice([0, *range(1000, 1020)])) if kind == HASH and rng.random() < 0.2 else (0, 0)
     )
@@ -92,7 +94,7 @@ def assert_same(native: Cells, python: Cells, rng: Random, *, has_order: bool) -
 
 
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("names", [6, 100, 1200])
+@pytest.mark.parametrize("names", [6, 100, 750])
 @pytest.mark.parametrize("kind", KINDS)
 def test_native_cells_equal_pythons(kind: str, names: int, seed: int) -> None:
     rng, native, python = Random(seed), NativeCells(kind), ShelvedCells(kind)

@@ -120,5 +120,7 @@ def pack(stamp: int) -> bytes:
 
 
 def unpack(data: bytes) -> int:
-    """Decode a stamp from 12 bytes."""
+    """Decode a stamp from 12 bytes. Raises ValueError at more: it could be stored, but never sent again."""
+    if len(data) > STAMP_BYTES:
+        raise ValueError(f"a timestamp of {len(data)} bytes")
     return int.from_bytes(data, "big")
