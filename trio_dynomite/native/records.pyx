@@ -367,6 +367,21 @@ cdef class Table:
                 self.absent_at[slot] = stamp
         return gone, rest
 
+    def drop_older(self, int slot, floor) -> None:
+        """Remove the strings and tombstones of a slot that are older than a flush. The caller counts anew."""
+        cdef Places* places = &self.places[self.checked(slot)]
+        cdef Stamp stamp = stamp_from_int(floor)
+        cdef uint32_t at = 0
+        cdef Entry* entry
+        cdef Date date
+        while at < places.size:  # which is 0 after the last entry has gone
+            entry = places.entries[at]
+            if places.tags[at] > DELETED and not entry.form & IS_OBJECT:
+                date = date_of(entry)
+                if max(entry.clock, date.clock) < stamp.clock:
+                    self.forget_at(slot, at)
+            at += 1
+
     def tally(self, slots, int64_t now_ms) -> dict[int, tuple[int, int, int]]:
         """As `Listing.tally`."""
         cdef dict found = {}

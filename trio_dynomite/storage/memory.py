@@ -132,6 +132,10 @@ class NativeStore(MemoryStore):
             return super().strip_expired(now_ms, 0, others_max)
         return self._calendar.strip(self, now_ms, strings_max, others_max)
 
+    def _rebuild(self, slot: int, floor: int) -> None:
+        self._table.drop_older(slot, floor)
+        super()._rebuild(slot, floor)
+
     def marked(self, slot: int) -> list[bytes]:
         """Return the names in a slot that may contain a database."""
         return self._table.marked(slot)

@@ -12,7 +12,7 @@ record was when its turn came is joined with what the others know by now, and so
 are never higher than its records are new: what was forgotten since under a higher cutoff is only missing.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Generator, Iterator, Mapping
 from functools import partial
 from struct import Struct
 from types import MappingProxyType
@@ -21,12 +21,14 @@ from zlib import crc32
 
 import msgspec
 
-from trio_dynomite.data.merge import pack_body, unpack_body
-from trio_dynomite.data.record import COUNTS, Record, has_body, newest
+from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.merge import pack_body, refresh_value, unpack_body
+from trio_dynomite.data.record import ABSENT, COUNTS, Record, has_body, newest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.large_records import encoded, is_large
 from trio_dynomite.storage.store import Store
 
 MARK = b"TDSNAP1\n"
@@ -43,32 +45,51 @@ NUMBERS: Mapping[str, Callable[[Store], list[int]]] = MappingProxyType(
 
 
 def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
-    """Iterate over the bytes of a snapshot. The store may change meanwhile."""
+    """Iterate over the bytes of a snapshot. The store may change meanwhile. A piece takes little time, and
+    may be empty."""
     yield MARK + _frame({"format": FORMAT, **facts})
     count = 0
     for slot in range(SLOTS):
-        pairs = list(store.records[slot].items())
         numbers = {name: pack(kept(store)[slot]) for name, kept in NUMBERS.items() if kept(store)[slot]}
-        if not pairs and not numbers:
-            continue
-        for page in _pages(pairs):
-            yield _frame([slot, numbers, page])
-            count += len(page) // 2
+        if numbers or len(store.records[slot]):
+            count += yield from _slot(store, slot, numbers)
     yield _frame({"records": count})
 
 
-def _pages(pairs: list[tuple[bytes, Record]]) -> Iterator[list[bytes]]:
-    page: list[bytes] = []
-    size = 0
-    for key, record in pairs:
-        data = _packed(record)
-        page += (key, data)
-        size += len(data)
+def _slot(store: Store, slot: int, numbers: dict[str, bytes]) -> Generator[bytes, None, int]:
+    """Yield the frames of a slot, and return the number of their records."""
+    records, page = store.records[slot], list[bytes]()
+    size = count = 0
+    for key in list(records):
+        record = records.get(key)
+        if record is not None and is_large(record):
+            parts = yield from encoded(partial(records.get, key, ABSENT))
+            if parts is not None:
+                yield from _long_frame(slot, numbers, key, parts)
+                count += 1
+                continue
+            record = records.get(key)
+        if record is None:
+            continue
+        page += (key, _packed(record))
+        size, count = size + len(page[-1]), count + 1
         if len(page) >= 2 * _PAGE_RECORDS or size > _PAGE_BYTES:
-            yield page
+            yield _frame([slot, numbers, page])
             page, size = [], 0
-    if page or not pairs:
-        yield page
+    if page or not count:
+        yield _frame([slot, numbers, page])
+    return count
+
+
+def _long_frame(slot: int, numbers: dict[str, bytes], key: bytes, parts: list[bytes]) -> Iterator[bytes]:
+    """Yield a frame with one record, which has these parts."""
+    size, checksum = sum(map(len, parts)), 0
+    head = _encode([slot, numbers, [key, None]])[:-1] + b"\xc6" + size.to_bytes(4)
+    for part in (head, *parts):
+        checksum = crc32(part, checksum)
+        yield b""
+    yield _HEAD.pack(len(head) + size, checksum) + head
+    yield from parts
 
 
 def _packed(record: Record) -> bytes:
@@ -78,7 +99,11 @@ def _packed(record: Record) -> bytes:
 def _unpacked(data: bytes) -> Record:
     record = decode_record(data)
     counts = record[COUNTS]
-    return (*record[:COUNTS], unpack_body(counts)) if type(counts) is list else record
+    if type(counts) is not list:
+        return record
+    record = (*record[:COUNTS], unpack_body(counts))
+    # The elements of a large collection may be from earlier moments than its record.
+    return refresh_value(record) if isinstance(record[COUNTS], Cells) else record
 
 
 def _frame(body: Any) -> bytes:

@@ -32,7 +32,7 @@ from trio_dynomite.storage.store import Store
 MEMBERS = "members"
 DAMAGED = "snapshot.damaged"
 _PATIENCE_S = 60.0
-_SLICE_S = 0.002
+_SLICE_S, _SLICE_BYTES = 0.002, 4 << 20
 _LAST_SLICE_S = 0.1
 """For the last snapshot, when no client is served any more."""
 
@@ -99,18 +99,21 @@ class Snapshotter(Saver):
             raise SnapshotError(f"the last snapshot was not written, so the one before stays: {self.failure}")
 
     async def _write(self, file: WholeFile, pieces: Iterator[bytes]) -> None:
-        while data := self._slice(pieces):
-            await trio.to_thread.run_sync(file.write, data)
+        while made := self._slice(pieces):
+            await trio.to_thread.run_sync(file.write, b"".join(made))
         await trio.to_thread.run_sync(file.finish)
 
-    def _slice(self, pieces: Iterator[bytes]) -> bytes:
-        began_s, made = time.perf_counter(), []
+    def _slice(self, pieces: Iterator[bytes]) -> list[bytes]:
+        began_s, made, size = time.perf_counter(), [], 0
         for piece in pieces:
             made.append(piece)
-            if time.perf_counter() - began_s > (_LAST_SLICE_S if self._is_last else _SLICE_S):
+            size += len(piece)
+            if size > _SLICE_BYTES or time.perf_counter() - began_s > (
+                _LAST_SLICE_S if self._is_last else _SLICE_S
+            ):
                 break
         self.slice_ms_max = max(self.slice_ms_max, (time.perf_counter() - began_s) * 1000)
-        return b"".join(made)
+        return made
 
 
 def restored(

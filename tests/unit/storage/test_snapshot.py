@@ -1,14 +1,18 @@
 """Snapshots as bytes: what goes in comes out, of every type; what is damaged is refused."""
 
 import io
+from collections.abc import Callable
+from random import Random
 from typing import Any
 
 import pytest
 
 from tests.unit.storage.snapshot_subject import PARTITIONER, known, small
-from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.commands.table import lookup
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.snapshot import MARK, _frame, load, pieces
 from trio_dynomite.storage.store import Store
@@ -103,7 +107,7 @@ def test_it_goes_in_small_pieces_and_the_store_may_change_meanwhile() -> None:
             store.put(5, b"new", 9000 << NODE_BITS, b"v", 0)
     assert len(made) > 10
     again, _ = loaded(b"".join(made))
-    assert len(again.records[5]) == 5000
+    assert 1000 < len(again.records[5]) < 5000
     for slot, key, record in [(5, key, record) for key, record in store.records[5].items()]:
         again.merge(slot, key, record)
     again.flush(0, 100, 4000 << NODE_BITS)
@@ -116,3 +120,50 @@ def test_the_empty_key_outlives_the_freezing() -> None:
     before = store.records[slot][b""]
     store.freeze()
     assert dict(store.records[slot].items()) == {b"": before}
+
+
+def commands_on(store: Store) -> Callable[[str], bytes]:
+    clock = HybridClock(1)
+    clock.advance(1_700_000_000_000)
+    keyspace = StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1), effects=None)
+
+    def run(request: str) -> bytes:
+        args = request.encode().split()
+        return lookup(args).handler(keyspace, args)  # type: ignore[misc]
+
+    return run
+
+
+LARGE = {
+    "hash": ("HSET k f{0} {0}", "HDEL k f{0}"),
+    "sorted set": ("ZADD k {0} m{0}", "ZINCRBY k 1 m{0}"),
+    "list at rest": ("RPUSH k {0}", "LLEN k"),
+    "list": ("RPUSH k {0}", "LMOVE k k LEFT RIGHT"),
+    "stream at rest": ("XADD k 1-{0} f v", "XGROUP CREATE k g{0} 0"),
+    "trimmed stream": ("XADD k 1-{0} f v", "XTRIM k MINID 1-{0}"),
+    "growing stream": ("XADD k 1-{0} f v", "XADD k MAXLEN 1900 2-{0} f v"),
+    "stream with holes": ("XADD k 1-{0} f v", "XDEL k 1-{0}"),
+    "replaced": ("SADD k {0}", "SET k {0}"),
+}
+
+
+@pytest.mark.parametrize("make", [MemoryStore, memory_store])
+@pytest.mark.parametrize("case", LARGE)
+def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make: Any) -> None:
+    store, (fill, change) = make(PARTITIONER.slot), LARGE[case]
+    run, slot, made = commands_on(store), PARTITIONER.slot(b"k"), []
+    for number in range(1, 2100):
+        run(fill.format(number))
+    versions = []
+    for piece in pieces(store, FACTS):
+        made.append(piece)
+        if len(made) > 1:
+            run(change.format(301 * (len(made) % 5) + len(made)) if len(made) < 5 else "EXISTS k")
+        versions.append(known(store))
+    again, _ = loaded(b"".join(made))
+    assert not list(unsound(again))
+    assert max(map(len, made)) < 20_000 or case == "stream with holes"
+    if case in ("hash", "sorted set"):
+        assert 2095 < len(again.records[slot][b"k"][4]) < 2100
+        again.merge(slot, b"k", store.records[slot][b"k"])
+    assert known(again) in versions

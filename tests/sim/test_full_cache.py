@@ -1,0 +1,128 @@
+"""A cache at its limit collects tombstones early, and a replica that was left out brings no key back."""
+
+import pytest
+from attrs import evolve
+
+from trio_dynomite.config.settings import Limits, Repair
+from trio_dynomite.data.stamp import is_partial
+from trio_dynomite.model import Level
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.storms.judge import are_alike
+
+pytestmark = pytest.mark.usefixtures("few_slots")
+
+A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
+ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
+LIMIT, FEW = 40_000, 350
+"""The limit, and the tombstones that a quarter of it holds, with those of a round."""
+WRITES = ("SET string 1", "INCR counter", "HINCRBY hash gone 1", "HSET hash kept 1", "RPUSH list 1")
+DELETES = ("DEL string", "DEL counter", "HDEL hash gone", "DEL list")
+
+
+def cache(racks: int, policy: str) -> Simulation:
+    limits = Limits(max_memory=LIMIT, max_memory_policy=policy)
+    made = Simulation(evolve(layout([1] * racks, repair=Repair(interval=0.3)), limits=limits), 1)
+    made.give_disks()
+    made.start()
+    return made
+
+
+def ask(made: Simulation, name: str, request: str, level: Level = QUORUM) -> bytes:
+    return made.ask(name, level, *request.encode().split())
+
+
+def churn(made: Simulation, name: str, *forms: str, level: Level = QUORUM) -> int:
+    """Run these requests for 1000 new keys. Return the most tombstones that the node had meanwhile."""
+    connection, replies, most = Connection.open(made.nodes[name], level), list[object](), 0
+    for first in range(0, 1000, 25):
+        keys = [f"{name}:{number}" for number in range(first, first + 25)]
+        requests = [form.format(key).encode().split() for key in keys for form in forms]
+        connection.send(requests, [replies.append] * len(requests))
+        made.run_for(0.05)
+        most = max(most, sum(made.nodes[name].engine.store.dead[:]))
+    assert replies == [b"OK", 1][: len(forms)] * 1000
+    return most
+
+
+FILL = "SET {} " + "v" * 200 + " EX 9000"
+SET_AND_DELETE = ("SET {} v", "DEL {}")
+
+
+@pytest.mark.parametrize("racks", [1, 3])
+def test_evicted_keys_leave_nothing_behind(racks: int) -> None:
+    made = cache(racks, "allkeys-lru")
+    assert churn(made, A, FILL) < FEW
+    made.run_for(0.5)
+    assert are_alike(made)
+    for node in made.nodes.values():
+        assert 0.9 * LIMIT < node.engine.eviction.used <= LIMIT
+        assert len(node.engine.store.expiry_index) < FEW
+        assert node.front.native is None or node.front.native.core.is_on
+    assert sum([node.engine.eviction.evicted for node in made.nodes.values()]) > 800
+
+
+def test_noeviction_collects_early_and_waits_for_a_replica_without_refusing() -> None:
+    made = cache(3, "noeviction")
+    assert churn(made, A, *SET_AND_DELETE) < FEW
+    made.crash(C)
+    made.run_for(1.5)
+    assert churn(made, B, *SET_AND_DELETE) >= 1000
+
+
+@pytest.mark.parametrize("fault", ["crash", "isolate"])
+def test_a_replica_that_was_left_out_copies_afresh(fault: str) -> None:
+    made = cache(3, "volatile-lru")
+    for request in WRITES:
+        ask(made, A, request)
+    made.run_for(0.1)
+    made.crash(C) if fault == "crash" else made.isolate([C])
+    made.run_for(3.0)
+    for request in (*DELETES, "INCR new"):
+        assert ask(made, A, request) == b":1\r\n"
+    for name in (A, B):
+        made.nodes[name].engine.roster.peers[C].hints.clear()
+    assert churn(made, A, FILL) < FEW
+    store = made.nodes[A].engine.store
+    assert b"counter" not in store.records[store.slot_of(b"counter")]
+    assert is_partial(store.cutoffs[store.slot_of(b"counter")])
+    made.restart(C) if fault == "crash" else made.network.heal()
+    made.run_for(4.0)
+    assert are_alike(made)
+    for name in made.nodes:
+        assert ask(made, name, "EXISTS string counter list", ONE) == b":0\r\n"
+        assert ask(made, name, "HKEYS hash", ONE) == b"*1\r\n$4\r\nkept\r\n"
+        assert ask(made, name, "GET new", ONE) == b"$1\r\n1\r\n"
+    assert churn(made, C, FILL) < FEW
+
+
+@pytest.mark.parametrize("deleter", [A, B])
+def test_no_key_returns_when_both_sides_of_a_cut_have_collected(deleter: str) -> None:
+    made = cache(2, "allkeys-lfu")
+    for request in WRITES:
+        ask(made, A, request)
+    made.isolate([A])
+    made.run_for(3.0)
+    for request in DELETES:
+        assert ask(made, deleter, request, ONE) == b":1\r\n"
+    for name, other in ((A, B), (B, A)):
+        assert churn(made, name, *SET_AND_DELETE, level=ONE) < FEW
+        made.nodes[name].engine.roster.peers[other].hints.clear()
+    made.network.heal()
+    made.run_for(4.0)
+    assert are_alike(made)
+    for name in made.nodes:
+        assert ask(made, name, "EXISTS string counter list", ONE) == b":0\r\n"
+        assert ask(made, name, "HEXISTS hash gone", ONE) == b":0\r\n"
+
+
+def test_expiry_goes_on_until_nothing_is_due() -> None:
+    made = Simulation(layout([1]), 1)
+    made.start()
+    engine = made.nodes[A].engine
+    for number in range(20_000):
+        engine.keyspace.put(b"%d" % number, b"v", engine.keyspace.now_ms + 1)
+    made.nodes[A].turn(lambda: None)
+    made.run_for(0.2)
+    assert engine.expiry.expired == 20_000
