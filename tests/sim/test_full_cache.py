@@ -126,3 +126,17 @@ def test_expiry_goes_on_until_nothing_is_due() -> None:
     made.nodes[A].turn(lambda: None)
     made.run_for(0.2)
     assert engine.expiry.expired == 20_000
+
+
+def test_the_core_evicts_any_type_and_publishes_it() -> None:
+    made, pushes, replies = cache(1, "allkeys-lru"), list[list[bytes]](), list[object]()
+    listener, writer = Connection.open(made.nodes[A], ONE, pushes.append), Connection.open(made.nodes[A], ONE)
+    setup = ("HELLO 3", "CONFIG SET notify-keyspace-events Ee maxmemory-samples 64", "HSET hash field 1")
+    listener.send([request.encode().split() for request in setup], [replies.append] * 3)
+    listener.send([[b"SUBSCRIBE", b"__keyevent@0__:evicted"]], [])
+    for key in (b"first", b"second"):
+        made.run_for(0.005)
+        writer.send([[b"SET", key, b"v" * LIMIT]], [replies.append])
+    made.run_for(0.005)
+    assert replies[-2:] == [b"OK", b"OK"]
+    assert [push[2] for push in pushes if push[0] == b"message"][:2] == [b"hash", b"first"]

@@ -33,6 +33,18 @@ cdef class Chunks:
         """About the bytes that it takes."""
         return OBJECT_SIZE + self.data_size + (self.before + 2 * self.used + self.after) * sizeof(Chunk)
 
+    def copy(self):
+        """Return another one with the same elements. It copies whole chunks, so it is fast."""
+        cdef Chunks other = type(self)()
+        cdef Chunk* chunk
+        cdef uint32_t at
+        for at in range(self.used):
+            chunk = _open(other, at, self.chunks[at].start, self.chunks[at].size)
+            chunk.size, chunk.count = self.chunks[at].size, self.chunks[at].count
+            memcpy(chunk.data, self.chunks[at].data, chunk.size)
+        other.data_size = self.data_size
+        return other
+
 
 cdef void _clear(Chunks sequence) noexcept:
     cdef uint32_t at

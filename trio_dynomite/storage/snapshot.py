@@ -23,7 +23,7 @@ import msgspec
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import pack_body, refresh_value, unpack_body
-from trio_dynomite.data.record import ABSENT, COUNTS, Record, has_body, newest
+from trio_dynomite.data.record import COUNTS, Record, has_body, newest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.storage.codec import decode_record, encode_record
@@ -63,7 +63,7 @@ def _slot(store: Store, slot: int, numbers: dict[str, bytes]) -> Generator[bytes
     for key in list(records):
         record = records.get(key)
         if record is not None and is_large(record):
-            parts = yield from encoded(partial(records.get, key, ABSENT))
+            parts = yield from encoded(record, partial(store.get, slot, key))
             if parts is not None:
                 yield from _long_frame(slot, numbers, key, parts)
                 count += 1

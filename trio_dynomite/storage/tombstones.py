@@ -20,6 +20,7 @@ from itertools import compress
 from attrs import evolve, frozen
 
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, Record, digest, newest, tombstone
 from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial, milliseconds
@@ -111,6 +112,8 @@ def copy_afresh(store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Rec
         touched += _evict_disputed(store, slot, theirs)
     for key, record in store.scan(slot):
         other, has_cells = theirs.get(key, ABSENT), isinstance(record[COUNTS], Cells)
+        if cutoff & NODE_MASK == MINORITY and is_hidden(key):
+            continue  # a transaction of the other side may need it
         if other is not ABSENT:
             if has_cells and isinstance(other[COUNTS], Cells):
                 touched += _drop(store, slot, key, record, cutoff, other)
@@ -133,7 +136,7 @@ def _evict_disputed(store: Store, slot: int, theirs: Mapping[bytes, Record]) -> 
             is_disputed = digest(mine) != digest(other)
         else:
             is_disputed = mine is ABSENT and other[STAMP] < store.cutoffs[slot]
-        if is_disputed and other[VALUE] is not None:
+        if is_disputed and other[VALUE] is not None and not is_hidden(key):
             store.set(slot, key, tombstone(max(newest(mine), newest(other)) + 1))
             evicted += 1
     return evicted

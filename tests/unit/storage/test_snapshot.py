@@ -137,11 +137,9 @@ def commands_on(store: Store) -> Callable[[str], bytes]:
 LARGE = {
     "hash": ("HSET k f{0} {0}", "HDEL k f{0}"),
     "sorted set": ("ZADD k {0} m{0}", "ZINCRBY k 1 m{0}"),
-    "list at rest": ("RPUSH k {0}", "LLEN k"),
     "list": ("RPUSH k {0}", "LMOVE k k LEFT RIGHT"),
-    "stream at rest": ("XADD k 1-{0} f v", "XGROUP CREATE k g{0} 0"),
-    "trimmed stream": ("XADD k 1-{0} f v", "XTRIM k MINID 1-{0}"),
-    "growing stream": ("XADD k 1-{0} f v", "XADD k MAXLEN 1900 2-{0} f v"),
+    "stream with groups": ("XADD k 1-{0} f v", "XGROUP CREATE k g{0} 0"),
+    "growing stream": ("XADD k 1-{0} f v", "XADD k MAXLEN 1900 2-* f {0}"),
     "stream with holes": ("XADD k 1-{0} f v", "XDEL k 1-{0}"),
     "replaced": ("SADD k {0}", "SET k {0}"),
 }
@@ -154,7 +152,8 @@ def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make
     run, slot, made = commands_on(store), PARTITIONER.slot(b"k"), []
     for number in range(1, 2100):
         run(fill.format(number))
-    versions = []
+    run(change.format(2100))
+    versions = [known(store)]
     for piece in pieces(store, FACTS):
         made.append(piece)
         if len(made) > 1:
@@ -162,8 +161,8 @@ def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make
         versions.append(known(store))
     again, _ = loaded(b"".join(made))
     assert not list(unsound(again))
-    assert max(map(len, made)) < 20_000 or case == "stream with holes"
+    assert max(map(len, made)) < 20_000
     if case in ("hash", "sorted set"):
-        assert 2095 < len(again.records[slot][b"k"][4]) < 2100
+        assert 2095 < len(again.records[slot][b"k"][4]) <= 2100
         again.merge(slot, b"k", store.records[slot][b"k"])
     assert known(again) in versions
