@@ -315,8 +315,26 @@ def test_memcached_requests_of_the_core_are_counted_logged_and_checked() -> None
 
     assert said == b"STORED\r\nVALUE k 0 1\r\nv\r\nEND\r\nVA 1\r\nw\r\n"
     assert not subject.memcached.counts  # Python has run none
+    assert all([one.client is not None and one.client.is_free for one in subject.memcached.sessions])
     assert b"STAT cmd_set 1\r\n" in replies(subject, wire, [b"stats\r\n"])
     assert b"memcached|mg" in asked(subject, admin, "SLOWLOG GET")
     asked(subject, admin, "ACL SETUSER default -get")
     assert replies(subject, wire, [b"get k\r\n"]).startswith(b"CLIENT_ERROR NOPERM")
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_exception_in_the_loop_ends_only_its_client(monkeypatch: pytest.MonkeyPatch) -> None:
+    subject = NativeSubject(True)
+    assert subject.server.native is not None
+    errors: list[Exception] = []
+    subject.server.native.on_error = errors.append
+    other, wire = subject.connect(), subject.connect()
+    asked(subject, wire, "PING")
+    monkeypatch.setattr("trio_dynomite.server.native.lookup", lambda args: 1 / 0)
+
+    assert asked(subject, wire, "XINFO STREAM s") == b""
+    assert [type(error) for error in errors] == [ZeroDivisionError]
+    assert len(subject.server.sessions) == 1
+    assert asked(subject, other, "SET k v") == b"+OK\r\n"
     subject.close()

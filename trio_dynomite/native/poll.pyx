@@ -80,12 +80,13 @@ cdef class Loop:
     """Runs the turns of one node that need no Python code."""
 
     cdef Core core
-    cdef object set_time
+    cdef object set_time, fail
     cdef list sockets  # by file descriptor
 
-    def __init__(self, Core core not None, set_time) -> None:
-        """`set_time` tells the node the time, so that it checks its leases. It must run no request."""
-        self.core, self.set_time, self.sockets = core, set_time, []
+    def __init__(self, Core core not None, set_time, fail) -> None:
+        """`set_time` tells the node the time, so that it checks its leases. It must run no request.
+        `fail` takes a session whose request has raised an exception, and that exception."""
+        self.core, self.set_time, self.fail, self.sockets = core, set_time, fail, []
         core.tallies.stopwatch = _monotonic_ns
 
     def add(self, int fd, Client client not None, Tls tls, write) -> None:
@@ -137,8 +138,14 @@ cdef class Loop:
                     once = True  # Python may have something to send
                 for at in range(count):
                     socket = self._socket(_events[at].data.fd)
-                    if socket is None or _events[at].events != EPOLLIN or not self._read(socket):
-                        rest.append((_events[at].data.fd, _events[at].events))
+                    try:
+                        if socket is None or _events[at].events != EPOLLIN or not self._read(socket):
+                            rest.append((_events[at].data.fd, _events[at].events))
+                    except Exception as error:
+                        core.leave()
+                        self.fail(socket.client.session, error)
+                        core.enter()
+                        once = True
                 if core.needs_python():
                     return rest
                 if not self._send_all() or rest or once or now_ns > until_ns:

@@ -36,7 +36,7 @@ def make_hub(
         from trio_dynomite.native.poll import Loop  # compiled, or not
 
         native.on_error = on_error
-        hub.quick = Loop(native.core, lambda: engine.set_time(*read_clocks()))
+        hub.quick = Loop(native.core, lambda: engine.set_time(*read_clocks()), native.fail)
     return hub
 
 

@@ -106,6 +106,11 @@ class NativeServer:
             session.parse(data)
         self._served[session] = client
 
+    def fail(self, session: Paced, error: Exception) -> None:
+        """Report an exception from a client's request, and close its connection."""
+        self.on_error(error)
+        session.pipe.close("internal error")
+
     def offer(self, session: Paced, client: Client) -> None:
         """Let the loop serve a client after this turn, if Python has nothing more to do for it."""
         self._served[session] = client
@@ -174,8 +179,7 @@ class NativeServer:
                     if not client.is_closed:
                         client.resume()
                 except Exception as error:
-                    self.on_error(error)
-                    client.session.pipe.close("internal error")
+                    self.fail(client.session, error)
         self.bundles.send()
         if self.core.sampled:
             self._repair_reads()
