@@ -143,7 +143,8 @@ class RequestReader:
                 if resumed and not self._is_careful and data[start : start + 1] == b"*":
                     return self._quick(data[start:], commands)
         except ProtocolError as error:
-            error.commands_before = commands  # type: ignore[attr-defined]
+            # A call within this one may have found more of them.
+            error.commands_before = getattr(error, "commands_before", commands)  # type: ignore[attr-defined]
             raise
         self._rest += memoryview(data)[start:]
         return commands

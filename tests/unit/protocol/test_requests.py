@@ -5,6 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.unit.protocol.reading import cut, outcome, packed
+from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.requests import Limits, RequestReader
 
 MIXED = (
@@ -155,3 +156,13 @@ def test_nothing_in_a_foreign_protocol_is_a_command(data: bytes) -> None:
 @pytest.mark.parametrize("line", [b"SET posted HTTP/1.1", b"GET hosts", b"ECHO POST", b"SET host: x"])
 def test_words_of_http_may_be_keys_and_values(line: bytes) -> None:
     assert outcome([line + b"\r\n"]) == ([line.split()], None)
+
+
+def test_error_keeps_all_commands_behind_one_that_came_in_pieces() -> None:
+    reader, ping = RequestReader(Limits()), b"*1\r\n$4\r\nPING\r\n"
+    reader.feed(ping[:6])
+
+    with pytest.raises(ProtocolError) as raised:
+        reader.feed(ping[6:] + ping + b"*3\r\n" + ping)
+
+    assert raised.value.commands_before == [[b"PING"], [b"PING"]]  # type: ignore[attr-defined]
