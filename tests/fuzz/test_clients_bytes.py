@@ -48,6 +48,7 @@ def said(subject: NativeSubject, wire: socket.socket, pieces: list[bytes]) -> by
     return answers
 
 
+@pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("of_memcached", [False, True])
 def test_nonsense_from_clients_is_taken_alike_with_the_core_and_without(of_memcached: bool) -> None:
     with_core, without = NativeSubject(True), NativeSubject(False)
