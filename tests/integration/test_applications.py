@@ -1,67 +1,91 @@
-"""Applications as they come, with a small job each on three racks: task queues, caches, sessions, locks.
-
-Those that change keys of several slots in one transaction or script need a cluster in which one rack leads
-all keys; the others run on one in which every rack leads its share.
-"""
+"""Applications as they come, on three racks of two nodes: task queues, caches, sessions, locks."""
 
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 
 import pytest
 
 from tests.clusters import PatientCluster
 from tests.integration import others
 from tests.integration.cluster import QUORUM
-from trio_dynomite.testing.local import LocalCluster
+from trio_dynomite.data.databases import journal_of
+from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
+from trio_dynomite.topology.partitioner import redis_slot
 
 pytestmark = pytest.mark.integration
 
-NEED_ONE_RACK = ("celery_job", "rq_job", "arq_job", "dramatiq_job", "django_job")
-NEED_NOTHING = ("huey_job", "flask_job", "lock_job", "limits_job", "databases_job")
+INTERRUPTED = {
+    "applications/celery_job.py": ["celery", "celery worker"],
+    "applications/rq_job.py": ["rq"],
+    "applications/arq_job.py": ["arq"],
+    "applications/dramatiq_job.py": ["dramatiq", "dramatiq worker"],
+    "applications/django_job.py": ["django"],
+    "node/bullmq_job.mjs": ["bullmq"],
+}
+"""The programs that lose a node, with the parts of each that call `outage` (`applications/place.py`)."""
+_PATIENCE_S = 200
 
 
-@pytest.fixture(scope="module", params=["spread", "one rack"])
-def cluster(request: pytest.FixtureRequest) -> Iterator[LocalCluster]:
-    sections = {
-        "cluster": {"name": "applications", "primaries": request.param},
-        "consistency": {"read": QUORUM, "write": QUORUM},
-    }
-    with PatientCluster(sections=sections) as cluster:
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[LocalCluster]:
+    sections = {"cluster": {"name": "applications"}, "consistency": {"read": QUORUM, "write": QUORUM}}
+    with PatientCluster({"dc1": [2, 2, 2]}, sections) as cluster:
         yield cluster
 
 
-def finishes(job: str, cluster: LocalCluster, **environment: str) -> None:
-    """The job comes to its end, and nothing in it was wrong."""
-    ports = " ".join(str(node.port) for node in cluster)
-    done = others.run(f"applications/{job}.py", environment={"PORTS": ports, **environment})
-    assert done.returncode == 0, f"{job}:\n{done.stdout[-6000:]}"
+def borrower(cluster: LocalCluster) -> LocalNode:
+    """The node that runs the transactions on keys of several primaries."""
+    slot = redis_slot(journal_of("dc1"))
+    ranges = cluster["node1"].command("CLUSTER", "SLOTS")
+    port = next(primary[1] for first, last, primary, *_ in ranges if first <= slot <= last)
+    return next(node for node in cluster if node.shard_port == port)
 
 
-@pytest.mark.parametrize("cluster", ["spread"], indirect=True)
-@pytest.mark.parametrize("job", NEED_NOTHING)
+def survivors(cluster: LocalCluster) -> list[LocalNode]:
+    """A node of each rack. None is the borrower."""
+    victim = borrower(cluster)
+    return list({node.rack: node for node in cluster if node is not victim}.values())
+
+
+def finishes(program: str, nodes: list[LocalNode], **environment: str) -> None:
+    """The program comes to its end, and nothing in it was wrong."""
+    ports = " ".join(str(node.port) for node in nodes)
+    done = others.run(program, environment={"PORTS": ports, **environment}, timeout_s=_PATIENCE_S)
+    assert done.returncode == 0, f"{program}:\n{done.stdout[-6000:]}"
+
+
+@pytest.mark.parametrize("job", ["huey_job", "flask_job", "lock_job", "limits_job", "databases_job"])
 def test_an_application_finishes_its_job(cluster: LocalCluster, job: str) -> None:
-    finishes(job, cluster)
+    finishes(f"applications/{job}.py", survivors(cluster))
 
 
-@pytest.mark.parametrize("cluster", ["spread"], indirect=True)
-def test_celery_can_have_all_its_keys_in_one_slot(cluster: LocalCluster) -> None:
-    finishes("celery_job", cluster, KEY_PREFIX="{celery}:")
-
-
-@pytest.mark.parametrize("cluster", ["spread"], indirect=True)
-def test_django_caches_anywhere_what_is_set_one_by_one(cluster: LocalCluster) -> None:
-    finishes("django_job", cluster, ONE_BY_ONE="yes")
-
-
-@pytest.mark.parametrize("cluster", ["one rack"], indirect=True)
-@pytest.mark.parametrize("job", NEED_ONE_RACK)
-def test_an_application_may_take_any_keys_together_where_one_rack_leads(
-    cluster: LocalCluster, job: str
-) -> None:
-    finishes(job, cluster)
-
-
-@pytest.mark.parametrize("cluster", ["one rack"], indirect=True)
 @pytest.mark.parametrize("job", ["rq_job", "celery_job", "django_job"])
 def test_an_application_runs_over_our_client(cluster: LocalCluster, job: str) -> None:
     assert cluster["node1"].command("FLUSHALL") == b"OK"
-    finishes(job, cluster, COMPAT="yes")
+    finishes(f"applications/{job}.py", survivors(cluster), COMPAT="yes")
+
+
+def test_no_acknowledged_job_is_lost_with_a_node(cluster: LocalCluster, tmp_path: Path) -> None:
+    """Every worker is within a job, and more are queued. A pop under way could get UNKNOWN."""
+    victim, nodes = borrower(cluster), survivors(cluster)
+    parts = [tmp_path / part for named in INTERRUPTED.values() for part in named]
+    assert victim.command("FLUSHALL") == b"OK"
+    with ThreadPoolExecutor(len(INTERRUPTED)) as pool:
+        runs = [pool.submit(finishes, program, nodes, OUTAGE=str(tmp_path)) for program in INTERRUPTED]
+        try:
+            wait_until(
+                lambda: all(map(Path.exists, parts)) or any(run.done() for run in runs),
+                "all workers are within a job",
+                timeout_s=_PATIENCE_S,
+            )
+            victim.kill()
+            rest = [node for node in cluster if node is not victim]
+            wait_until(lambda: not any(node.sees(victim.name) for node in rest), "the node is missed")
+        finally:
+            (tmp_path / "over").touch()
+    try:
+        for run in runs:
+            run.result()
+    finally:
+        cluster.start()

@@ -6,7 +6,7 @@ from typing import Any
 from arq import Retry, create_pool
 from arq.connections import RedisSettings
 from arq.worker import Worker
-from place import HOST, PORTS
+from place import HOST, PORTS, outage
 
 
 async def double(context: dict[str, Any], number: int) -> int:
@@ -17,6 +17,11 @@ async def stubborn(context: dict[str, Any]) -> int:
     if context["job_try"] < 3:
         raise Retry(defer=0.1)
     return int(context["job_try"])
+
+
+async def interrupted(context: dict[str, Any], number: int) -> int:
+    outage("arq")
+    return number
 
 
 async def main() -> None:
@@ -31,6 +36,12 @@ async def main() -> None:
     )
     await worker.main()
     assert [await job.result(timeout=10) for job in jobs] == [*range(0, 20, 2), 3, 200]
+    await worker.close()
+
+    jobs = [await pool.enqueue_job("interrupted", number) for number in range(10)]
+    worker = Worker([interrupted], redis_settings=RedisSettings(HOST, PORTS[2]), burst=True, max_jobs=1)
+    await worker.main()
+    assert [await job.result(timeout=10) for job in jobs] == list(range(10))
     await worker.close()
     await pool.aclose()
 

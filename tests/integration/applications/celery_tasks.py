@@ -1,23 +1,21 @@
 """Celery with one node as its broker and another for results: the application that the worker loads."""
 
-import os
-
 from celery import Celery
-from place import url
+from place import outage, url
 
-PREFIX = os.environ.get("KEY_PREFIX", "")
 app = Celery("job", broker=url(0), backend=url(1))
-app.conf.update(
-    broker_transport_options={"global_keyprefix": PREFIX},
-    result_backend_transport_options={"global_keyprefix": PREFIX},
-    broker_connection_retry_on_startup=True,
-)
 tried: list[int] = []
 
 
 @app.task
 def add(one: int, two: int) -> int:
     return one + two
+
+
+@app.task
+def interrupted(number: int) -> int:
+    outage("celery worker")
+    return number
 
 
 @app.task

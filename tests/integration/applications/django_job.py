@@ -1,23 +1,19 @@
-"""Django: its own cache backend and django-redis, on all three nodes, and sessions in the cache.
+"""Django: its own cache backend and django-redis, on all three nodes, and sessions in the cache."""
 
-With ONE_BY_ONE in the environment, nothing that they do to many keys in one transaction is asked for."""
-
-import os
 from typing import Any
 
 import django
 from django.conf import settings
-from place import url
+from place import outage, url
 
 BACKENDS = {
     "own": "django.core.cache.backends.redis.RedisCache",
     "django_redis": "django_redis.cache.RedisCache",
 }
-TOGETHER = "ONE_BY_ONE" not in os.environ
-NODES = [url(0), url(1), url(2)]
+NODES = [f"{url(number)}/3" for number in range(3)]  # `clear` must not delete the jobs of other programs
 settings.configure(
     CACHES={
-        "default": {"BACKEND": BACKENDS["own"], "LOCATION": url(1), "KEY_PREFIX": "default"},
+        "default": {"BACKEND": BACKENDS["own"], "LOCATION": NODES[1], "KEY_PREFIX": "default"},
         **{name: {"BACKEND": path, "LOCATION": NODES, "KEY_PREFIX": name} for name, path in BACKENDS.items()},
     },
     SESSION_ENGINE="django.contrib.sessions.backends.cache",
@@ -39,11 +35,7 @@ def use(cache: Any) -> None:
     assert cache.incr("n", 4) == 5
     assert cache.decr("n") == 4
     many = {f"many:{number}": number for number in range(50)}
-    if TOGETHER:
-        assert cache.set_many(many) in ([], None)
-    else:
-        for name, value in many.items():
-            cache.set(name, value)
+    assert cache.set_many(many) in ([], None)
     assert cache.get_many([*many, "none"]) == many
     assert cache.touch("greeting", 200)
     assert cache.has_key("greeting")
@@ -63,8 +55,7 @@ for number in range(30):
 assert len(extra.keys("page:*")) == 30
 assert sorted(extra.iter_keys("page:1*")) == sorted(f"page:{number}" for number in (1, *range(10, 20)))
 assert 298 <= (extra.set("short", 1, timeout=300) and extra.ttl("short")) <= 300
-if TOGETHER:
-    assert extra.delete_pattern("page:*") == 30
+assert extra.delete_pattern("page:*") == 30
 with extra.lock("alone", timeout=5):
     assert not extra.lock("alone", timeout=5).acquire(blocking=False)
 
@@ -75,6 +66,12 @@ assert SessionStore(session.session_key)["user"] == 7
 session.cycle_key()
 session.flush()
 assert not session.exists(session.session_key or "none")
+
+kept = {f"kept:{number}": number for number in range(50)}
+caches["own"].set_many(kept)
+outage("django")
+assert caches["own"].get_many(kept) == kept
+use(caches["default"])
 
 caches["own"].clear()
 assert caches["own"].get("n") is None

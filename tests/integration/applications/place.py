@@ -3,6 +3,7 @@
 import os
 import time
 from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
 if os.environ.get("COMPAT"):
@@ -19,10 +20,17 @@ def url(number: int) -> str:
     return f"redis://{HOST}:{PORTS[number]}"
 
 
-def until(happened: Callable[[], Any], what: str, timeout_s: float = 15) -> Any:
+def until(happened: Callable[[], Any], what: str, timeout_s: float = 60) -> Any:
     """What `happened` gives as soon as it gives something."""
     deadline = time.monotonic() + timeout_s
     while not (found := happened()):
         assert time.monotonic() < deadline, f"not within {timeout_s:g} s: {what}"
         time.sleep(0.02)
     return found
+
+
+def outage(name: str) -> None:
+    """If the test kills a node, tell it that `name` is ready, and wait until the node is dead."""
+    if folder := os.environ.get("OUTAGE"):
+        Path(folder, name).touch()
+        until(Path(folder, "over").exists, "the end of the outage", timeout_s=200)

@@ -6,7 +6,7 @@ import redis
 from place import HOST, PORTS, until
 from rq import Queue, Worker
 from rq.job import Job, JobStatus
-from rq_tasks import double, fail
+from rq_tasks import double, fail, interrupted
 
 
 class QuickWorker(Worker):
@@ -41,3 +41,7 @@ def done_later() -> int | None:
 
 
 assert until(done_later, "the job for later") == 14
+
+jobs = [high.enqueue(interrupted, number) for number in range(5)]
+assert QuickWorker(["high"], connection=there).work(burst=True, logging_level="WARNING")
+assert [job.return_value() for job in jobs] == list(range(5))
