@@ -79,6 +79,7 @@ def test_no_acknowledged_job_is_lost_with_a_node(cluster: LocalCluster, tmp_path
                 "all workers are within a job",
                 timeout_s=_PATIENCE_S,
             )
+            assert [run.exception() for run in runs if run.done()] == []
             victim.kill()
             rest = [node for node in cluster if node is not victim]
             wait_until(lambda: not any(node.sees(victim.name) for node in rest), "the node is missed")

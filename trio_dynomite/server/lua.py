@@ -20,7 +20,7 @@ from trio_dynomite.access import gate
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.commands.databases import named
 from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, OutOfReachError
+from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, ElsewhereError, OutOfReachError
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.machine import LUA_LIBRARY
 from trio_dynomite.commands.scripting.shared import Change
@@ -34,7 +34,7 @@ from trio_dynomite.coordinator.all_keys.in_scripts import (
 )
 from trio_dynomite.coordinator.limits.eviction import OOM
 from trio_dynomite.coordinator.multi_key.atomic import may_touch
-from trio_dynomite.coordinator.requests.internal_commands import AS, IN, PROBE, RUNS_SCRIPTS
+from trio_dynomite.coordinator.requests.internal_commands import AS, IN, LISTS, PROBE, RUNS_SCRIPTS
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import lua_bridge
@@ -69,7 +69,7 @@ def host_scripts(server: Server) -> ScriptHost:
     def touch(row: Row, args: list[bytes]) -> str | None:
         # On the copies of the borrower, a script may use any key.
         if host.keyspace is engine.keyspace and (refusal := _why_not_here(engine, row, args)) is not None:
-            raise OutOfReachError(refusal)
+            raise (OutOfReachError if engine.keyspace.reach is None else ElsewhereError)(refusal)
         # As in Redis, a script that has begun to write may finish.
         if (
             engine.eviction.is_full
@@ -125,6 +125,8 @@ def _why_not_here(engine: Engine, row: Row, args: list[bytes]) -> str | None:
         return may_touch(engine, row, args)
     key = tagged_key(engine.table.view.partitioner, row, args)
     if key is not None and (refusal := may_touch(engine, PROBE, [PROBE.name.encode(), key])) is not None:
+        if (reach := engine.keyspace.reach) is not None and not reach.keys:
+            reach.failure = LISTS + key
         return refusal
     return why_incomplete(engine.walker.surveyor, key)
 

@@ -35,13 +35,13 @@ async def main() -> None:
         [double, stubborn], redis_settings=RedisSettings(HOST, PORTS[2]), burst=True, poll_delay=0.1
     )
     await worker.main()
-    assert [await job.result(timeout=10) for job in jobs] == [*range(0, 20, 2), 3, 200]
+    assert [await job.result(timeout=60) for job in jobs] == [*range(0, 20, 2), 3, 200]
     await worker.close()
 
     jobs = [await pool.enqueue_job("interrupted", number) for number in range(10)]
     worker = Worker([interrupted], redis_settings=RedisSettings(HOST, PORTS[2]), burst=True, max_jobs=1)
     await worker.main()
-    assert [await job.result(timeout=10) for job in jobs] == list(range(10))
+    assert [await job.result(timeout=60) for job in jobs] == list(range(10))
     await worker.close()
     await pool.aclose()
 

@@ -31,7 +31,11 @@ _MAY_REPLICATE = frozenset(["publish", "spublish", "pfcount"])
 
 
 class OutOfReachError(Exception):
-    """A script uses a key that this node cannot give it, and is stopped. The text is the error reply."""
+    """A script uses a key that this node cannot give it. The text is the error reply."""
+
+
+class ElsewhereError(OutOfReachError):
+    """The same for a script that will run again where it has the key. It is stopped, even within `pcall`."""
 
 
 def not_from_scripts(row: Row, args: list[bytes]) -> bytes:
@@ -65,6 +69,8 @@ class Calls:
     """Whether `may_run` allows the running script everything, and `may_touch` depends on the keys alone."""
     reached: set[bytes] = field(factory=set, init=False)
     """Keys of database 0 on which that script may then run any command. The host clears it."""
+    out_of_reach: bytes = b""
+    """The reply to its last command that raised OutOfReachError."""
 
     @contextmanager
     def within(self, database: int) -> Iterator[None]:
@@ -86,8 +92,16 @@ class Calls:
             return ks.call(row, args, resp) if row.handler is not None else self.beyond(row, args)
         except CommandError as refusal:
             return error(str(refusal))
-        except OutOfReachError as reason:
+        except ElsewhereError as reason:
             return stop(str(reason))
+        except OutOfReachError as reason:
+            self.out_of_reach = error(str(reason))
+            return self.out_of_reach
+
+    def has_ended_out_of_reach(self, reply: bytes) -> bool:
+        """Whether the reply of the last script is an OutOfReachError that it has not caught."""
+        refusal, self.out_of_reach = self.out_of_reach, b""
+        return bool(refusal) and reply.startswith(refusal.removesuffix(b"\r\n") + b" script: ")
 
     def _allowed(self, args: list[bytes], readonly: bool) -> tuple[Row, list[bytes]]:
         row = self._row(args)

@@ -249,7 +249,7 @@ class ScriptHost:
         is_stopped, database = True, self.calls.database
         try:
             reply = machine.run(name, count, args[3:], ks.resp, self.time_max_s, call)
-            is_stopped = machine.was_stopped
+            is_stopped = self.calls.has_ended_out_of_reach(reply) or machine.was_stopped
             return reply
         finally:
             del self.undo, self.keyspace

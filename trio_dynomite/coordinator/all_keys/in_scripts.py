@@ -29,8 +29,8 @@ _SPREAD = (
     " primary for all keys (cluster.primaries)"
 )
 ON_BORROWER = (
-    "ERR a script that uses keys of several slots cannot list keys: declare a key with the pattern's hash tag"
-    " and use no other, or call KEYS or SCAN outside"
+    "ERR a script that uses keys of several slots cannot list keys: use only keys with the pattern's hash"
+    " tag, or call KEYS or SCAN outside"
 )
 _LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
 _ESCAPED = re.compile(rb"\\(.)", re.DOTALL)

@@ -19,11 +19,13 @@ from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.internal_commands import (
     BLOCKED_BY_LOAN,
+    LISTS,
     SPAN,
     STRAYED,
     TOO_EARLY,
     TRY,
     TRY_READING,
+    near,
 )
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_limit
@@ -65,6 +67,8 @@ class Joint(Request):
     is_apart: bool = True
     """Whether no other request of its client may be under way meanwhile."""
     reading: Route | None = None
+    tag: bytes = b""
+    """The hash tag that it lists, if it has declared no key."""
 
     def wait(self, reading: Route | None = None) -> Waiter:
         """Take the reply of the attempt."""
@@ -81,7 +85,8 @@ class Joint(Request):
         spanning = self.spanning
         if self.script:
             row = TRY if self.row.write else TRY_READING
-            reply = atomic.submit(spanning.router, row, [row.name.encode(), *self.args], self)
+            args = near(self.tag, self.args) if self.tag else self.args
+            reply = atomic.submit(spanning.router, row, [row.name.encode(), *args], self)
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
             reply = spanning.borrower.submit(SPAN, [SPAN.name.encode(), *self.args], self)
@@ -91,6 +96,10 @@ class Joint(Request):
     def done(self, reply: bytes) -> None:
         """Pass on the reply, unless it says that the borrower must run the request."""
         spanning = self.spanning
+        if reply.startswith(LISTS):
+            self.tag = reply.removeprefix(LISTS)
+            self.start()
+            return
         if reply == TOO_EARLY:
             self.since_s = self.since_s or spanning.router.turn.mono_s
             if spanning.router.turn.mono_s < self.since_s + spanning.borrower.post.deadlines.patience_s:

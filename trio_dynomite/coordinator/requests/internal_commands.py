@@ -29,6 +29,8 @@ _decode = msgspec.msgpack.Decoder().decode
 STRAYED, BLOCKED_BY_LOAN, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\n"
 """Replies to TRY, which no script can give: it has used a key of another slot, has used one on loan, or has
 listed a slot with loans."""
+LISTS = b"!lists "
+"""Begins the reply to TRY for a script without declared keys that lists a hash tag. The tag follows."""
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
 
 
@@ -131,6 +133,11 @@ def _try(ks: Any, args: list[bytes]) -> bytes:
     return reach.failure or reply
 
 
+def near(key: bytes, args: list[bytes]) -> list[bytes]:
+    """Return a request without keys as one that has declared `key`."""
+    return [*args, key] if INTERNAL.get(args[0]) is TRANSACTION else [NEAR.name.encode(), key, *args]
+
+
 def _await(ks: Any, args: list[bytes]) -> bytes:
     return OK if ks.kind(args[1]) == "list" else BLOCKED
 
@@ -201,12 +208,14 @@ SPAN = _row("\0span", "write", None)
 TRY = _row("\0try", "write", _try, keys_of=_inner_keys)
 TRY_READING = _row("\0try_ro", "readonly", _try, keys_of=_inner_keys)
 """Arguments: a request with scripts, which the borrower runs if they stray from its declared keys."""
+NEAR = _row("\0near", "write", lambda ks, args: _run(ks, args[2:]), first=1, last=1)
+"""Arguments: a key, then a request without keys that must run at its primary."""
 AWAIT = _row("\0await", "write", _await, first=1, last=1)
 """Blocks until its key is a list."""
 
 _ROWS = (VERSIONS, RECORDS, OWNED, PROBE, TRANSACTION, AS, IN, DROP, COMPARE, SPAN, TRY, TRY_READING, AWAIT)
 INTERNAL: Mapping[bytes, Row] = MappingProxyType(
-    {row.name.encode(): row for row in (*_ROWS, MOVE, *MEMCACHED_ROWS)}
+    {row.name.encode(): row for row in (*_ROWS, NEAR, MOVE, *MEMCACHED_ROWS)}
 )
 
 

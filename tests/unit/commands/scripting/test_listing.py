@@ -37,10 +37,11 @@ def test_a_script_lists_any_keys_where_one_node_is_primary(script: bytes) -> Non
     assert sorted(parsed(reply)) == sorted(TAGGED + OTHERS[:3])
 
 
-def test_a_script_lists_the_keys_of_a_hash_tag() -> None:
+@pytest.mark.parametrize("declared", [[b"0"], [b"1", b"{a}"]])
+def test_a_script_lists_the_keys_of_a_hash_tag(declared: list[bytes]) -> None:
     cluster = start("spread")
     for script in (KEYS, SCAN):
-        reply = cluster.ask("d1r3n1", Level.DC_QUORUM, b"EVAL", script, b"1", b"{a}", b"page:\\{a}:*")
+        reply = cluster.ask("d1r3n1", Level.DC_QUORUM, b"EVAL", script, *declared, b"page:\\{a}:*")
         assert sorted(parsed(reply)) == TAGGED
 
 

@@ -85,15 +85,27 @@ def test_a_script_that_fails_by_itself_keeps_its_writes_and_events(subject: Nati
     assert re.findall(rb"news|:new|:set", heard(subscriber)) == [b":new", b":set", b"news"]
 
 
-@pytest.mark.parametrize("call", ["redis.call(", "redis.pcall(", "return pcall(redis.call, "])
-def test_a_key_that_cannot_be_borrowed_stops_a_script(subject: NativeSubject, call: str) -> None:
+@pytest.mark.parametrize(
+    ("end", "reply", "kept"),
+    [
+        ("redis.call('GET', other)", b"-ERR Attempted to access a non local key", 0),
+        ("redis.pcall('GET', other) redis.call('GET', other)", b"-ERR Attempted to access", 0),
+        ("return redis.pcall('GET', other)", b"-ERR Attempted to access", 1),
+        ("return redis.pcall('GET', other).err and 7", b":7", 1),
+        ("return pcall(redis.call, 'GET', other) or 7", b":7", 1),
+        ("redis.pcall('GET', other) error('its own')", b"-ERR user_script:1: its own", 1),
+    ],
+)
+def test_a_key_that_cannot_be_borrowed_undoes_a_script_that_does_not_catch_the_error(
+    subject: NativeSubject, end: str, reply: bytes, kept: int
+) -> None:
     wire, table = subject.connect(), subject.server.engine.table
     other = next(key for key in "abcdefgh" if table.of_key(key.encode()) is not table.of_key(b"k"))
     subject.server.engine.roster.peers["n2"].ring = 1  # it has reported, and knows no loans
+    script = f"local other = '{other}' redis.call('SET', KEYS[1], 1) {end}"
 
-    reply = ask(subject, wire, "EVAL", f"redis.call('SET', KEYS[1], 1) {call}'GET', '{other}')", "1", "k")
-    assert reply.startswith(b"-ERR Attempted to access a non local key")
-    assert ask(subject, wire, "EXISTS", "k") == b":0\r\n"
+    assert ask(subject, wire, "EVAL", script, "1", "k").startswith(reply)
+    assert ask(subject, wire, "EXISTS", "k") == b":%d\r\n" % kept
 
 
 def test_one_that_replies_with_the_same_words_keeps_its_writes(subject: NativeSubject) -> None:
