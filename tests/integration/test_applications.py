@@ -1,7 +1,7 @@
 """Applications as they come, on three racks of two nodes: task queues, caches, sessions, locks."""
 
 from collections.abc import Iterator
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import Future, ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
@@ -79,7 +79,8 @@ def test_no_acknowledged_job_is_lost_with_a_node(cluster: LocalCluster, tmp_path
                 "all workers are within a job",
                 timeout_s=_PATIENCE_S,
             )
-            assert [run.exception() for run in runs if run.done()] == []
+            for run in filter(Future.done, runs):
+                run.result()
             victim.kill()
             rest = [node for node in cluster if node is not victim]
             wait_until(lambda: not any(node.sees(victim.name) for node in rest), "the node is missed")

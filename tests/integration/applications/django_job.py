@@ -10,7 +10,8 @@ BACKENDS = {
     "own": "django.core.cache.backends.redis.RedisCache",
     "django_redis": "django_redis.cache.RedisCache",
 }
-NODES = [f"{url(number)}/3" for number in range(3)]  # `clear` must not delete the jobs of other programs
+NODES = [f"{url(number)}/3?socket_timeout=60" for number in range(3)]
+"""`clear` must not delete the jobs of other programs. KEYS takes many round trips, which load makes slow."""
 settings.configure(
     CACHES={
         "default": {"BACKEND": BACKENDS["own"], "LOCATION": NODES[1], "KEY_PREFIX": "default"},
