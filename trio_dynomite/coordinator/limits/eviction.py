@@ -230,7 +230,8 @@ class Eviction:
             return None
         if self._counted is not None and self.policy != NO_EVICTION:
             return None  # there may be victims among the keys that are not counted yet
-        if self.policy.startswith("allkeys") and 0 < self.share < 1:
+        self._look_at_routes()
+        if self.policy.startswith("allkeys") and self.share < 1:
             return None  # the other keys have other primaries, which evict them
         self._stuck_at = self.evicted
         return refusal_when_full(row, args)
