@@ -254,11 +254,20 @@ def test_a_node_that_cannot_be_stopped_is_killed(launch: Launch) -> None:
 def test_a_second_signal_to_the_supervisor_is_passed_on(launch: Launch) -> None:
     supervisor = launch("supervise", "1000", "n1=deaf")
     supervisor.pids()
-    supervisor.process.send_signal(signal.SIGINT)
+    supervisor.process.send_signal(signal.SIGTERM)
     supervisor.wait_for("stopping reason=SIGTERM")
 
-    assert supervisor.stop(signal.SIGINT) == 0
-    assert "stopping at once signal=SIGTERM" in supervisor.text()
+    assert supervisor.stop(signal.SIGTERM) == 0
+    assert "stopping at once signal=SIGINT" in supervisor.text()
+
+
+def test_one_signal_to_every_process_is_no_second_signal(launch: Launch) -> None:
+    supervisor = launch("supervise", "0.5", "n1=deaf")
+    os.kill(supervisor.pids()["n1"], signal.SIGTERM)
+    supervisor.wait_for("stopping reason=SIGTERM")
+
+    supervisor.stop()
+    assert "stopping at once" not in supervisor.text()
 
 
 @pytest.mark.parametrize("after_s", [0.1, 0.2, 0.3, 0.35, 0.4, 0.5, 0.6])

@@ -72,10 +72,10 @@ class Child:
         else:
             self._must_reload = True
 
-    def terminate(self) -> None:
-        """Send a second SIGTERM, which makes the node stop immediately."""
+    def interrupt(self) -> None:
+        """Make a stopping node stop immediately."""
         if self.process is not None:
-            self.process.terminate()
+            self.process.send_signal(signal.SIGINT)
 
     def kill(self) -> None:
         """Kill a process that did not stop in time."""

@@ -63,18 +63,21 @@ class Stopper:
     """Sets the `stop` event for any reason to stop, and cancels the node if that takes too long."""
 
     grace_s: float
+    is_supervised: bool = False
     service: Service = field(factory=Service)
     stop: trio.Event = field(factory=trio.Event)
     scope: trio.CancelScope = field(factory=trio.CancelScope)
 
     async def watch_signals(self, signals: AsyncIterator[int]) -> None:
-        """Stop after the first signal, and cancel after the second."""
+        """Stop after the first signal, and cancel after the second.
+
+        Under a supervisor, only SIGINT cancels: when a machine shuts down, a node gets SIGTERM from both."""
         async for signum in signals:
-            if self.stop.is_set():
+            if not self.stop.is_set():
+                self.begin(signal.Signals(signum).name)
+            elif signum == signal.SIGINT or not self.is_supervised:
                 log.warning("stopping at once", signal=signal.Signals(signum).name)
                 self.scope.cancel()
-            else:
-                self.begin(signal.Signals(signum).name)
 
     async def watch_parent(self, fd: int) -> None:
         """Stop when the other end of the pipe `fd` is closed."""
@@ -124,7 +127,8 @@ async def run(
         reload: Called after SIGHUP."""
     service = Service.of(os.environ) if parent_fd is None else Service()
     has_snapshots = bool(settings.of_node(name).storage.snapshot_every)
-    stopper = Stopper(grace_s=math.inf if has_snapshots else settings.timeouts.stop, service=service)
+    grace_s = math.inf if has_snapshots else settings.timeouts.stop
+    stopper = Stopper(grace_s=grace_s, is_supervised=parent_fd is not None, service=service)
     with (
         trio.open_signal_receiver(*SIGNALS) as signals,
         trio.open_signal_receiver(signal.SIGHUP) as hangups,

@@ -90,7 +90,7 @@ class Supervisor:
             if self.stop.is_set():
                 log.warning("stopping at once", signal=signal.Signals(signum).name)
                 for child in self.children:
-                    child.terminate()
+                    child.interrupt()
             else:
                 log.info("stopping all nodes", signal=signal.Signals(signum).name)
                 self.stop.set()
