@@ -161,6 +161,7 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
     supervisor = Supervisor(
         commands={node.name: child_command(options, node.name) for node in local},
         grace_s=settings.timeouts.stop,
+        has_snapshots=lambda name: bool(settings.of_node(name).storage.snapshot_every),
         is_saving=partial(is_saving, settings.storage.path),
         on_all_ready=greet,
         on_ready_again=lambda name, pid: say(f"{name} serves again (process {pid})"),

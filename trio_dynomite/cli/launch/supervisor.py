@@ -21,6 +21,8 @@ from trio_dynomite.logs import get_logger
 
 KILL_MARGIN_S = 2.0
 """The supervisor kills a node this long after the node's own deadline."""
+SNAPSHOT_MARGIN_S = 60.0
+"""The same for a node with snapshots. A long command may delay its last one, and its data would be lost."""
 
 log = get_logger()
 
@@ -36,10 +38,13 @@ class Supervisor:
     """Called once, with the process ids of all nodes, when all have become ready."""
     on_ready_again: Callable[[str, int], None] = lambda name, pid: None
     """Called with name and process id when a restarted node has become ready after that."""
+    has_snapshots: Callable[[str], bool] = lambda name: False
+    """Whether the node with this name writes a snapshot when it stops."""
     is_saving: Callable[[str], bool] = lambda name: False
     """Whether the node with this name is writing a snapshot."""
     new_backoff: Callable[[], Backoff] = field(default=lambda: Backoff(rng=Random()))
     stop: trio.Event = field(factory=trio.Event, init=False)
+    _is_urgent: trio.Event = field(factory=trio.Event, init=False)
     children: list[Child] = field(factory=list, init=False)
     ready: dict[str, int] = field(factory=dict, init=False)
 
@@ -89,6 +94,7 @@ class Supervisor:
         async for signum in signals:
             if self.stop.is_set():
                 log.warning("stopping at once", signal=signal.Signals(signum).name)
+                self._is_urgent.set()
                 for child in self.children:
                     child.interrupt()
             else:
@@ -103,6 +109,9 @@ class Supervisor:
 
     async def _kill_straggler(self, child: Child) -> None:
         await self.stop.wait()
+        if self.has_snapshots(child.name):
+            with trio.move_on_after(SNAPSHOT_MARGIN_S - KILL_MARGIN_S):
+                await self._is_urgent.wait()
         await trio.sleep(self.grace_s + KILL_MARGIN_S)
         if self.is_saving(child.name):
             while self.is_saving(child.name):

@@ -1,4 +1,4 @@
-"""The supervisor kills a node that does not stop, but not while it writes its snapshot."""
+"""The supervisor kills a node that does not stop, but leaves it time for its snapshot."""
 
 import os
 from functools import partial
@@ -30,21 +30,24 @@ async def test_node_is_spared_while_its_snapshot_grows(
     file = WholeFile(tmp_path / "saves" / SNAPSHOT)
     file.write(b"the first slots")
     supervisor = Supervisor(
-        commands={"saves": [], "hangs": []},
+        commands={"saves": [], "hangs": [], "is busy": []},
         grace_s=3,
         on_all_ready=print,
+        has_snapshots="hangs".__ne__,
         is_saving=partial(is_saving, str(tmp_path)),
     )
     supervisor.stop.set()
 
     async with trio.open_nursery() as nursery:
         nursery.start_soon(supervisor.run)
-        await trio.sleep(100)
+        await trio.sleep(50)
         assert killed == ["hangs"]
+        await trio.sleep(50)
+        assert killed == ["hangs", "is busy"]
         if end == "finished":
             file.finish()
         else:
             os.utime(next((tmp_path / "saves").iterdir()), (0, 0))
 
     file.abort()
-    assert killed == ["hangs", "saves"]
+    assert killed == ["hangs", "is busy", "saves"]
