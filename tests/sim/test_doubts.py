@@ -1,18 +1,23 @@
 """A quorum write of unknown outcome is whole or absent, and never comes back over later writes."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
-from attrs import define
+from attrs import define, evolve
 
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.cluster.peers import deltas
 from trio_dynomite.cluster.peers.replica import Replica
-from trio_dynomite.config.settings import Repair
+from trio_dynomite.config.settings import Repair, Storage
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.model import Level
+from trio_dynomite.node.store_factory import make_snapshotter
 from trio_dynomite.server.report.troubles import Troubles
+from trio_dynomite.storage import snapshot
+from trio_dynomite.storage.folder import SNAPSHOT
+from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.contents import contents, parsed, record_on
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -178,6 +183,40 @@ def test_a_doubt_and_its_verdict_survive_a_crash_of_all_nodes(storage: Callable[
         cluster.simulation.restart(name)
     cluster.heal()
     cluster.simulation.run_for(2.0)
+    assert cluster.held() == WITHDRAWN
+
+
+@pytest.mark.parametrize("after_s", [0.05, 3.0], ids=["unsettled at its end", "in doubt before"])
+async def test_a_transaction_that_began_during_a_snapshot_is_withdrawn_from_it(
+    after_s: float, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    cluster = started(prepare=Simulation.give_disks)
+    simulation, (first, second, _) = cluster.simulation, cluster.names
+    node, pieces = simulation.nodes[first], snapshot.pieces
+
+    def interrupted(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
+        monkeypatch.undo()
+        simulation.isolate([first])
+        cluster.send(first, TRANSFER)
+        simulation.run_for(after_s)
+        return pieces(store, facts)
+
+    def turn(act: Callable[[], None]) -> None:
+        node.turn(act)
+        simulation.run_for(3.0)
+
+    monkeypatch.setattr(snapshot, "pieces", interrupted)
+    settings = evolve(node.settings, storage=Storage(path=str(tmp_path), snapshot_every=60.0))
+    saver = make_snapshotter(settings, node.engine, turn)
+    assert saver is not None
+    assert node.disk is not None
+    saver.partitioner = ""
+    await saver.take()
+    simulation.crash(first)
+    cluster.write(second, "SET {t}a 95; SET {t}c 105")
+    node.disk.restore((saver.folder / SNAPSHOT).read_bytes())
+    simulation.restart(first)
+    cluster.heal()
     assert cluster.held() == WITHDRAWN
 
 

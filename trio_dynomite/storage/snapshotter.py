@@ -1,7 +1,8 @@
 """Make snapshots of a node's memory, and load the last one at the start.
 
 A snapshot is made in short slices between the hub's turns; threads write the bytes. It replaces the one
-before when it is complete. If it cannot be read, it is renamed and the node starts empty.
+before when it is complete, and the quorum writes made meanwhile are settled. If one is in doubt, the snapshot
+begins again. If it cannot be read, it is renamed and the node starts empty.
 
 The members of the cluster must not be as old as the last snapshot. So each change is also written to a file
 beside it: their checksum (CRC-32, 4 bytes), then the members.
@@ -35,6 +36,8 @@ _PATIENCE_S = 60.0
 _SLICE_S, _SLICE_BYTES = 0.002, 4 << 20
 _LAST_SLICE_S = 0.1
 """For the last snapshot, when no client is served any more."""
+Hold = Callable[[Callable[[], None], Callable[[], None]], None]
+"""Calls the first function when the records that were read may be kept, or the second if they may not."""
 
 
 @define(eq=False, kw_only=True)
@@ -47,6 +50,8 @@ class Snapshotter(Saver):
     folder: Path
     node: str
     partitioner: str
+    begin: Callable[[], Hold] = lambda: lambda keep, again: keep()
+    """Called before the first record is read."""
     _is_last: bool = False
     _has_damaged: bool = True
 
@@ -67,7 +72,26 @@ class Snapshotter(Saver):
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Write the file, slice by slice."""
-        facts = {
+        self.folder.mkdir(parents=True, exist_ok=True)
+        while True:
+            file, hold = WholeFile(self.folder / SNAPSHOT), self.begin()
+            try:
+                pieces = snapshot.pieces(self.store, self._facts(time_ms))
+                while made := self._slice(pieces):
+                    await trio.to_thread.run_sync(file.write, b"".join(made))
+                if self._is_last or await self._may_keep(hold):  # no turn runs during the last one
+                    await trio.to_thread.run_sync(file.finish)
+                    return {"bytes": file.size}
+            finally:
+                file.abort()
+
+    async def _may_keep(self, hold: Hold) -> bool:
+        send, receive = trio.open_memory_channel[bool](1)
+        self.turn(lambda: hold(partial(send.send_nowait, True), partial(send.send_nowait, False)))
+        return await receive.receive()
+
+    def _facts(self, time_ms: int) -> dict[str, Any]:
+        return {
             "node": self.node,
             "time_ms": time_ms,
             "partitioner": self.partitioner,
@@ -77,13 +101,6 @@ class Snapshotter(Saver):
             "unsettled": self.store.unsettled(),
             "is_last": self._is_last,
         }
-        file = WholeFile(self.folder / SNAPSHOT)
-        try:
-            self.folder.mkdir(parents=True, exist_ok=True)
-            await self._write(file, snapshot.pieces(self.store, facts))
-        finally:
-            file.abort()
-        return {"bytes": file.size}
 
     async def last(self) -> None:
         """Make the last snapshot before the process ends. No client is served meanwhile.
@@ -97,11 +114,6 @@ class Snapshotter(Saver):
             raise
         if self.failure is not None:
             raise SnapshotError(f"the last snapshot was not written, so the one before stays: {self.failure}")
-
-    async def _write(self, file: WholeFile, pieces: Iterator[bytes]) -> None:
-        while made := self._slice(pieces):
-            await trio.to_thread.run_sync(file.write, b"".join(made))
-        await trio.to_thread.run_sync(file.finish)
 
     def _slice(self, pieces: Iterator[bytes]) -> list[bytes]:
         began_s, made, size = time.perf_counter(), [], 0
