@@ -10,7 +10,7 @@ from attrs import define, evolve
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.cluster.peers import deltas
 from trio_dynomite.cluster.peers.replica import Replica
-from trio_dynomite.config.settings import Repair, Storage
+from trio_dynomite.config.settings import Limits, Repair, Storage
 from trio_dynomite.coordinator.replication.terms import Terms
 from trio_dynomite.model import Level
 from trio_dynomite.node.store_factory import make_snapshotter
@@ -365,6 +365,22 @@ def test_tombstones_of_a_doubt_are_collected_only_after_it(is_overruled: bool) -
     kept, withdrawn = [None, b"101", b"100", b"5"], [b"100", b"100", b"101", None]
     assert cluster.held("abcd") == (withdrawn if is_overruled else kept)
     assert len(records) == 3
+
+
+def test_a_transaction_is_withdrawn_if_tombstones_were_collected_without_its_primary() -> None:
+    limits = Limits(max_memory=24_000, max_memory_policy="volatile-lru")
+    simulation = Simulation(evolve(layout([1, 1, 1]), limits=limits), 3)
+    simulation.start()
+    cluster = Cluster(simulation, simulation.nodes["d1r1n1"].engine.table.of_key(b"{t}").local_names)
+    first, second, _ = cluster.names
+    cluster.write(first, "RPUSH {t}a job")
+    cluster.lose(first, "LMOVE {t}a {t}b LEFT LEFT")
+    for at in range(200):
+        cluster.send(second, f"SET {{t}}x{at} value PX 20", ONE)
+    simulation.run_for(3.0)
+    assert any(simulation.nodes[second].engine.store.cutoffs[:])
+    cluster.heal()
+    assert cluster.held("ab") == [(b"job",), None]
 
 
 def test_acknowledged_writes_at_dc_one_are_not_withdrawn() -> None:

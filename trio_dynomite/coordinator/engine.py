@@ -49,7 +49,7 @@ from trio_dynomite.coordinator.replication.messages import HeldMessages
 from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
-from trio_dynomite.coordinator.replication.terms import Terms
+from trio_dynomite.coordinator.replication.terms import TERMS, Terms
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
@@ -161,9 +161,9 @@ class Engine:
             Comparing(self.replica, *waiting, self.unsettled), self.executor, self.forwarder
         )
         self.common = Common(self.broadcasts, self.keyspace.clock)
-        self.common.topics[b"terms"] = Topic(self.terms.written, self.terms.merge)
+        self.common.topics[TERMS] = Topic(self.terms.written, self.terms.merge)
         self.repair = AntiEntropy(roster)
-        garbage = EarlyCollection(roster, self.table, self.repair.tombstones)
+        garbage = EarlyCollection(roster, self.table, self.repair.tombstones, self.terms)
         self.eviction = Eviction(
             self.keyspace, self.turn, self.table, self.executor, self.broadcasts, garbage
         )

@@ -31,6 +31,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
+    from trio_dynomite.coordinator.replication.terms import Terms
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
@@ -73,6 +74,7 @@ class EarlyCollection:
     roster: Roster
     table: RouteTable
     tombstones: TombstoneCollection
+    terms: Terms
     _limit: int = 0
     _policy: str = NO_EVICTION
     _hints_max: int = field(init=False)
@@ -147,6 +149,8 @@ class EarlyCollection:
         needed = serving if may_leave_out and may_lose and are_able else replicas
         if not links.keys() >= set(needed):
             return None
+        if is_majority and route.is_guarded and len(needed) < len(replicas):
+            self.terms.overrule(route)  # of a write that is kept later, new keys would count as deleted
         cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
         return Question(route, route.term, slots, links, needed, cutoff)
 

@@ -16,6 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.sync import Sync
 from trio_dynomite.data.stamp import COUNTER_BITS, NODE_BITS
+from trio_dynomite.protocol.calls import Share
 from trio_dynomite.topology.spans import Spans, are_covered, common, union
 
 if TYPE_CHECKING:
@@ -23,6 +24,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
 
+TERMS = b"terms"
+"""The topic under which nodes share the clocks of the last writes."""
 _STORED_EVERY = 100 << COUNTER_BITS
 """A clock is stored again after 100 ms: no other primary has a whole term in less."""
 
@@ -63,6 +66,12 @@ class Terms:
         lease = int(self.roster.rhythm.lease_s * 1000) << COUNTER_BITS
         self._raise(self._written, route.spans, author, self._now() + lease)
         self.has_changed = True
+
+    def overrule(self, route: Route) -> None:
+        """Let all replicas refuse the doubtful writes of former primaries, as after a guarded write."""
+        self._raise(self._written, route.spans, self.roster.node.id, self._now())
+        self.has_changed = True
+        self.roster.broadcasts.send_all(Share(TERMS, self.written()))
 
     def last_settled(self, route: Route) -> int:
         """Return the clock of this node's last write on this route that a majority has."""
