@@ -132,7 +132,7 @@ class Maintenance:
         core = self.core
         # Commands that block without a limit would wait for this node forever.
         for other in core.connections.all():
-            if other.node is link.node and other.waiting and other.waiting[0].blocks_s == inf:
+            if other.node is link.node and any(call.blocks_s == inf for call in other.waiting):
                 self._give_up(other, now)
         if all(call.is_over for call in link.waiting):
             self._give_up(link, now)

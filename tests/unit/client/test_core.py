@@ -246,19 +246,24 @@ def test_refused_command_of_a_pipeline_does_not_overtake_a_later_one() -> None:
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
-def test_command_that_blocks_forever_ends_when_its_node_hangs(nodes: int) -> None:
+@pytest.mark.parametrize("hangs_first", [False, True])
+def test_command_that_blocks_forever_ends_when_its_node_hangs(nodes: int, hangs_first: bool) -> None:
     cluster = SimulatedCluster(ADDRESSES[:nodes])
     client = Virtual(cluster)
     (key,), now = keys_of(client, "node1", 1), client.timeline.now_s
     assert client.core.topology is not None
     words, place, outcomes = ("BLPOP", key, 0), client.core.topology.place_of(key.encode()), list[Any]()
-    request = lookup(words), place, [packed(words)]
-    client.core.submit(
-        Exchange(client.core.pool(""), *request, (now, now + 1), outcomes.append, Way.ALONE, inf)
-    )
+    request, pool = (lookup(words), place, [packed(words)]), client.core.pool("")
+    if hangs_first:  # between two calls of a worker, which uses its connection again
+        link = client.core.connections.reserve(pool, ADDRESSES[0])
+        cluster.run_for(0.1)
+        client.core.connections.release(link)
+        cluster.pause("node1")
+    client.core.submit(Exchange(pool, *request, (now, now + 1), outcomes.append, Way.ALONE, inf))
     cluster.run_for(3)
     assert not outcomes
-    cluster.pause("node1")
+    if not hangs_first:
+        cluster.pause("node1")
     for _ in range(13):
         client.ask("GET", key)
         cluster.run_for(1)
