@@ -24,7 +24,7 @@ from redis.retry import Retry
 from trio_dynomite.client import errors
 from trio_dynomite.client.commands import SETTINGS, STATEFUL, lookup, name_of, split
 from trio_dynomite.client.extras import VALUE_READS
-from trio_dynomite.client.options import NAMES, Options, make_options, parse_url
+from trio_dynomite.client.options import NAMES, Options, from_text, make_options, parse_url
 from trio_dynomite.client.pipeline import of_whole
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.sync import Pipeline as Queue
@@ -150,6 +150,9 @@ def _moving(kind: type, *, tls: bool) -> type:
 def _shared(settings: dict[str, Any]) -> dict[str, Any]:
     """The settings for this package's client. Removes those for TLS, and those that redis-py lacks."""
     settings |= {new: settings.pop(old) for old, new in _FORMER_NAMES.items() if old in settings}
+    for name in settings.keys() & {*_ONLY_OURS, "cache"}:
+        if isinstance(settings[name], str) and settings[name]:  # redis-py leaves these in a URL as text
+            settings[name] = from_text(name, settings[name], where="")
     tls = {name: settings.pop(name) for name in list(settings) if name.startswith(("ssl", "tls"))}
     for name, value in tls.items():
         if (
@@ -183,8 +186,8 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
             connection_class, settings["path"] = redis.UnixDomainSocketConnection, path
             for name in ("host", "port", "socket_keepalive", "socket_keepalive_options"):
                 settings.pop(name, None)
-        options, shared = settings.pop("dynomite", None), _shared(settings)
         try:
+            options, shared = settings.pop("dynomite", None), _shared(settings)
             if options is None:
                 shared["unix_socket_path"] = settings.get("path")
                 if issubclass(connection_class, redis.SSLConnection):
@@ -249,6 +252,15 @@ class ConnectionPool(_POOL):  # type: ignore[misc,valid-type]
         self.connection_kwargs.update(common, dynomite=evolve(options, **common))
 
 
+def _refuse_other_settings(pool: Any, given: Mapping[str, Any]) -> None:
+    """Raise DataError for a setting of this package's client that the pool, which decides, does not have."""
+    options = pool.connection_kwargs.get("dynomite")
+    for name in given.keys() & _ONLY_OURS:
+        value = given[name]
+        if value is not None and (options is None or evolve(options, **{name: value}) != options):
+            raise redis.DataError(f"{name} has no effect beside connection_pool; give it to the pool")
+
+
 class Redis(_REDIS):  # type: ignore[misc,valid-type]
     """redis-py's client on top of this package's."""
 
@@ -262,6 +274,8 @@ class Redis(_REDIS):  # type: ignore[misc,valid-type]
             pool = ConnectionPool(**{"host": "localhost", "port": 6379, "db": 0, **given})
         elif not isinstance(pool, ConnectionPool) and "connection_pool" not in pool.connection_kwargs:
             pool = ConnectionPool(pool.connection_class, pool.max_connections, **pool.connection_kwargs)
+        if not owns_pool:
+            _refuse_other_settings(pool, given)
         if isinstance(pool, ConnectionPool) and pool.connection_kwargs["dynomite"].compress:
             is_single = False  # only shared connections can read compressed values
         super().__init__(connection_pool=pool, single_connection_client=is_single)

@@ -173,7 +173,7 @@ def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) 
     parts = urlsplit(head.replace("[", "%5B").replace("]", "%5D") + url[len(head) :])
     if parts.scheme not in _SCHEMES:
         raise DataError(f"the URL begins with none of {', '.join(f'{scheme}://' for scheme in _SCHEMES)}")
-    given: dict[str, Any] = {name: _value(name, value) for name, value in parse_qsl(parts.query)}
+    given: dict[str, Any] = {name: from_text(name, value) for name, value in parse_qsl(parts.query)}
     user, _, where = parts.netloc.rpartition("@")
     username, _, password = user.partition(":")
     given |= {
@@ -192,7 +192,7 @@ def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) 
         maps = tuple(f"{begin}://{host}:{number}{path}" for host, number in hosts)
         return Options(token_maps=maps, **known)
     if parts.path.strip("/"):
-        known["db"] = given.get("db", _value("db", parts.path.strip("/")))
+        known["db"] = given.get("db", from_text("db", parts.path.strip("/")))
     if parts.scheme in ("dynos", "rediss"):
         known["tls"] = True
     return Options(seeds=addresses, **known)
@@ -222,13 +222,15 @@ def _known(settings: Mapping[str, Any]) -> dict[str, Any]:
             continue  # a certificate that is verified must always name its host
         if own not in NAMES:
             raise DataError(f"{name!r} is no setting of a client; there are {', '.join(sorted(NAMES))}")
+        if isinstance(value, str) and type(NAMES[own].default) in (int, float):
+            value = from_text(own, value, where="") if value else None
         if value is not None:
             found[own] = value
     return found
 
 
-def _value(name: str, text: str) -> Any:
-    """Convert a setting in a URL to the type of its default."""
+def from_text(name: str, text: str, where: str = " in the URL") -> Any:
+    """Convert a setting from a URL or the environment to the type of its default."""
     attribute = NAMES.get(_REDIS_NAMES.get(name, name))
     default = attribute.default if attribute is not None else ""
     try:
@@ -236,4 +238,4 @@ def _value(name: str, text: str) -> Any:
             return {**dict.fromkeys(_YES, True), **dict.fromkeys(_NO, False)}[text.lower()]
         return type(default)(text) if isinstance(default, int | float) else text
     except (KeyError, ValueError):
-        raise DataError(f"{name}={text} in the URL is no {type(default).__name__}") from None
+        raise DataError(f"{name}={text}{where} is no {type(default).__name__}") from None

@@ -7,6 +7,7 @@ import os
 import pickle
 from collections.abc import Iterator
 from typing import Any
+from urllib.parse import urlencode
 
 import pytest
 import redis
@@ -155,11 +156,21 @@ def test_settings_of_both_clients_are_arguments(cluster: FakeCluster) -> None:
         compat.Redis(host, port, **ours, **theirs),
         compat.Redis.from_url(cluster.url, **ours, **theirs),
         compat.Redis.from_url(f"redis://{host}:{port}", **ours, **theirs),
+        compat.Redis.from_url(f"redis://{host}:{port}?{urlencode(ours)}&tls=no&silence=0.4", **theirs),
     ):
         with client, client.pubsub() as news:
             news.subscribe("news")
             assert {name: getattr(client._options, name) for name in ours} == ours
             assert client.echo("é") == b"\xe9"
+
+
+def test_setting_that_cannot_be_honoured_is_refused() -> None:
+    with pytest.raises(redis.DataError, match="compress=much is no int"):
+        compat.Redis.from_url("redis://localhost?compress=much")
+    with pytest.raises(redis.DataError, match="give it to the pool"):
+        compat.Redis(connection_pool=redis.ConnectionPool(), level="DC_QUORUM")
+    pool = compat.ConnectionPool(level="DC_QUORUM", socket_timeout="2")
+    assert compat.Redis(connection_pool=pool, level="dc_quorum")._options.timeout == 2
 
 
 def test_pool_for_plain_redis_py_refuses_to_read_compressed_values(cluster: FakeCluster) -> None:
