@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import os
+import signal
 import socket
 import ssl
 import threading
 from functools import cache
+from traceback import walk_tb
 
 from trio_dynomite.client.errors import ConnectionError
 from trio_dynomite.client.link import Link
@@ -81,7 +83,8 @@ class Transport:
 
 def failure(error: OSError) -> str:
     """Why a connection ended. Raises the error again if it is not the socket's, but a signal handler's."""
-    if error.errno is None:
+    handlers = [getattr(signal.getsignal(number), "__code__", None) for number in signal.valid_signals()]
+    if error.errno is None or any(frame.f_code in handlers for frame, _ in walk_tb(error.__traceback__)):
         raise error
     return reason(error)
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import errno
+import signal
 from collections.abc import Iterator
 from typing import Any
 
@@ -14,6 +16,7 @@ from trio_dynomite.client import errors
 from trio_dynomite.client.extras import MARK
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
+from trio_dynomite.client.transport import failure
 
 TEXT = "café " * 100
 
@@ -259,3 +262,18 @@ def test_compat_honours_or_refuses_arguments(cluster: FakeCluster, db: Any, limi
         compat.Redis(host, port, colour="red")
     with pytest.raises(redis.DataError):
         compat.Redis(host, port, ssl=True, ssl_ciphers="all")
+
+
+def test_os_error_of_a_signal_handler_is_not_taken_for_the_sockets() -> None:
+    def handler(*_: object) -> None:
+        raise TimeoutError(errno.ETIME, "the job took too long")
+
+    before = signal.signal(signal.SIGUSR1, handler)
+    try:
+        with pytest.raises(TimeoutError) as caught:
+            signal.raise_signal(signal.SIGUSR1)
+        with pytest.raises(TimeoutError, match="the job"):
+            failure(caught.value)
+        assert failure(OSError(errno.EPIPE, "")) == "broken pipe"
+    finally:
+        signal.signal(signal.SIGUSR1, before)
