@@ -12,7 +12,7 @@ import hiredis
 from trio_dynomite.client import redis_cluster
 from trio_dynomite.client.api import AsyncCommands, S
 from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Request, Way
-from trio_dynomite.client.commands import COMMANDS, SETTINGS, Command, lookup, split
+from trio_dynomite.client.commands import COMMANDS, SETTINGS, WAITS, Command, lookup, split
 from trio_dynomite.client.converters import raw
 from trio_dynomite.client.core import Core
 from trio_dynomite.client.driver import IO
@@ -269,6 +269,8 @@ class AsyncClient(AsyncCommands[S]):
 
     async def _send_unusual(self, command: Command, words: Any, key: Any, started: float) -> Any:
         topology, blocks_s = await self._connected(started), command.blocks_s(words)
+        if command.spread == "least" and topology.forwards:
+            command = WAITS[command.name]
         if command.spread == "scan":
             return await redis_cluster.scan(self, topology, words, started)
         if command.spread:

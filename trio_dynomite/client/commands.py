@@ -43,6 +43,7 @@ _OWN = {
 SETTINGS = frozenset(["client|setname", "client|setinfo", "client|no-evict", "client|no-touch"])
 """Commands that describe the client. They apply to all its connections, present and future."""
 _SCRIPTS = frozenset(["eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro"])
+_WAITS = ("wait", "waitaof")
 _INSTEAD = {name: advice for advice, names in _OWN.items() for name in names.split()}
 STATEFUL = frozenset(_INSTEAD)
 
@@ -65,8 +66,8 @@ class Command:
     """The keys follow the word STREAMS."""
     spread: str = ""
     """How a client of a Redis Cluster divides the command and combines the replies: gather, scatter or sum
-    for keys on several nodes, all for every node, scan for one node after the other. With least, every
-    client asks all primaries."""
+    for keys on several nodes, all for every node, scan for one node after the other. With least, a client
+    also asks a single Redis on the shared connection."""
     has_several_keys: bool = False
     """The command may name keys besides the first."""
     is_special: bool = field(init=False)
@@ -77,7 +78,7 @@ class Command:
 
     def __attrs_post_init__(self) -> None:
         self.is_special = self.blocks or bool(self.spread)
-        self.is_repeatable = self.is_read or self.name == "watch"
+        self.is_repeatable = self.is_read or self.name == "watch" or (self.name in _WAITS and not self.spread)
         self.is_script = self.name in _SCRIPTS
 
     @property
@@ -133,7 +134,7 @@ def _option(words: Sequence[Word], name: str) -> int:
 def _commands() -> dict[str, Command]:
     spreads = {name: spread for spread, names in SPREADS.items() for name in names.split()}
     spreads |= {**dict.fromkeys(_ALL_PRIMARIES.split(), "all"), "scan": "scan"}
-    spreads |= {"wait": "least", "waitaof": "least"}
+    spreads |= dict.fromkeys(_WAITS, "least")
     repeatable, several = frozenset(_REPEATABLE.split()), frozenset(SEVERAL_KEYS.split())
     found = {}
     for group, names in GROUPS.items():
@@ -154,6 +155,8 @@ def _commands() -> dict[str, Command]:
 
 COMMANDS = _commands()
 WATCH = COMMANDS["watch"]
+WAITS = {name: Command(name, blocks=True, key=0) for name in _WAITS}
+"""These commands on trio-dynomite, where any node answers them for the writes of all connections."""
 _PARENTS = {name.partition("|")[0] for name in COMMANDS if "|" in name}
 
 

@@ -127,6 +127,14 @@ def test_pipeline_keeps_its_order_across_nodes(db: Any) -> None:
     assert queue.execute() == [True, *[b"v"] * 10, 1, (b"list", b"job"), 2, True, None]
 
 
+def test_wait_counts_the_replicas_that_are_left() -> None:
+    with FakeCluster() as cluster, Dynomite.from_url(cluster.url, level="DC_QUORUM", timeout=60) as db:
+        assert db.set("", "v")  # in the first slot, whose primary is asked
+        cluster.pause(next(name for name, at in cluster.addresses.items() if at == db.where("")[-1]))
+        assert db.set("", "w")
+        assert db.wait(2, 300) == 1
+
+
 def test_compression_and_encoding_hold_on_every_path(cluster: FakeCluster, db: Any) -> None:
     settings = {"compress": 100, "encoding": "latin-1", "decode_responses": True, "level": "DC_QUORUM"}
 
