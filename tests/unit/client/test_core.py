@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from math import inf
 from random import Random
+from types import SimpleNamespace
 from typing import Any
 
 import hiredis
@@ -15,9 +16,11 @@ from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Part, Way
 from trio_dynomite.client.commands import lookup
 from trio_dynomite.client.core import Core
 from trio_dynomite.client.errors import ClientError, OutcomeUnknown, of_reply
+from trio_dynomite.client.extras import Extras
 from trio_dynomite.client.link import Link
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.pool import Pool
+from trio_dynomite.client.shadow import Shadow
 from trio_dynomite.client.simulated import SimulatedCluster, SimulatedConnection
 from trio_dynomite.client.wire import packed
 
@@ -278,3 +281,17 @@ def test_dead_connection_to_the_only_node_is_replaced_while_callers_go_on() -> N
         call = client.ask("INCR", "n")
         cluster.run_for(0.5)
     assert isinstance(client.until_over(call)[0], int)
+
+
+def test_copies_to_a_second_cluster_keep_their_order_while_the_client_connects() -> None:
+    cluster = SimulatedCluster(ADDRESSES)
+    client = Virtual(cluster)
+    (key,), pool = keys_of(client, "node1", 1), client.core.pool("DC_ONE")  # it has no connections yet
+    shadow = Shadow(SimpleNamespace(_extras=Extras(Options()), _timeout=5), 1.0)
+    client.core.connections.cut(pool.links[ADDRESSES[0]], "the primary is the last to connect")
+    for number in range(400):
+        shadow._send(pool, [(lookup(["RPUSH"]), ("RPUSH", key, number))], client.timeline.now_s, False)
+        cluster.run_for(WAY_S / 2)
+    cluster.run_for(1)
+    assert client.until_over(client.ask("LRANGE", key, 0, -1)) == [[b"%d" % number for number in range(400)]]
+    assert (shadow.written, shadow.failed, shadow._lines) == (400, 0, {})
