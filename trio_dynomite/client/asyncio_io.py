@@ -212,6 +212,9 @@ class AsyncioIO(IO):
             self._flush(transport.link)
 
     def _tick(self) -> None:
+        if self.is_abandoned:
+            self._stop()
+            return
         wait_s = TICK_S
         if self._ticking is not None:
             self._ticking.cancel()  # an interrupted `wake` leaves two timers

@@ -45,6 +45,7 @@ class AsyncClient(AsyncCommands[S]):
         self._timeout = options.timeout
         self._hedge = options.hedge
         self._extras = Extras(options)
+        io.end_with(self._extras)  # all views have it, and through them pipelines, locks and subscriptions
 
     @property
     def _core(self) -> Core:

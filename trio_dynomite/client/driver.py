@@ -6,7 +6,7 @@ import os
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import AbstractContextManager, nullcontext
 from typing import Any, Self
-from weakref import WeakSet
+from weakref import WeakSet, finalize
 
 from trio_dynomite.client.calls import Call
 from trio_dynomite.client.commands import Command
@@ -26,7 +26,13 @@ class IO(Driver):
         self._use(options)
         self.guard: AbstractContextManager[Any] = nullcontext()
         """Held during each change of the core."""
+        self.is_abandoned = False
+        """The program has dropped the client without closing it. The next tick does that."""
         _all.add(self)
+
+    def end_with(self, owner: object) -> None:
+        """Close the connections after an object is collected as garbage, which may happen at any point."""
+        finalize(owner, setattr, self, "is_abandoned", True).atexit = False
 
     def begin(self) -> Self:
         """Start the background work, unless it runs already. Returns the driver for the running caller."""

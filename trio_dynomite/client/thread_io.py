@@ -332,7 +332,7 @@ class ThreadIO(IO):
             self.core.change(self.core.connections.end)
             self._renew()
         # A signal handler may have interrupted a call that holds the guard.
-        if background is not None and get_ident() not in self._depths:
+        if background is not None and get_ident() not in (*self._depths, background.ident):
             background.join()
 
     # Sockets
@@ -410,6 +410,8 @@ class ThreadIO(IO):
         try:
             while (found := self.change(self._tick, me, wakeup)) is not None:
                 self._watch(*found, wakeup)
+                if self.is_abandoned and not self._depths:  # a `__del__` may still use the client
+                    self.end()
         finally:
             with self.guard:
                 if self._wakeup_fd == wakeup:

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
 import errno
+import gc
 import signal
 from collections.abc import Iterator
 from typing import Any
@@ -12,7 +14,7 @@ import redis
 
 from tests.unit.client.conftest import Clock
 from tests.unit.client.drivers import every_driver, run
-from trio_dynomite.client import errors
+from trio_dynomite.client import aio, errors
 from trio_dynomite.client.extras import MARK
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
@@ -285,3 +287,28 @@ def test_os_error_of_a_signal_handler_is_not_taken_for_the_sockets() -> None:
         assert failure(OSError(errno.EPIPE, "")) == "broken pipe"
     finally:
         signal.signal(signal.SIGUSR1, before)
+
+
+def test_client_that_nobody_has_closes_itself(cluster: FakeCluster) -> None:
+    script = Dynomite.from_url(cluster.url, timeout=60).at(timeout=59).register_script("return 1")
+    gc.collect()
+    assert script() == 1
+    io = script._client._io
+    thread, core = io._background, io.core
+    assert thread is not None
+    assert not io.is_abandoned
+    del script
+    gc.collect()
+    thread.join()
+    assert core.is_ended
+
+    async def on_asyncio() -> None:
+        client = aio.Dynomite.from_url(cluster.url, timeout=60)
+        assert await client.ping()
+        is_ended = asyncio.Event()
+        client._core.on_end.add(is_ended.set)
+        del client
+        gc.collect()
+        await is_ended.wait()
+
+    asyncio.run(on_asyncio())
