@@ -141,7 +141,7 @@ def ignore(outcome: object) -> None:
 class Exchange(Call):
     """Requests that run on one connection, all or none. `then` gets the list of replies, or an exception."""
 
-    __slots__ = ("blocks_s", "count", "replies", "sent_s", "then", "way")
+    __slots__ = ("blocks_s", "count", "replies", "reword", "sent_s", "then", "way")
 
     def __init__(
         self,
@@ -160,6 +160,8 @@ class Exchange(Call):
         self.way = way
         self.blocks_s = blocks_s
         self.sent_s = times[0]
+        self.reword: Callable[[float], bytes] | None = None
+        """Makes the request of a blocking command for the seconds that are left of its limit."""
         super().__init__(pool, command, place, b"".join(requests), *times)
 
     def done(self, reply: Any) -> None:

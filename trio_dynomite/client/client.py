@@ -270,6 +270,8 @@ class AsyncClient(AsyncCommands[S]):
 
     async def _send_unusual(self, command: Command, words: Any, key: Any, started: float) -> Any:
         topology, blocks_s = await self._connected(started), command.blocks_s(words)
+        with_limit = command.with_limit
+        reword = (lambda seconds: packed(with_limit(words, seconds))) if blocks_s else None
         if command.spread == "least" and topology.forwards:
             command = WAITS[command.name]
         if command.spread == "scan":
@@ -281,7 +283,8 @@ class AsyncClient(AsyncCommands[S]):
             return redis_cluster.one_reply(command, combine, replies)
         place = 0 if key is None else topology.place_of(as_key(key))
         way = Way.ALONE if blocks_s else Way.SHARED
-        (reply,) = (await self._exchange(command, place, [packed(words)], started, way, blocks_s)).replies
+        exchange = await self._exchange(command, place, [packed(words)], started, way, blocks_s, reword)
+        (reply,) = exchange.replies
         if command.name in SETTINGS and not isinstance(reply, Exception):
             io = self._io.begin()
             io.change(io.core.connections.remember, repr(words[1:-1]).lower(), packed(words))
@@ -307,6 +310,7 @@ class AsyncClient(AsyncCommands[S]):
         started: float,
         way: Way | Link = Way.SHARED,
         blocks_s: float = 0.0,
+        reword: Callable[[float], bytes] | None = None,
     ) -> Exchange:
         """Send requests in one piece, to a place or on a reserved connection. Returns with all replies."""
         io, deadline = self._io.begin(), started + self._timeout
@@ -315,6 +319,7 @@ class AsyncClient(AsyncCommands[S]):
         exchange = Exchange(
             pool, command, place, requests, (started, deadline), final.conclude, kind, blocks_s
         )
+        exchange.reword = reword
         try:
             if isinstance(way, Way):
                 io.change(pool.core.submit, exchange)

@@ -44,6 +44,8 @@ SETTINGS = frozenset(["client|setname", "client|setinfo", "client|no-evict", "cl
 """Commands that describe the client. They apply to all its connections, present and future."""
 _SCRIPTS = frozenset(["eval", "evalsha", "fcall", "eval_ro", "evalsha_ro", "fcall_ro"])
 _WAITS = ("wait", "waitaof")
+_LEAST_MS = 10
+"""The shortest time limit that is sent. Redis rounds it down, and 0 means none."""
 _INSTEAD = {name: advice for advice, names in _OWN.items() for name in names.split()}
 STATEFUL = frozenset(_INSTEAD)
 
@@ -105,11 +107,19 @@ class Command:
 
     def blocks_s(self, words: Sequence[Word]) -> float:
         """How long a server may hold this request; 0 if it does not block."""
-        at = _option(words, "block") if self.is_streams else 1 if self.counted else len(words) - 1
+        at = self._limit_at(words)
         number = _number(words, at) if self.blocks and at else None
         if number is None or not number >= 0:
             return 0.0
         return (number / 1000 if self.is_streams or self.spread else number) or inf
+
+    def with_limit(self, words: Sequence[Word], seconds: float) -> Sequence[Word]:
+        """A blocking request with another time limit."""
+        at, ms = self._limit_at(words), max(int(seconds * 1000), _LEAST_MS)
+        return (*words[:at], ms if self.is_streams or self.spread else ms / 1000, *words[at + 1 :])
+
+    def _limit_at(self, words: Sequence[Word]) -> int:
+        return _option(words, "block") if self.is_streams else 1 if self.counted else len(words) - 1
 
 
 def _number(words: Sequence[Word], at: int) -> float | None:

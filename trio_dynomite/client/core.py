@@ -274,6 +274,8 @@ class Core:
         if link is not None and call.way is Way.ALONE:
             blocked_s = min(max(self.now - call.sent_s, 0.0), call.blocks_s)
             call.deadline, call.blocks_s = call.deadline + blocked_s, call.blocks_s - blocked_s
+            if call.reword is not None and call.blocks_s < inf:
+                call.request = call.reword(call.blocks_s)
             self.connections.release(link)
 
     def _ask_another(self, call: Call, link: Link) -> bool:

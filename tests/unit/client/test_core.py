@@ -295,3 +295,28 @@ def test_copies_to_a_second_cluster_keep_their_order_while_the_client_connects()
     cluster.run_for(1)
     assert client.until_over(client.ask("LRANGE", key, 0, -1)) == [[b"%d" % number for number in range(400)]]
     assert (shadow.written, shadow.failed, shadow._lines) == (400, 0, {})
+
+
+def test_blocking_read_waits_only_for_the_rest_of_its_time_on_the_next_node() -> None:
+    cluster = SimulatedCluster(ADDRESSES)
+    client, outcomes = Virtual(cluster), list[Any]()
+    words, now = ("XREAD", "BLOCK", 8000, "STREAMS", "s", 0), client.timeline.now_s
+    command, pool = lookup(words), client.core.pool("")
+    assert client.core.topology is not None
+    place = client.core.topology.place_of(b"s")
+    call = Exchange(pool, command, place, [packed(words)], (now, now + 2), outcomes.append, Way.ALONE, 8)
+    call.reword = lambda seconds: packed(command.with_limit(words, seconds))
+    client.core.submit(call)
+    cluster.run_for(4)
+    assert call.link is not None
+    cluster.kill(NAMES[ADDRESSES.index(call.link.node.address)])
+    cluster.run_for(6.5)
+    assert outcomes == [[None]]
+
+
+@pytest.mark.parametrize(
+    "words", ["BLPOP a b 9", "BLMPOP 9 1 a LEFT", "XREADGROUP GROUP g c BLOCK 9 STREAMS s >", "WAIT 1 9"]
+)
+def test_limit_of_a_blocking_command_is_replaced_and_never_becomes_none(words: str) -> None:
+    command = lookup(words.split())
+    assert [command.blocks_s(command.with_limit(words.split(), left_s)) for left_s in (1.5, 0)] == [1.5, 0.01]
