@@ -1,11 +1,13 @@
 """`trio-dynomite import` from real servers, and files of theirs, into a real cluster."""
 
 import json
+import os
 import random
 import signal
 import subprocess
 import sys
 from collections.abc import Iterator
+from contextlib import aclosing
 from pathlib import Path
 from typing import Any
 
@@ -16,7 +18,8 @@ import trio
 from tests.integration.cluster import client
 from tests.servers import KINDS, connected, started
 from trio_dynomite.cli.migration import target
-from trio_dynomite.cli.migration.arguments import target_options
+from trio_dynomite.cli.migration.arguments import source_options, target_options
+from trio_dynomite.cli.migration.server import Server
 from trio_dynomite.client.errors import ClientError
 from trio_dynomite.testing.local import LocalCluster, wait_until
 
@@ -132,6 +135,25 @@ def test_a_higher_level_of_the_cluster_is_kept(make_cluster: Any) -> None:
 
     cluster["node2"].kill()
     assert isinstance(trio.run(write)[0], ClientError)
+
+
+def test_a_server_that_loads_its_file_is_waited_for(tmp_path: Path) -> None:
+    with started(KINDS[0], tmp_path) as path:
+        connected(path).close()
+        with redis.Redis(unix_socket_path=path) as source:
+            source.mset({f"key{number}": os.urandom(2000) for number in range(10)})
+            source.move("key0", 5)
+            source.save()
+
+    async def databases(path: str) -> list[int]:
+        async with aclosing(Server(source_options(f"unix://{path}"))) as server:
+            await server.inspect()
+            return list(server.databases)
+
+    slowly = ("--key-load-delay", "50000", "--loading-process-events-interval-bytes", "1024")
+    with started(KINDS[0], tmp_path, *slowly) as path:
+        connected(path).close()
+        assert trio.run(databases, path) == [0, 5]
 
 
 def test_a_snapshot_is_copied(cluster: LocalCluster, server: Any, tmp_path: Path) -> None:

@@ -202,6 +202,7 @@ class Server:
 
     async def inspect(self) -> None:
         """Read the server's version and its databases. Raises MigrationError."""
+        await self.read(("PING",))  # waits while a server loads its file: its INFO would lack databases
         info = await self.call("INFO")  # without a section, since their names depend on the version
         self.facts = facts_in(info)
         version = re.match(r"(\d+)\.(\d+)", self.facts.get("redis_version", ""))
