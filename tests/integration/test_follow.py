@@ -229,11 +229,19 @@ def test_changes_from_a_replica_stay_in_their_database(
     assert set(contents(cluster["node1"].port, 2)) == {(1, b"before"), (1, b"after")}
 
 
+@pytest.mark.parametrize(
+    "settings",
+    [
+        {"limits": {"max_memory": "2mb", "max_memory_policy": "allkeys-lru"}},
+        {"storage": {"engine": "redis"}, "redis": {"memory": "4mb", "memory_policy": "allkeys-lru"}},
+    ],
+    ids=["memory", "redis"],
+)
 def test_keys_that_the_cluster_evicts_are_reported(
-    make_cluster: Any, tmp_path: Path, hold_ports: HoldPorts
+    settings: Any, make_cluster: Any, tmp_path: Path, hold_ports: HoldPorts
 ) -> None:
-    limits = {"max_memory": "2mb", "max_memory_policy": "allkeys-lru"}
-    cluster, (port,) = make_cluster({"dc1": [2]}, {"limits": limits}), hold_ports(1)
+    storage = {"path": str(tmp_path / "data"), **settings.get("storage", {})}
+    cluster, (port,) = make_cluster({"dc1": [2]}, settings | {"storage": storage}), hold_ports(1)
     with serving(REDIS, tmp_path, port) as server, following(port, cluster) as running:
         assert outcome_of(running)["is_complete"]
         for number in range(100):  # the slot belongs to node2, whose address the command was not given

@@ -13,6 +13,9 @@ from trio_dynomite.client.options import Options
 from trio_dynomite.errors import MigrationError
 
 _ANSWER_S = 3.0
+_COUNTERS = ("evicted_keys", "storage_server_evicted_keys")
+_STORAGE_LAG_S = 2.5
+"""An idle node reads the counter of its storage server every two seconds."""
 
 
 @define(eq=False)
@@ -21,6 +24,8 @@ class Evictions:
 
     _nodes: list[Options] = field(factory=list)
     _before: dict[str, int] = field(factory=dict)
+    _may_lag: bool = False
+    """Whether a storage server has a memory limit, so that it may evict keys."""
 
     async def begin(self, server: Server) -> None:
         """Count from now on, in the cluster of `server`. Raises MigrationError."""
@@ -32,6 +37,7 @@ class Evictions:
 
     async def count(self) -> int:
         """The number of keys that were evicted since `begin`."""
+        await trio.sleep(_STORAGE_LAG_S if self._may_lag else 0)
         now = await self._counters()
         return sum([max(0, now.get(run, 0) - before) for run, before in self._before.items()])
 
@@ -44,7 +50,8 @@ class Evictions:
                 async with aclosing(Server(options)) as server:
                     (info,) = await server.ask(("INFO",))
                 facts = {} if is_error(info) else facts_in(info)
-                found[facts.get("run_id", "")] = int(facts.get("evicted_keys", 0))
+                found[facts.get("run_id", "")] = sum([int(facts.get(name, 0)) for name in _COUNTERS])
+                self._may_lag |= facts.get("storage_server_maxmemory", "0") != "0"
 
         async with open_nursery() as nursery:
             for options in self._nodes:

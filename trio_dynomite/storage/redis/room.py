@@ -14,7 +14,7 @@ from trio_dynomite.storage.servers.handshake import packed
 _LOOK_EVERY_S = 0.25
 _KEPT = 16
 """The reserved part of the memory, as a divisor."""
-_MEMORY = packed("INFO", "memory")
+_MEMORY = packed("INFO", "memory", "stats")
 
 
 @define(eq=False)
@@ -28,6 +28,8 @@ class Room:
     used: int = 0
     limit: int = 0
     """Bytes; 0: no limit."""
+    evicted: int = 0
+    """The number of keys that the server has evicted."""
     shortage: str | None = None
     """Why writes that need memory should be refused."""
     failure: str | None = None
@@ -55,7 +57,7 @@ class Room:
         lines = reply.decode("utf-8", "replace").splitlines()
         facts = dict([line.split(":", 1) for line in lines if ":" in line])
         self.used, self.limit = int(facts.get("used_memory", 0)), int(facts.get("maxmemory", 0))
-        self.shortage = None
+        self.evicted, self.shortage = int(facts.get("evicted_keys", 0)), None
         if self.limit and facts.get("maxmemory_policy") == "noeviction":
             allowed = self.limit - self.limit // _KEPT
             if self.used > allowed:
@@ -66,4 +68,8 @@ class Room:
 
     def figures(self) -> dict[str, object]:
         """Return the fields for INFO."""
-        return {"storage_server_memory": self.used, "storage_server_maxmemory": self.limit}
+        return {
+            "storage_server_memory": self.used,
+            "storage_server_maxmemory": self.limit,
+            "storage_server_evicted_keys": self.evicted,
+        }

@@ -19,7 +19,11 @@ def test_the_last_sixteenth_is_kept() -> None:
     assert room.shortage is None, "it makes room itself"
     room.received(said(1501, 0))
     assert room.shortage is None, "there is no limit"
-    assert room.figures() == {"storage_server_memory": 1501, "storage_server_maxmemory": 0}
+    assert room.figures() == {
+        "storage_server_memory": 1501,
+        "storage_server_maxmemory": 0,
+        "storage_server_evicted_keys": 0,
+    }
 
 
 def test_who_may_not_ask_is_told_nothing() -> None:
