@@ -57,7 +57,7 @@ class AppendOnly:
                 try:
                     replay.run(words)
                 except CommandError as error:
-                    raise DamagedFile(f"{_shown(words)} fails: {error}", at, name) from None
+                    raise DamagedFile(f"{_shown(words)} fails: {error}; {ADVICE}", at, name) from None
         for name, data in self.parts:
             for item in self._snapshot(name, data):
                 if isinstance(item, Unreadable) or (isinstance(item, Entry) and not _is_in(changed, item)):

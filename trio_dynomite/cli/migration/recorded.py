@@ -2,6 +2,8 @@
 
 from collections.abc import Mapping
 
+from trio_dynomite.commands.numeric import parse_int64
+
 Words = list[bytes]
 
 _UNITS_MS: Mapping[bytes, int] = {b"EX": 1000, b"PX": 1, b"EXAT": 1000, b"PXAT": 1}
@@ -22,6 +24,9 @@ _STREAM_OPTIONS: Mapping[bytes, int] = {
 }
 """The options of XADD and XTRIM, with their number of words."""
 _OF_PRODUCERS = (b"XCFGSET", b"XIDMPRECORD")
+_OF_FIELDS: Mapping[bytes, int] = {b"HSETEX": 2, b"HPEXPIREAT": 1}
+"""The commands that may be recorded with options after their fields, and the words of each field."""
+_DIGEST_CONDITIONS = (b"IFDEQ", b"IFDNE")
 
 
 def translated(words: Words) -> Words:
@@ -31,17 +36,40 @@ def translated(words: Words) -> Words:
         return []
     if name in (b"XADD", b"XTRIM"):
         return [name, *_for_streams(words[1:])]
+    if name in _OF_FIELDS:
+        return [name, *_fields_last(words[1:], _OF_FIELDS[name])]
+    if name == b"SET":
+        return [name, *_without_digest(words[1:])]
     if name in (b"SETEX", b"PSETEX") and len(words) == 4:
         return [b"SET", words[1], words[3], b"EX" if name == b"SETEX" else b"PX", words[2]]
     return [b"RESTORE" if name == b"RESTORE-ASKING" else name, *words[1:]]
 
 
+def _fields_last(arguments: Words, width: int) -> Words:
+    """Move all options before FIELDS: Redis 8 accepts them in any order, and records them so."""
+    for at, word in enumerate(arguments[1:-1], 1):
+        if word.upper() == b"FIELDS" and (count := parse_int64(arguments[at + 1]) or 0) > 0:
+            end = at + 2 + width * count
+            return arguments[:at] + arguments[end:] + arguments[at:end]
+    return arguments
+
+
+def _without_digest(arguments: Words) -> Words:
+    """Leave out a condition of SET that nodes do not know. It was met, or SET would not be recorded."""
+    at = 2
+    while at < len(arguments):
+        if (word := arguments[at].upper()) in _DIGEST_CONDITIONS:
+            return arguments[:at] + arguments[at + 2 :]
+        at += 2 if word.startswith(b"IF") else 1
+    return arguments
+
+
 def _for_streams(arguments: Words) -> Words:
-    """Leave out the ids of idempotent producers, and LIMIT: servers record it, but trim exactly."""
+    """Leave out the ids of idempotent producers, the default KEEPREF, and LIMIT: servers trim exactly."""
     found, at = arguments[:1], 1
     while at + 1 < len(arguments) and (word := arguments[at].upper()) in _STREAM_OPTIONS:
         size = _STREAM_OPTIONS[word] + (word in (b"MAXLEN", b"MINID") and arguments[at + 1] in (b"=", b"~"))
-        if word not in (b"IDMP", b"IDMPAUTO", b"LIMIT"):
+        if word not in (b"IDMP", b"IDMPAUTO", b"KEEPREF", b"LIMIT"):
             found += arguments[at : at + size]
         at += size
     return found + arguments[at:]

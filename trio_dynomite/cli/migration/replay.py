@@ -121,7 +121,7 @@ class Replay:
     def _run(self, words: list[bytes]) -> None:
         row, keyspace = lookup(words), self.keyspace
         if row.handler is None or row.name.startswith(("eval", "fcall")):
-            raise CommandError(f"ERR {row.name} cannot be executed during an import: {ADVICE}")
+            raise CommandError(f"ERR {row.name} cannot be executed during an import")
         row, words = databases.named(row, words, self._kept(self.database), self._number_kept)
         assert row.handler is not None
         # Groups need the present time, since no delivery can be later. Their stream must not expire by it.

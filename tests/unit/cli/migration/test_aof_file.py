@@ -144,6 +144,27 @@ def test_streams_of_redis_8_are_read(rewritten: str, tmp_path: Path) -> None:
     assert [item.key for item in items if isinstance(item, Unreadable)] == [b"array"] * (preamble == "yes")
 
 
+def test_options_of_redis_8_are_read_in_any_order(tmp_path: Path) -> None:
+    lines = [
+        "HSETEX FIELDS FIELDS 3 a EX FIELDS 2 c 3 EX 1000",
+        "HSETEX FIELDS PX 5000000 FIELDS 1 d 4 FNX",
+        "HEXPIRE FIELDS 2000 FIELDS 2 a absent GT",
+        "HPEXPIRE FIELDS 3000000 GT FIELDS 2 c absent",
+        "SET text IFDNE IFDNE 0000000000000000",
+        "XADD stream KEEPREF MAXLEN 5 1-1 f 1",
+    ]
+    with started(REDIS_8, tmp_path, "--appendonly", "yes", "--appendfsync", "always") as path:
+        connected(path).close()
+        with redis.Redis(unix_socket_path=path) as db:
+            db.response_callbacks.clear()
+            for line in lines:
+                db.execute_command(*line.split())
+            fields = sorted(decode(db.dump("FIELDS"))[1])
+    with opened(tmp_path, NOW_MS, may_be_cut=False) as found:
+        values = {item.key: decode(item.payload)[1] for item in found if isinstance(item, Entry)}
+    assert (sorted(values[b"FIELDS"]), values[b"text"], len(values[b"stream"])) == (fields, b"IFDNE", 1)
+
+
 def file_of(*commands: str) -> bytes:
     packed: list[bytes] = [hiredis.pack_command(tuple(line.split())) for line in commands]  # type: ignore[arg-type]
     return b"".join(packed)
@@ -182,7 +203,7 @@ def test_remarks_are_passed_over_and_what_is_left_of_time_counts_from_now() -> N
     [
         (file_of("SET a 1") + b"garbage", 27, "not a request"),
         (file_of("SET a 1", "BF.ADD a 1"), 27, "BF.ADD a is an unknown command"),
-        (file_of("SET a 1", "LPUSH a 1"), 27, "LPUSH a fails: WRONGTYPE"),
+        (file_of("SET a 1", "LPUSH a 1"), 27, "LPUSH a fails: WRONGTYPE.*start a server"),
         (file_of("SET a 1", "EVAL x 0"), 27, "cannot be executed"),
     ],
 )
