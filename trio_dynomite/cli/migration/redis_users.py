@@ -32,7 +32,7 @@ def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> Defa
     """Add the users to `draft`. Returns how the default user logs in. Raises MigrationError."""
     channels = [line.words[0].lower() for line in lines if line.name == "acl-pubsub-default"]
     initial = [b"allchannels"] if channels[-1:] == ["allchannels"] else []
-    users = {line.words[0]: [*initial, *_rules(draft, line)] for line in lines if line.name == "user"}
+    users = {line.words[0]: _rules(draft, line, initial) for line in lines if line.name == "user"}
     password = next((bytes_of(line.words[0]) for line in lines[::-1] if line.name == "requirepass"), b"")
     forbidden = _forbidden(draft, lines)
     for line in unread:
@@ -57,11 +57,17 @@ def convert(draft: Draft, lines: Sequence[Line], unread: Sequence[Line]) -> Defa
     return _default(users[_DEFAULT]) if _DEFAULT in users else Default(True, not password)
 
 
-def _rules(draft: Draft, line: Line) -> list[bytes]:
+def _rules(draft: Draft, line: Line, initial: list[bytes]) -> list[bytes]:
+    """The rules of a user. `initial` applies to a new user, to each selector, and after `reset`."""
     try:
-        return merged(map(bytes_of, line.words[1:]))
+        rules = merged(map(bytes_of, line.words[1:]))
     except CommandError:
         raise MigrationError(f"{draft.source}: a selector of user {line.words[0]!r} has no end") from None
+    found = [*initial]
+    for rule in rules:
+        found.append(b"(" + b" ".join([*initial, rule[1:]]) if rule[:1] == b"(" else rule)
+        found += initial if rule.lower() == b"reset" else []
+    return found
 
 
 def _forbidden(draft: Draft, lines: Sequence[Line]) -> list[bytes]:

@@ -230,10 +230,11 @@ def test_a_directory_that_cannot_be_listed_leaves_the_node_locked(
 
 
 @pytest.mark.parametrize(("default", "is_allowed"), [("allchannels", True), ("resetchannels", False)])
-def test_users_keep_their_default_channels(tmp_path: Path, default: str, is_allowed: bool) -> None:
-    users = users_of(
-        convert(tmp_path, "redis.conf", f"user shop on >x +@all\nacl-pubsub-default {default}")[0]
-    )
+@pytest.mark.parametrize("rules", ["on >x +@all", "on >x (~k +publish)", "reset on >x +@all"])
+def test_users_keep_their_default_channels(
+    tmp_path: Path, rules: str, default: str, is_allowed: bool
+) -> None:
+    users = users_of(convert(tmp_path, "redis.conf", f"user shop {rules}\nacl-pubsub-default {default}")[0])
     user, words = users.authenticate(b"shop", b"x"), [b"PUBLISH", b"news", b"text"]
     assert user is not None
     assert (gate.denial(users, user, lookup(words), words, 0) is None) == is_allowed
