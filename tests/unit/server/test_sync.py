@@ -1,6 +1,8 @@
 """SYNC sends the whole cluster as an RDB file, in short steps."""
 
 from collections.abc import Iterator
+from contextlib import suppress
+from random import Random
 from typing import Any
 
 import pytest
@@ -134,3 +136,27 @@ def test_collections_with_few_long_elements_are_read_in_small_steps(monkeypatch:
     monkeypatch.setattr(export.Export, "_written", noting)
     assert len(values(sync(client).partition(b"\r\n")[2][:-40])) == 12
     assert max(steps) < 100_000
+
+
+@pytest.mark.parametrize("command", ["RPUSH", "SADD", "HSET", "ZADD", "XADD"])
+def test_long_elements_are_read_and_written_in_short_steps(command: str, monkeypatch: Any) -> None:
+    monkeypatch.setattr(export, "_BYTES", 20_000)
+    cluster = Cluster()
+    client = cluster.client(cluster.names[0])
+    for number in range(1, 141):
+        before = {"HSET": [f"f{number}"], "ZADD": ["1"], "XADD": [f"{number}-1", "f"]}.get(command, [])
+        client(command, "long", *before, Random(number).randbytes(1000).hex())
+    steps, file, replies = export.Export().steps(), b"", None
+    with suppress(StopIteration):
+        while True:
+            step, replies = steps.send(replies), None
+            if isinstance(step, bytes):
+                file += step
+            else:
+                replies = [client(*map(word_of, words)) for words in step.requests]
+            assert len(step if isinstance(step, bytes) else repr(replies)) < 50_000
+    assert digest(Entry(0, b"", *values(file)[b"long"])) == digest(Entry(0, b"", client("DUMP", "long")))
+
+
+def word_of(word: bytes | str | int) -> bytes | str:
+    return str(word) if isinstance(word, int) else word

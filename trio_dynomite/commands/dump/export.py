@@ -93,6 +93,8 @@ class Export:
     lasting_fields: int = 0
     """The number of hashes whose fields will not expire in a server that loads the file."""
     _database: int = 0
+    _count: int = field(default=_PAGE, init=False)
+    """The number of elements in a page of the present collection."""
     _checksum: int = field(default=0, init=False)
 
     def steps(self) -> Steps[None]:
@@ -147,19 +149,23 @@ class Export:
         kinds = yield from self._ask(*[("TYPE", key) for key in keys])
         requests = [(_SIZES.get(kind, "EXISTS"), key) for key, kind in zip(keys, kinds, strict=True)]
         sizes = yield from self._sizes(requests)
-        strings: dict[bytes, int] = {}
-        collections: dict[bytes, int] = {}
-        for key, kind, size in zip(keys, kinds, sizes, strict=True):
-            if kind == b"string":
-                strings[key] = size
-            elif size <= _PAGE or not (yield from self._large(key, kind)):
-                collections[key] = size * _ELEMENT_BYTES
+        found = dict(zip(keys, zip(kinds, sizes, strict=True), strict=True))
+        strings = {key: size for key, (kind, size) in found.items() if kind == b"string"}
         for batch in _batches(strings):
             yield from self._dumped(batch)
-        for batch in _batches(collections):
+        others = {
+            key: min(size, _PAGE) * _ELEMENT_BYTES for key, (_, size) in found.items() if key not in strings
+        }
+        for batch in _batches(others):
             # A few elements can be long, so their number does not limit the bytes of a step.
-            sizes = yield from self._sizes([("MEMORY", "USAGE", key, "SAMPLES", _PAGE) for key in batch])
-            for part in _batches(dict(zip(batch, sizes, strict=True))):
+            usages = yield from self._sizes([("MEMORY", "USAGE", key, "SAMPLES", _PAGE) for key in batch])
+            small: dict[bytes, int] = {}
+            for key, usage in zip(batch, usages, strict=True):
+                kind, size = found[key]
+                self._count = max(1, min(_PAGE, size * _BYTES // max(usage, 1)))
+                if size <= self._count or not (yield from self._large(key, kind)):
+                    small[key] = usage
+            for part in _batches(small):
                 yield from self._dumped(part)
 
     def _sizes(self, requests: Sequence[Request]) -> Steps[list[int]]:
@@ -231,7 +237,7 @@ class Export:
         found: dict[bytes, bytes] = {}
         cursor = b"0"
         while True:
-            cursor, words = yield from self._page(command, key, cursor, "COUNT", _PAGE)
+            cursor, words = yield from self._page(command, key, cursor, "COUNT", self._count)
             found.update(zip(words[::width], words[width - 1 :: width], strict=True))
             if cursor == b"0" and not found:
                 raise _ChangedError
@@ -251,8 +257,8 @@ class Export:
     def _large_hash(self, key: bytes) -> Steps[_Value]:
         found = yield from self._scanned("HSCAN", key, 2)
         names, fields = list(found), list[Timed]()
-        for at in range(0, len(names), _PAGE):
-            some = names[at : at + _PAGE]
+        for at in range(0, len(names), self._count):
+            some = names[at : at + self._count]
             times = yield from self._page("HPEXPIRETIME", key, "FIELDS", len(some), *some)
             pairs = zip(some, times, strict=True)
             fields += [(name, found[name], max(time_ms, 0)) for name, time_ms in pairs if time_ms != _GONE]
@@ -263,10 +269,10 @@ class Export:
     def _list(self, key: bytes) -> Steps[_Value]:
         """A change shifts the pages of a list. So they are read twice, and if they differ, all at once."""
         elements: list[bytes] = []
-        while len(elements) % _PAGE == 0 and (page := (yield from self._range(key, len(elements)))):
+        while len(elements) % self._count == 0 and (page := (yield from self._range(key, len(elements)))):
             elements += page
-        for at in range(0, len(elements) + 1, _PAGE):
-            if (yield from self._range(key, at)) != elements[at : at + _PAGE]:
+        for at in range(0, len(elements) + 1, self._count):
+            if (yield from self._range(key, at)) != elements[at : at + self._count]:
                 elements = yield from self._page("LRANGE", key, 0, -1)
                 break
         if not elements:
@@ -274,7 +280,7 @@ class Export:
         return _Value(values.LIST, _paged(elements, string_bytes))
 
     def _range(self, key: bytes, at: int) -> Steps[Any]:
-        return (yield from self._page("LRANGE", key, at, at + _PAGE - 1))
+        return (yield from self._page("LRANGE", key, at, at + self._count - 1))
 
     def _stream(self, key: bytes) -> Steps[_Value]:
         """The counters and groups at one moment, and then the entries that existed at that moment."""
@@ -287,7 +293,7 @@ class Export:
         length = first_id = last_id = 0
         while last_id < body.last_id:
             bounds = spelled(last_id + 1), spelled(body.last_id)
-            page = yield from self._page("XRANGE", key, *bounds, "COUNT", _PAGE)
+            page = yield from self._page("XRANGE", key, *bounds, "COUNT", self._count)
             if not page:
                 break
             entries = [(id_argument(entry_id), tuple(words)) for entry_id, words in page]
@@ -324,9 +330,15 @@ def _paged(
 ) -> Iterator[bytes]:
     """The number of elements, and then their bytes, a page at a time."""
     yield before + length_bytes(len(elements))
-    for at in range(0, len(elements), _PAGE):
-        yield b"".join(map(encode, elements[at : at + _PAGE]))
-    yield after
+    page: list[bytes] = []
+    size = 0
+    for piece in map(encode, elements):
+        page.append(piece)
+        size += len(piece)
+        if len(page) == _PAGE or size > _BYTES:
+            yield b"".join(page)
+            page, size = [], 0
+    yield b"".join([*page, after])
 
 
 def _facts(words: list[Any]) -> dict[bytes, Any]:
