@@ -143,6 +143,8 @@ def _reported(server: Server, heard: Received | None) -> dict[str, Any]:
         _tenths(report.agreed_s),
         None if report.peers is None else list(map(_replica, report.peers)),
         report.saved,
+        rounded(report.spanning_per_s) if is_fresh and report.spanning_per_s is not None else None,
+        _seconds(report.spanning_s) if is_fresh else None,
     )
     return {
         **dict(zip(_FIGURES, figures, strict=True)),
@@ -168,6 +170,8 @@ _FIGURES = (
     "agreed_seconds",
     "replicas",
     "saved",
+    "spanning_per_second",
+    "spanning_mean_seconds",
 )
 """The fields of a node that come from its report."""
 

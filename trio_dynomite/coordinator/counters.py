@@ -1,6 +1,6 @@
 """The counters of the coordinator, which INFO and the metrics show."""
 
-from attrs import define
+from attrs import define, fields
 
 
 @define(eq=False)
@@ -25,3 +25,8 @@ class Counters:
     """Runs on the borrower that were undone, because scripts needed more keys."""
     internal_errors: int = 0
     """Exceptions in our code."""
+
+    def reset(self) -> None:
+        """Set all counters to 0."""
+        for counter in fields(Counters):
+            setattr(self, counter.name, counter.default)

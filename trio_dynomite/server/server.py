@@ -123,7 +123,9 @@ class Server:
     _alarms_set: int = 0
 
     def __attrs_post_init__(self) -> None:
-        self.statistics = Statistics(self.engine.turn, self._was_slow_together, resident_bytes())
+        self.statistics = Statistics(
+            self.engine.turn, self._was_slow_together, resident_bytes(), self.engine.counters
+        )
         self.users.most = self.settings.limits.users
         self.users.configure(self.settings.access.definitions)
         self.databases = Databases(self.engine, self.settings.cluster.databases)

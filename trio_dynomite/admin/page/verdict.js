@@ -192,6 +192,8 @@ function calm() {
   const failing = sum(nodes.map(node => node.failed_per_second));
   const rate = sum(nodes.map(node => node.requests_per_second));
   const slowest = Math.max(...nodes.map(node => node.latency_p99_seconds));
+  const spanning = sum(nodes.map(node => node.spanning_per_second));
+  const spent = sum(nodes.map(node => node.spanning_per_second * node.spanning_mean_seconds));
   const waiting = sum(hints.map(hint => hint.hints));
   const isAll = nodes.every(node => kindOf(node) === "up");
   return [
@@ -210,6 +212,13 @@ function calm() {
         `${count(rate)} requests a second`,
         "",
         `${failing ? `${count(failing)} fail` : "None fails"}. ${slowest > 0 ? `99% take less than ${duration(slowest)}.` : ""}`,
+      ),
+    spent > 0 &&
+      listItem(
+        "pair",
+        `${count(spanning)} transactions a second span primaries`,
+        "",
+        `They take ${duration(spent / spanning)} on average. A hash tag would keep their keys on one node.`,
       ),
   ];
 }

@@ -117,6 +117,10 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     """The Unix time of its newest snapshot or backup."""
     users: tuple[bytes, bytes] | None = None
     """The timestamp of the last change of users, and a digest of all users."""
+    spanning_per_s: float | None = None
+    """Its clients' requests on keys of several primaries."""
+    spanning_s: float | None = None
+    """The mean time that these took; None without any."""
 
     @property
     def hides_full_storage(self) -> bool:
@@ -151,6 +155,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
     points, peers, is_full = list(history.points), _progress(server), refuses_writes(engine)
     agreed = [one.agreed_s for one in peers if one.agreed_s is not None]
     saved_ms = 0 if server.snapshots is None else server.snapshots.saved_ms
+    rates = server.statistics.rates.per_s
+    spanning = rates.get("spanning", 0.0)
     return Report(
         version=__version__,
         engine=server.settings.storage.engine,
@@ -160,8 +166,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         memory_bytes=resident_bytes(),
         memory_limit_bytes=eviction.limit,
         clients=len(server.sessions),
-        requests_per_s=server.statistics.rates.per_s.get("commands", 0.0),
-        failed_per_s=server.statistics.rates.per_s.get("failed", 0.0),
+        requests_per_s=rates.get("commands", 0.0),
+        failed_per_s=rates.get("failed", 0.0),
         p50_s=now.p50_s,
         p99_s=now.p99_s,
         turn_max_s=history.turn_max_s,
@@ -186,6 +192,8 @@ def report_of(server: Server, *, with_standings: bool = False) -> Report:
         peers=peers,
         saved=saved_ms / 1000 or None,
         users=(pack(server.users.newest), server.users.digest),
+        spanning_per_s=spanning,
+        spanning_s=rates["spanning_usec"] / spanning / 1e6 if spanning else None,
     )
 
 

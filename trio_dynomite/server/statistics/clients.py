@@ -8,6 +8,7 @@ from math import inf
 from attrs import define, field
 
 from trio_dynomite.commands.table import named
+from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.network.hub.channel import Traffic
 from trio_dynomite.server.redaction import redacted
 from trio_dynomite.server.statistics.durations import Durations
@@ -27,6 +28,8 @@ class Statistics:
     on_slow_pipeline: Callable[[], None]
     startup_bytes: int
     """The memory of the process when the node was made."""
+    counters: Counters = field(factory=Counters)
+    """The engine's."""
     connections: int = 0
     """Accepted so far."""
     rejected: int = 0
@@ -95,6 +98,8 @@ class Statistics:
         return {
             "commands": self.commands,
             "failed": self.tallies.failures,
+            "spanning": self.counters.spanning,
+            "spanning_usec": round(self.counters.spanning_s * 1e6),
             "input": self.traffic.received,
             "output": self.traffic.sent,
             "peer_input": self.peer_traffic.received,

@@ -77,8 +77,8 @@ def config_resetstat(session: Session, args: list[bytes]) -> bytes:
     server.statistics.reset()
     engine.keyspace.hits = engine.keyspace.misses = 0
     engine.eviction.evicted = engine.expiry.expired = 0
-    engine.counters.refused = engine.counters.forwarded = engine.counters.internal_errors = 0
-    engine.counters.read_repairs = engine.replica.gaps_filled = 0
+    engine.counters.reset()
+    engine.replica.gaps_filled = 0
     return OK
 
 

@@ -9,6 +9,7 @@ from trio_dynomite.access.denial import Reason
 from trio_dynomite.server.answers.info.node import Fields
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.statistics.tallies import Tally
 
@@ -55,6 +56,7 @@ def count_fields(server: Server) -> Fields:
         "request_bytes": engine.load.waiting_bytes,
         "requests_forwarded": engine.counters.forwarded,
         "requests_refused": engine.counters.refused,
+        **_loan_fields(engine),
         "internal_errors": engine.counters.internal_errors,
         "read_repairs": engine.counters.read_repairs,
         "background_read_repairs": 0 if engine.read_repair is None else engine.read_repair.compared,
@@ -74,6 +76,19 @@ def count_fields(server: Server) -> Fields:
     }
     more = {name: value() if callable(value) else value for name, value in server.statistics.more.items()}
     return {**own, **more}
+
+
+def _loan_fields(engine: Engine) -> dict[str, object]:
+    counters = engine.counters
+    return {
+        "spanning_requests": counters.spanning,
+        "spanning_usec": round(counters.spanning_s * 1e6),
+        "spanning_trials": counters.trials,
+        "keys_borrowed": counters.borrowed,
+        "keys_on_loan": len(engine.recalls.loans),
+        "loan_waits": counters.loan_waits,
+        "loan_wait_usec": round(counters.loan_wait_s * 1e6),
+    }
 
 
 def _traffic_fields(server: Server) -> Fields:
