@@ -56,9 +56,13 @@ class Appends(Group):
 
     def act(self, name: str) -> None:
         """Append to some lists, and read some."""
-        rng, began = self.workload.rng, next(self.numbers)
+        rng = self.workload.rng
         appends = rng.sample(self.keys, rng.choice((0, 1, 2, 2)))
-        reads = rng.sample(self.keys, rng.randint(not appends, 2))
+        self.transact(name, appends, rng.sample(self.keys, rng.randint(not appends, 2)))
+
+    def transact(self, name: str, appends: list[bytes], reads: list[bytes]) -> None:
+        """Send one transaction, or a single command."""
+        began = next(self.numbers)
         self.history.append(one := Transaction(b"%d" % began, appends, began))
         commands = [[b"RPUSH", key, one.value] for key in appends]
         commands += [[b"LRANGE", key, b"0", b"-1"] for key in reads]

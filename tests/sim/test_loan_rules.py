@@ -1,0 +1,196 @@
+"""The rules of `coordinator/loans/`, one by one, and a fault after each message of a transaction.
+
+`LOAN_STEPS=all` strikes after every message with every fault, instead of a sample."""
+
+import os
+from itertools import product
+from math import inf
+from typing import Any
+
+import pytest
+from attrs import define
+
+from tests.sim.spanning import QUORUM, Cluster, started
+from trio_dynomite.data.databases import hidden_prefix, journal_of
+from trio_dynomite.data.record import STAMP, Record, with_body
+from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.protocol.calls import Borrow, GiveBack
+from trio_dynomite.testing.contents import contents, record_on
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.storms.forms import SHORT
+from trio_dynomite.testing.storms.growing import GrowingStorm
+from trio_dynomite.testing.storms.transacting import Appends
+
+BOTH = ("MULTI", "INCR $a", "INCR $b", "EXEC")
+JOURNAL = journal_of("dc1")
+
+
+def record(cluster: Cluster, name: str, key: bytes) -> Record:
+    return record_on(cluster.simulation.nodes[name].engine)(key)
+
+
+def without_waves(cluster: Cluster) -> Cluster:
+    """Let effects stay in the journal, and keys on loan, until somebody asks for them."""
+    cluster.client()("MSETNX warm up the borrower and its journal")
+    ledger = cluster.simulation.nodes[cluster.borrower].engine.borrower.ledger
+    assert ledger is not None
+    ledger._wave_s = inf
+    return cluster
+
+
+def test_replica_that_has_missed_the_loan_returns_no_old_value_at_a_quorum() -> None:
+    cluster = without_waves(started())
+    lender = cluster.primary(cluster.keys["$a"])
+    (reader,) = set(cluster.names) - {lender, cluster.borrower}
+    cluster.simulation.network.cut(lender, reader)
+    assert cluster.client(cluster.borrower)("MULTI", "INCR $a", "INCR $c", "EXEC") == [1, 1]
+
+    replies = cluster.client(reader, QUORUM).send("GET $a")
+    cluster.simulation.run_for(0.3)
+    cluster.simulation.network.heal()
+    cluster.run_until(lambda: replies)
+    assert replies == [b"1"]
+
+
+def test_borrower_without_a_majority_neither_answers_nor_sends_effects() -> None:
+    cluster = without_waves(started([2, 2, 2]))
+    simulation, borrower = cluster.simulation, cluster.borrower
+    replicas = simulation.nodes[borrower].engine.table.of_key(JOURNAL).local_names
+    key = next(key for key in [b"k%d" % at for at in range(50)] if cluster.primary(key) not in replicas)
+    write, read = (["MULTI", f"{name} {key.decode()}", "GET {journal}", "EXEC"] for name in ("INCR", "GET"))
+    cluster.client(borrower)(*read)
+    for name in replicas[1:]:
+        simulation.network.cut(borrower, name)
+
+    replies = [cluster.client(borrower).send(*commands) for commands in (read, write)]
+    simulation.run_for(0.01)
+    cluster.client(cluster.primary(key)).send(f"GET {key.decode()}")
+    simulation.run_for(0.4)
+    assert list(map(len, replies)) == [3, 3]
+    assert contents(record(cluster, cluster.primary(key), key), 0) is None
+
+
+def test_key_is_lent_until_a_majority_has_its_effects() -> None:
+    cluster = without_waves(started())
+    key, client = cluster.keys["$a"], cluster.client(level=QUORUM)
+    client(*BOTH)
+    replies, lender = client.send("GET $a"), cluster.simulation.nodes[cluster.primary(key)]
+    while key in lender.engine.recalls.loans:
+        copies = [contents(record(cluster, name, key), 0) for name in cluster.names]
+        cluster.simulation.run_for(0.00002)
+    assert copies.count(b"1") >= 2
+    cluster.run_until(lambda: replies)
+    assert replies == [b"1"]
+
+
+def test_new_borrower_writes_the_journal_before_it_returns_a_key() -> None:
+    cluster = started()
+    lender = cluster.primary(cluster.keys["$a"])
+    call(cluster, Borrow(b"\0", [cluster.keys["$a"]], [0]))
+    assert record(cluster, lender, JOURNAL)[STAMP] == 0
+    assert cluster.client()("INCR $a") == 1
+    assert record(cluster, lender, JOURNAL)[STAMP] > 0
+
+
+def call(cluster: Cluster, message: Borrow | GiveBack) -> Any:
+    """Send the lender a call, as a borrower would."""
+    node, answers = cluster.simulation.nodes[cluster.borrower], list[Any]()
+    route = node.engine.table.of_key(message.keys[0])
+    node.turn(lambda: node.engine.lender.post.call(route, message, answers.append))
+    cluster.run_until(lambda: answers)
+    return answers[0]
+
+
+def test_lender_ignores_lower_tickets_and_writes_each_loan_again() -> None:
+    cluster = started()
+    keys = [cluster.keys["$a"]]
+
+    def loan() -> Record:
+        return record(cluster, cluster.primary(keys[0]), hidden_prefix("dc1") + keys[0])
+
+    call(cluster, Borrow(b"5", keys, [0]))
+    first = loan()
+    assert call(cluster, Borrow(b"4", keys, [0])) == call(cluster, GiveBack(b"4", keys)) == b"5"
+    assert loan() == first
+    call(cluster, Borrow(b"5", keys, [0]))
+    assert loan()[STAMP] > first[STAMP]
+
+
+def test_loan_that_no_borrower_knows_is_recalled() -> None:
+    cluster = started()
+    call(cluster, Borrow(b"\0", [cluster.keys["$a"]], [0]))
+    cluster.run_until(lambda: not cluster.has_loans)
+
+
+def test_commit_outlives_a_late_write_of_a_former_lender() -> None:
+    cluster = started()
+    simulation, key = cluster.simulation, cluster.keys["$a"]
+    lender = cluster.primary(key)
+    cluster.client(level=QUORUM)("RPUSH $a first")
+    simulation.crash(lender)
+    simulation.restart(lender)
+    simulation.run_for(2.0)
+    without_waves(cluster).client(level=QUORUM)("MULTI", "RPUSH $a committed", "INCR $b", "EXEC")
+
+    stamp = record(cluster, lender, key)[STAMP] + 1
+    for node in simulation.nodes.values():
+        body = ListBody()
+        body.apply([b"push", 0, [b"first", b"late"]])
+        node.engine.store.merge(node.engine.store.slot_of(key), key, with_body(stamp, body))
+    simulation.crash(cluster.borrower)
+    assert cluster.client(level=QUORUM)("LRANGE $a 0 -1") == [b"first", b"committed"]
+
+
+MESSAGES = 30
+"""More than a transaction causes, from its request to the return of its keys."""
+
+
+@define(eq=False)
+class Step(GrowingStorm):
+    """One transaction on new keys, a fault after some of its messages, and then other clients."""
+
+    few = (lambda: layout([2, 1, 1]),)
+    messages: int = 0
+    fault: str = ""
+    strikes_borrower: bool = False
+
+    def _begin(self) -> None:
+        self.workload.shared.append(Appends(self.workload, b"list", sorted(self.simulation.nodes)))
+
+    def _strike(self) -> None:
+        (lists,), simulation = self.workload.shared, self.simulation
+        assert isinstance(lists, Appends)
+        if lists.history:
+            return
+        lists.transact(self.rng.choice(lists.nodes), lists.keys, [])
+        table = simulation.nodes[lists.nodes[0]].engine.table
+        victim = table.of_key(JOURNAL if self.strikes_borrower else lists.keys[0]).local_names[0]
+        for _ in range(self.messages):
+            sent, end_s = simulation.network.sent, simulation.timeline.now_s + 0.2
+            while simulation.network.sent == sent and simulation.timeline.now_s < end_s:
+                simulation.run_for(0.00005)
+        simulation.timeline.after(0, lists.begin)
+        getattr(self, self.fault)(victim)
+        simulation.network.heal()
+        self._recover()
+
+    def _join_and_crash(self, victim: str) -> None:
+        self._join()
+        self._crash(victim)
+
+
+FAULTS = ("_crash", "_pause", "_isolate", "_join_and_crash")
+STEPS = list(product(range(MESSAGES), FAULTS, (False, True), (False, True)))
+
+
+@pytest.mark.parametrize(
+    ("messages", "fault", "strikes_borrower", "has_disks"),
+    STEPS if os.environ.get("LOAN_STEPS") == "all" else STEPS[::71],
+)
+def test_transaction_is_whole_or_absent_after_a_fault_at_any_message(
+    messages: int, fault: str, strikes_borrower: bool, has_disks: bool
+) -> None:
+    storm = Step(messages, SHORT, messages=messages, fault=fault, strikes_borrower=strikes_borrower)
+    if has_disks:
+        storm.simulation.give_disks()
+    assert storm.run() == []
