@@ -49,8 +49,6 @@ def measure(cluster: LocalCluster, level: str, connections: int, pairs: list[Pai
                 )
             for client, _ in round_:
                 client.call_all(b"", 4)
-        # This waits for the effects, and returns the keys.
-        clients[0].call("DBSIZE")
         return (sum([cpu_s(node.pid) for node in nodes]) - before) / len(pairs)
 
 
@@ -64,6 +62,7 @@ def main(arguments: list[str]) -> None:
     options, numbers = parser.parse_args(arguments), count(1)
     choices: dict[str, Callable[[], int]] = {"same keys": lambda: 0, "new keys": lambda: next(numbers)}
     with LocalCluster({"dc1": [options.nodes] * 3}, _PATIENT) as cluster:
+        measure(cluster, "DC_QUORUM", 10, list(map(apart, range(-100, 0))))  # every node takes a journal
         for level in options.levels:
             for connections in options.connections:
                 for name, choose in choices.items():

@@ -1,0 +1,36 @@
+"""Which scripts plainly use only their declared keys. A doubt must count as no."""
+
+import pytest
+
+from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        b"return 1",
+        b"if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end",
+        b"local key = KEYS[1]\nredis.call('time') return redis.pcall(\"INCRBY\", key, 2)",
+    ],
+)
+def test_plain_script_is_recognized(source: bytes) -> None:
+    assert uses_declared_keys_only(source)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        b"return redis.call('get', ARGV[1])",
+        b"return redis.call('get', KEYS[1] .. ':x')",
+        b"return redis.call('del', KEYS[1], 'other')",
+        b"return redis.call(ARGV[1], KEYS[1])",
+        b"local call = redis.call return call('get', 'other')",
+        b"return redis['call']('get', 'other')",
+        b"KEYS[1] = 'other' return redis.call('get', KEYS[1])",
+        b"local key = KEYS[1] key = 'other' return redis.call('get', key)",
+        b"local key = KEYS[2] or 'other' return redis.call('get', key)",
+        b"local key = KEYS[1] for _, key in ipairs(ARGV) do redis.call('del', key) end",
+    ],
+)
+def test_any_other_script_may_use_other_keys(source: bytes) -> None:
+    assert not uses_declared_keys_only(source)
