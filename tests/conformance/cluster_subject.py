@@ -91,8 +91,8 @@ def placed(request: Request, keys: dict[bytes, bytes]) -> Request:
 
 
 def primaries(keys: Sequence[bytes]) -> int:
-    """How many nodes lead some of these keys: the ring is in three parts, and each rack leads one."""
-    return len({redis_slot(key) * 3 // 16384 for key in keys})
+    """How many nodes lead some of these keys: the ring is in six parts, and each node leads one."""
+    return len({redis_slot(key) * 6 // 16384 for key in keys})
 
 
 def run_both(subject: ClusterSubject, valkey: Connection, request: Request) -> None:

@@ -42,10 +42,11 @@ def make_subject(few_slots: None) -> MakeSubject:
 
 @pytest.fixture(scope="module")
 def whole_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalCluster]:
-    """Three racks, each on an engine of its own; for tests that leave all nodes alive."""
+    """Three racks of two nodes, each rack on its own engine; for tests that leave all nodes alive."""
     folder = tmp_path_factory.mktemp("mixed")
     sections = {"storage": {"path": str(folder)}}
-    with PatientCluster({"dc1": [1, 1, 1]}, sections, engines=["memory", "rocksdb", "redis"]) as cluster:
+    engines = [engine for engine in ("memory", "rocksdb", "redis") for _ in range(2)]
+    with PatientCluster({"dc1": [2, 2, 2]}, sections, engines=engines) as cluster:
         yield cluster
 
 
