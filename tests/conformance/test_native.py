@@ -258,7 +258,8 @@ def test_blocked_client_is_served_before_the_next_request_of_the_core(push: list
     asked(subject, worker, "BLPOP jobs 0")
     before = in_core(subject)
 
-    said = together(subject, wire, *[one.format("redis.call('RPUSH','jobs',1)") for one in push], "LLEN jobs")
+    script = "redis.call('RPUSH',KEYS[1],1)"
+    said = together(subject, wire, *[one.format(script) for one in push], "LLEN jobs")
 
     assert said.endswith(b":0\r\n")
     assert heard(worker) == b"*2\r\n$4\r\njobs\r\n$1\r\n1\r\n"
