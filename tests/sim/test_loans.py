@@ -120,6 +120,16 @@ def test_user_and_database_of_a_script_hold_at_the_borrower() -> None:
     assert "ACL failure in script" in denied
 
 
+@pytest.mark.parametrize("prepare", [Simulation.give_disks, Simulation.give_servers])
+def test_script_in_a_numbered_database_waits_for_its_keys(prepare: Callable[[Simulation], None]) -> None:
+    client = started(prepare=prepare).client()
+    script = ["EVAL", "return redis.call('INCR', KEYS[1])", "1", "$a"]
+
+    assert client("SELECT 3", script) == 1
+    assert client(*BOTH, script) == 3
+    assert client(*BOTH, "MULTI", script, "EXEC") == [5]
+
+
 def test_hidden_records_never_show() -> None:
     cluster = started()
     client, cache = cluster.client(), cluster.client(cluster.borrower)

@@ -14,9 +14,11 @@ from attrs import define
 from trio_dynomite.commands.databases import MOVE
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.memcached.rows import MEMCACHED_ROWS
+from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.commands.table import find, lookup
+from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.record import digest, is_live, newest
@@ -92,6 +94,11 @@ def _in_database(ks: Any, args: list[bytes]) -> bytes:
 def _keys_within(args: list[bytes]) -> list[bytes]:
     row = INTERNAL.get(args[2]) or find(args[2:])
     return [] if row is None else row.keys(args[2:])
+
+
+def _names_within(args: list[bytes]) -> list[bytes]:
+    database = parse_int64(args[1]) or 0
+    return [name_of(database, key) for key in _keys_within(args)]
 
 
 def inner_of(args: list[bytes]) -> tuple[Row, list[bytes]]:
@@ -197,7 +204,7 @@ TRANSACTION = _row("\0transaction", "write", _transaction, keys_of=lambda args: 
 """Arguments: the packed transaction, then all of its keys."""
 AS = _row("\0as", "write", _as_user, keys_of=_keys_within)
 """Arguments: the name of a user, then the command that runs a script."""
-IN = _row("\0in", "write", _in_database, keys_of=_keys_within)
+IN = _row("\0in", "write", _in_database, keys_of=_names_within)
 """Arguments: the number of a database, then the command that runs a script, with its original keys."""
 DROP = _row("\0drop", "write", _drop, first=1, last=-1)
 """Delete keys without events, because their whole database is deleted."""
