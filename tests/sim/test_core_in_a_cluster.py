@@ -102,6 +102,22 @@ def test_primary_that_is_cut_off_confirms_nothing(requests: list[str], errors: l
     assert asked(simulation, Level.DC_QUORUM, *[one.format(key) for one in requests], seconds=4) == errors
 
 
+def test_quorum_read_before_a_write_does_not_go_back() -> None:
+    simulation = a_cluster([1, 1, 1])
+    key, near, far = own_key(simulation), "d1r2n1", "d1r3n1"
+    simulation.isolate([far])
+    simulation.run_for(3)
+    assert simulation.ask(far, Level.DC_ONE, b"SET", key.encode(), b"new") == b"+OK\r\n"
+    simulation.network.cuts -= {(near, far), (far, near)}
+    simulation.network.distances[far, near] = (
+        0.2  # so the primary syncs with `near` before that has the write
+    )
+    simulation.run_for(3)
+
+    assert simulation.ask(far, Level.DC_QUORUM, b"GET", key.encode()) == b"$3\r\nnew\r\n"
+    assert asked(simulation, Level.DC_QUORUM, f"GET {key}", f"SET {{{key}}}x 1") == [b"new", b"OK"]
+
+
 def test_split_write_with_a_lost_part_is_unknown() -> None:
     simulation = a_cluster([2])
     simulation.isolate([HOME])

@@ -221,9 +221,16 @@ class Route:
 
     @property
     def is_in_step(self) -> bool:
-        """Whether a replica that acknowledges this primary's next batch has all its records, and no other
-        datacenter writes any."""
-        return not self.remote and not any([peer.is_open and len(peer.hints) for peer in self.copies])
+        """Whether a replica that acknowledges this primary's next batch has the same records.
+
+        A replica that does not accept it as primary may have writes of its own, and have given them to the
+        others. So may another datacenter."""
+        return not self.remote and all(
+            [
+                peer.agrees(self.number) and not (len(peer.hints) or peer.hints.is_incomplete)
+                for peer in self.copies
+            ]
+        )
 
     @property
     def primary_name(self) -> str:
