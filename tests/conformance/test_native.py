@@ -294,6 +294,33 @@ def test_long_value_stays_in_the_core_however_it_is_cut() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
+def test_request_with_many_long_arguments_stays_in_the_core() -> None:
+    subject, values = NativeSubject(True), [bytes([number]) * 3000 * number for number in range(1, 21)]
+    wire, data = subject.connect(), encoded((b"RPUSH", b"l", *values))
+    asked(subject, wire, "PING")
+    before = in_core(subject)
+
+    assert replies(subject, wire, [data[at : at + 9001] for at in range(0, len(data), 9001)]) == b":20\r\n"
+    assert asked(subject, wire, "LINDEX l 12") == b"$39000\r\n" + values[12] + b"\r\n"
+    assert in_core(subject) == before + 2
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
+def test_pipeline_of_medium_values_takes_no_turn_for_each() -> None:
+    subject = NativeSubject(True)
+    wire, data = subject.connect(), encoded((b"SET", b"k", b"x" * 3000)) * 2
+    asked(subject, wire, "PING")
+    replies(subject, wire, [data[:100]])
+    wire.sendall(data[100:])
+
+    subject.hub.turn(lambda: None)
+
+    assert heard(wire) == b"+OK\r\n" * 2
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
 def test_request_that_the_core_has_begun_to_read_obeys_a_later_pause() -> None:
     subject = NativeSubject(True)
     admin, wire, data = subject.connect(), subject.connect(), encoded((b"SET", b"k", b"value"))

@@ -135,11 +135,18 @@ cdef class Core:
     cdef int receive(self, Client client, const uint8_t* data, size_t size) except -1:
         """Take a client's next bytes, which may complete a request. The client must have no work left."""
         cdef Buffer whole
+        cdef size_t wanted
         if not client.start.size:
             return self.run(client, data, size)
         add(&client.start, data, size)
         if client.start.size < client.wanted:
             return 0
+        if client.item_max is None:
+            # Its next argument may be incomplete, too. `run` would copy all earlier ones to keep them.
+            wanted = self.placer.wanted(client.start.data, client.start.data + client.start.size)
+            if wanted and self.placer.may_wait_for(wanted):
+                client.wanted = wanted
+                return 0
         whole, client.start = client.start, Buffer(NULL, 0, 0)
         try:
             return self.run(client, whole.data, whole.size)

@@ -45,6 +45,7 @@ cdef enum:
     EVENTS = 1024
     READ_BYTES = 1 << 16
     NEXT_BYTES = 1 << 10
+    APART_BYTES = 1 << 15  # a shorter rest is read with what follows, or each request would take a turn
     PLAIN_BYTES = READ_BYTES + (1 << 15)  # with the rest of an incomplete record that TLS may have kept
 
 cdef int64_t STAY_NS = 10_000_000
@@ -159,7 +160,7 @@ cdef class Loop:
         cdef const uint8_t* data = _input
         if not self.core.may_serve(client):
             return False
-        cdef bint is_long = socket.tls is None and client.start.size and client.wanted > client.start.size + NEXT_BYTES
+        cdef bint is_long = socket.tls is None and client.start.size and client.wanted > client.start.size + APART_BYTES
         cdef ssize_t size = self._read_on(socket) if is_long else recv(socket.fd, _input, READ_BYTES, 0)
         if size <= 0:
             return size < 0 and (errno == EAGAIN or errno == EINTR)
