@@ -334,6 +334,19 @@ def test_request_that_the_core_has_begun_to_read_obeys_a_later_pause() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
+def test_changed_limit_of_input_holds_in_the_core() -> None:
+    subject = NativeSubject(True)
+    wire, data = subject.connect(), encoded((b"SET", b"k", b"x" * 2_000_000))
+    assert asked(subject, wire, f"CONFIG SET client-query-buffer-limit {'9' * 20}") == b"+OK\r\n"
+    asked(subject, wire, "CONFIG SET client-query-buffer-limit 1mb")
+
+    said = replies(subject, wire, [data[at : at + 100_000] for at in range(0, len(data), 100_000)])
+
+    assert b"limits.client_input" in said
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
 def test_memcached_requests_of_the_core_are_counted_logged_and_checked() -> None:
     subject = NativeSubject(True)
     admin, wire = subject.connect(), subject.connect(of_memcached=True)

@@ -13,7 +13,8 @@ cdef class Placer:
     cdef Keyspace keyspace
     cdef Commands commands
     cdef object prepare
-    cdef size_t bulk_max, input_max, argument_bytes
+    cdef size_t bulk_max, argument_bytes
+    cdef public double input_max  # `limits.client_input`, which CONFIG SET may raise beyond any integer type
     cdef int multibulk_max
     cdef Ring ring
     cdef list routes

@@ -11,6 +11,7 @@ from trio_dynomite.native.table import Commands
 from trio_dynomite.protocol.requests import Limits
 
 class Placer:
+    input_max: int
     def __init__(
         self,
         keyspace: Keyspace,

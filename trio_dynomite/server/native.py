@@ -150,7 +150,7 @@ class NativeServer:
         """Tell the core what concerns all clients. Return whether it may serve any."""
         core, modes, pause = self.core, self.server.modes, self.server.pause
         core.show = self._show if modes & MONITORED else None
-        core.pauses_writes = pause.is_on
+        core.pauses_writes, core.placer.input_max = pause.is_on, self.server.limits.unfinished
         core.tallies.times_each = bool(modes & TIMED)
         core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
         core.is_on = not ((pause.is_on and pause.is_for_all) or self._has_trouble())
