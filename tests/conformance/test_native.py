@@ -347,6 +347,19 @@ def test_changed_limit_of_input_holds_in_the_core() -> None:
 
 
 @pytest.mark.usefixtures("few_slots")
+@pytest.mark.parametrize("is_native", [True, False])
+def test_transaction_that_fills_the_memory_runs_its_script(is_native: bool) -> None:
+    subject = NativeSubject(is_native)
+    wire, fill = subject.connect(), "SETRANGE big 200000 x"
+    assert b"-OOM" in asked(subject, wire, "CONFIG SET maxmemory 100000", fill, "SET k 1", "DEL big")
+
+    said = together(subject, wire, "MULTI", fill, "EVAL return(redis.call('INCR',KEYS[1])) 1 k", "EXEC")
+
+    assert said.endswith(b"*2\r\n:200001\r\n:1\r\n")
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
 def test_memcached_requests_of_the_core_are_counted_logged_and_checked() -> None:
     subject = NativeSubject(True)
     admin, wire = subject.connect(), subject.connect(of_memcached=True)

@@ -122,6 +122,8 @@ cdef class Runner:
         cdef Packed data
         cdef Request one
         cdef int count = open_transaction(request, &data)
+        if self.keyspace.usage is not None:
+            self.evictor.owner.found_room()  # else its scripts could be refused for what it writes itself
         add_array(out, count)
         for _ in range(count):
             if not read_packed(&data, &one) or self.placer.place(None, &one) is not route:

@@ -123,6 +123,10 @@ class Eviction:
             return self.lenders_are_full
         return self._stuck_at == self.evicted and self._excess > 0
 
+    def found_room(self) -> None:
+        """Note that a write of the native core was not refused."""
+        self._stuck_at = -1
+
     def configure(self, **changed: Any) -> None:
         """Change some of `limit`, `policy`, `samples`, `log_factor` and `decay_minutes`."""
         for name, value in changed.items():
