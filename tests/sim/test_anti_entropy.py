@@ -25,7 +25,7 @@ def forget(node: SimNode, keys: list[bytes]) -> None:
         slot = store.slot_of(key)
         if key in store.records[slot]:
             del store.records[slot][key]
-            store._rebuild(slot, -1)
+            store._rebuild(slot, 0)
 
 
 def holds(node: SimNode) -> dict[bytes, object]:
