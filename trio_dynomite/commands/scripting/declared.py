@@ -18,11 +18,17 @@ _OTHER_USE = re.compile(
 )
 """What could change the declared keys, or hide a call."""
 _WITHOUT_KEYS = frozenset([b"time", b"ping", b"echo", b"publish", b"spublish"])
+_SOURCE_MAX = 4096
+"""Longer scripts are not examined, since the time for that grows faster than their length."""
+
+
+def uses_declared_keys_only(source: bytes) -> bool:
+    """Whether that is plain from the text of a script."""
+    return len(source) <= _SOURCE_MAX and _has_simple_forms(source)
 
 
 @lru_cache(maxsize=1024)
-def uses_declared_keys_only(source: bytes) -> bool:
-    """Whether that is plain from the text of a script."""
+def _has_simple_forms(source: bytes) -> bool:
     calls = (_CALL.match(source, found.start()) for found in _API.finditer(source))
     return not _OTHER_USE.search(source) and all(call and _is_declared(source, call) for call in calls)
 

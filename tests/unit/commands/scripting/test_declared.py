@@ -34,3 +34,7 @@ def test_plain_script_is_recognized(source: bytes) -> None:
 )
 def test_any_other_script_may_use_other_keys(source: bytes) -> None:
     assert not uses_declared_keys_only(source)
+
+
+def test_long_script_is_not_examined() -> None:
+    assert not uses_declared_keys_only(b"local key = KEYS[1] " + b"redis.call('incr', key) " * 1000)
