@@ -90,6 +90,12 @@ def test_pipeline_keeps_its_order_around_a_script_that_strays() -> None:
         assert replies == [b"OK", 11, 12, 13, 14, b"14"]
 
 
+def test_split_read_of_lent_keys_sees_no_later_transaction() -> None:
+    cluster = started()
+    for name in cluster.names:
+        assert cluster.client(name).all("MSET $a 0 $b 0", *BOTH, "MGET $a $b", *BOTH)[5] == [b"1", b"1"]
+
+
 def test_scripts_with_hash_tags_borrow_nothing() -> None:
     cluster = started()
     script = ["EVAL", "return redis.call('INCR', KEYS[1] .. ':n')", "1", "{t}"]

@@ -42,6 +42,10 @@ class Part(Request):
         self.whole.caller.note(reading, 1)
         return self
 
+    def block(self) -> Part:
+        """Like `wait`. The caller's next write must not overtake a read that is held."""
+        return self.wait(None if self.row.write else self.route)
+
     def done(self, reply: bytes | None) -> None:
         """Take the reply."""
         self.reply = reply
@@ -113,7 +117,7 @@ def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes
     scatter = Scatter(row, caller, missing=len(groups))
     for route, keys_at in groups.items():
         some = _part_args(row, args, keys_at)
-        part = Part.of(caller, row, some, NOBODY, whole=scatter, keys_at=keys_at)
+        part = Part.of(caller, row, some, NOBODY, route=route, whole=scatter, keys_at=keys_at)
         part.order = caller.order if isinstance(caller, Request) else 0
         scatter.parts.append(part)
         reply = router.submit_to(route, row, some, part)
