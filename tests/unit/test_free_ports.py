@@ -9,6 +9,7 @@ from typing import NoReturn
 
 import pytest
 
+from trio_dynomite.config.load import load
 from trio_dynomite.config.nodes import ABOVE
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.testing import local
@@ -50,6 +51,15 @@ def test_another_process_gets_no_port_of_a_cluster() -> None:
     finally:
         cluster.end()
     assert b"has no 1 free ports" in other.stderr
+
+
+def test_a_temporary_cluster_keeps_its_data_in_its_own_directory() -> None:
+    cluster = local.LocalCluster({"dc1": [1]}, {"storage": {"snapshot_every": "1h"}})
+    try:
+        storage = load(cluster.directory / "cluster.toml", {}).storage
+    finally:
+        cluster.end()
+    assert (storage.path, storage.snapshot_every) == (str(cluster.directory / "data"), 3600)
 
 
 def test_a_held_port_takes_a_server_and_stays_held() -> None:

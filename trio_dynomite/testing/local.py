@@ -241,7 +241,8 @@ class LocalCluster:
     Args:
         layout: The number of nodes in each rack of each datacenter: `{"dc1": [1, 1, 1]}`.
         sections: Further sections of `cluster.toml`: `{"consistency": {"write": "DC_QUORUM"}}`.
-        directory: The directory for the configuration and the logs; a temporary one by default.
+        directory: The directory for the configuration and the logs; by default a temporary one, which also
+            has the nodes' data unless `storage.path` is set.
         engines: The storage engine of each node, in order.
     """
 
@@ -253,6 +254,7 @@ class LocalCluster:
         engines: Sequence[str] = (),
     ) -> None:
         self._left_behind = ExitStack()
+        self._is_temporary = directory is None
         if directory is None:
             directory = Path(self._left_behind.enter_context(tempfile.TemporaryDirectory()))
         parent_fd, self._our_fd = os.pipe()
@@ -267,6 +269,9 @@ class LocalCluster:
 
     def configure(self, sections: Sections) -> None:
         """Write `cluster.toml`, which each node reads when it starts."""
+        if self._is_temporary:
+            storage = {"path": str(self.directory / "data"), **sections.get("storage", {})}
+            sections = {**sections, "storage": storage}
         text = _toml(self.nodes.values(), sections)
         (self.directory / "cluster.toml").write_text(text, encoding="utf-8")
 
