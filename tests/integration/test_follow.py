@@ -234,8 +234,12 @@ def test_changes_from_a_replica_stay_in_their_database(
     [
         {"limits": {"max_memory": "2mb", "max_memory_policy": "allkeys-lru"}},
         {"storage": {"engine": "redis"}, "redis": {"memory": "4mb", "memory_policy": "allkeys-lru"}},
+        {
+            "cluster": {"name": "local", "partitioner": "murmur", "hash_tag": "{}"},
+            "limits": {"max_memory": "2mb", "max_memory_policy": "allkeys-lru"},
+        },
     ],
-    ids=["memory", "redis"],
+    ids=["memory", "redis", "without slots"],
 )
 def test_keys_that_the_cluster_evicts_are_reported(
     settings: Any, make_cluster: Any, tmp_path: Path, hold_ports: HoldPorts

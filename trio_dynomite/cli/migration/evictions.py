@@ -29,10 +29,8 @@ class Evictions:
 
     async def begin(self, server: Server) -> None:
         """Count from now on, in the cluster of `server`. Raises MigrationError."""
-        (rows,) = await server.ask(("CLUSTER", "SLOTS"))
-        nodes = [] if is_error(rows) else [node for row in rows for node in row[2:]]
-        addresses = {(host.decode(), port) for host, port, *_ in nodes if host}
-        self._nodes = [evolve(server.options, seeds=(one,)) for one in {server.address, *addresses}]
+        addresses = {*server.options.seeds, *await _addresses(server)}
+        self._nodes = [evolve(server.options, seeds=(one,)) for one in addresses]
         self._before = await self._counters()
 
     async def count(self) -> int:
@@ -57,3 +55,13 @@ class Evictions:
             for options in self._nodes:
                 nursery.start_soon(read, options)
         return found
+
+
+async def _addresses(server: Server) -> set[tuple[str, int]]:
+    """The nodes that a server names. With a hash function of Dynomite, only those of its datacenter."""
+    (rows,) = await server.ask(("CLUSTER", "SLOTS"))
+    if not is_error(rows):
+        return {(host.decode(), port) for row in rows for host, port, *_ in row[2:] if host}
+    (rows,) = await server.ask(("SENTINEL", "SENTINELS", "mymaster"))
+    nodes = [] if is_error(rows) else [dict(zip(row[::2], row[1::2], strict=True)) for row in rows]
+    return {(node[b"ip"].decode(), int(node[b"port"])) for node in nodes}
