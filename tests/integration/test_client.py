@@ -179,6 +179,16 @@ def test_watch_in_a_redis_cluster_refuses_keys_of_another_node(others: dict[str,
     run("threads", others["cluster"], program)
 
 
+def test_lock_in_a_redis_cluster_may_have_a_brace_but_no_tag(others: dict[str, str]) -> None:
+    async def program(db: Any) -> None:
+        for name in ("job:{}", "a}b", "{}{x}"):
+            for token in (1, 2):
+                async with db.lock(name) as held:
+                    assert held.token == token
+
+    run("trio", others["cluster"], program)
+
+
 def ask(port: int, *words: str) -> str:
     """Ask one server of the Redis Cluster."""
     with Client(port) as client:

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import secrets
+from functools import lru_cache
+from itertools import count
 from math import ceil
 from time import monotonic
 from typing import TYPE_CHECKING, Any, Self
@@ -11,6 +13,7 @@ from trio_dynomite.client.calls import Exchange
 from trio_dynomite.client.commands import COMMANDS
 from trio_dynomite.client.errors import DataError, LockError, LockLost, OutcomeUnknown, ResponseError
 from trio_dynomite.client.wire import as_key, packed
+from trio_dynomite.topology.partitioner import redis_slot
 
 if TYPE_CHECKING:
     from trio_dynomite.client.client import AsyncClient
@@ -37,11 +40,21 @@ _RENEWALS = 3
 _TTL_S = 10.0
 
 
-def token_key(name: bytes) -> bytes:
-    """The key that counts the tokens of a lock, in the same slot."""
+def token_key(name: bytes, *, needs_slot: bool) -> bytes:
+    """The key that counts the tokens of a lock, in the same slot if its name has a tag or can be one.
+
+    Other names get a tag only with `needs_slot`: tokens would begin again at 1 under another key."""
     start = name.find(b"{")
     end = name.find(b"}", start + 1)
-    return (name if start >= 0 and end > start + 1 else b"{%b}" % name) + b":token"
+    key = (name if start >= 0 and end > start + 1 else b"{%b}" % name) + b":token"
+    if needs_slot and redis_slot(key) != (slot := redis_slot(name)):
+        return _tag_in(slot) + key
+    return key
+
+
+@lru_cache(maxsize=1024)
+def _tag_in(slot: int) -> bytes:
+    return next(tag for number in count() if redis_slot(tag := b"{%d}" % number) == slot)
 
 
 def make_lock(
@@ -216,9 +229,11 @@ class AsyncLock:
 
     def _words(self, script: str, owner: str, ttl: float) -> tuple[Any, ...]:
         key = self._client.get_encoder().encode(self.name)
-        return ("EVAL", script, 2, key, token_key(key), owner, ceil(ttl * 1000))
+        counter = token_key(key, needs_slot=self._client._core.is_redis_cluster)
+        return ("EVAL", script, 2, key, counter, owner, ceil(ttl * 1000))
 
     async def _call(self, script: str, owner: str, ttl: float = 0.0) -> Any:
+        await self._client._connected()  # the kind of cluster decides the key of the tokens
         return await self._client.execute_command(*self._words(script, owner, ttl))
 
     def _begin_turn(self) -> None:
