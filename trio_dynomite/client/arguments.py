@@ -313,9 +313,9 @@ def triples(values: Sequence[Any]) -> tuple[()]:
 
 
 def groupable(patterns: Any, groups: bool) -> tuple[()]:
-    """SORT has several patterns if it is to group them."""
-    if groups and len(flat(patterns or ())) < 2:
-        raise DataError("groups needs at least two patterns in get")
+    """SORT has patterns if it is to group their values."""
+    if groups and not patterns:
+        raise DataError("groups needs patterns in get")
     return ()
 
 
