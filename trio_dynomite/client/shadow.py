@@ -5,7 +5,7 @@ from __future__ import annotations
 from binascii import crc_hqx
 from collections import deque
 from collections.abc import Iterator, Sequence
-from typing import Any
+from typing import Any, NamedTuple
 
 from trio_dynomite.client.calls import TRANSACTION, Exchange, first_error
 from trio_dynomite.client.commands import Command
@@ -14,33 +14,36 @@ from trio_dynomite.client.wire import as_key, pack, packed
 from trio_dynomite.topology.partitioner import redis_slot
 
 Write = tuple[Command, Sequence[Any]]
+_TWO_KEYS = frozenset(["rename", "renamenx", "copy", "smove", "lmove", "blmove", "rpoplpush", "brpoplpush"])
+
+
+class _Copy(NamedTuple):
+    call: Exchange
+    key: bytes
+    """The key that decides its route."""
+    slots: frozenset[int]
 
 
 class _Line:
     """The copies for one slot, in their order. No caller waits for one before it makes the next.
 
     Only a connection keeps the order. So if a key's route changes, as it does while the client connects,
-    new copies are held until those on the old route have ended."""
+    new copies are held until those on the old route have ended. A copy with several keys takes the route of
+    the first, and is in the lines of all."""
 
     def __init__(self) -> None:
-        self._sent: deque[Exchange] = deque()
-        self.held: deque[tuple[bytes, Exchange]] = deque()
+        self.sent: deque[Exchange] = deque()
+        self.held: deque[_Copy] = deque()
 
-    def advance(self, pool: Pool) -> bool:
-        """Send the copies that cannot overtake others. Returns whether any copy has not ended."""
-        sent, held, core = self._sent, self.held, pool.core
-        while sent and sent[0].is_over:
-            sent.popleft()
-        while held and not core.is_ended:
-            key, call = held[0]
-            call.place = 0 if core.topology is None else core.topology.place_of(key)
-            if sent and sent[-1].link is not pool.writes[call.place if call.place < len(pool.writes) else 0]:
-                break
-            held.popleft()
-            if not call.is_over:
-                sent.append(call)
-                core.submit(call)
-        return not core.is_ended and bool(sent)
+    def is_busy(self) -> bool:
+        """Whether a copy was sent and has not ended."""
+        while self.sent and self.sent[0].is_over:
+            self.sent.popleft()
+        return bool(self.sent)
+
+    def allows(self, copy: _Copy, route: object) -> bool:
+        """Whether a copy cannot overtake others on this route."""
+        return self.held[0] is copy and (not self.is_busy() or self.sent[-1].link is route)
 
 
 class Shadow:
@@ -72,7 +75,7 @@ class Shadow:
     def _send(self, pool: Pool, writes: Sequence[Write], now: float, is_atomic: bool) -> None:
         command, words = writes[0]
         key = as_key(command.key_of(words) or b"")
-        slot = redis_slot(key)
+        slots = frozenset([redis_slot(as_key(word)) for write in writes for word in _possible_keys(*write)])
         requests = [packed(self.client._extras.outgoing(*write)) for write in writes]
         if is_atomic or command.blocks:  # in a transaction, no command blocks
             command, requests = TRANSACTION, [pack("MULTI"), *requests, pack("EXEC")]
@@ -85,16 +88,50 @@ class Shadow:
                 self.written += len(writes)
             else:
                 self.failed += len(writes)
-            self._advance(pool, slot)
+            self._advance(pool, slots)
 
         call = Exchange(pool, command, 0, requests, (now, now + self.client._timeout), count)
-        self._lines.setdefault((pool, slot), _Line()).held.append((key, call))
-        self._advance(pool, slot)
+        copy = _Copy(call, key, slots)
+        for slot in slots:
+            self._lines.setdefault((pool, slot), _Line()).held.append(copy)
+        self._advance(pool, slots)
 
-    def _advance(self, pool: Pool, slot: int) -> None:
-        line = self._lines.get((pool, slot))
-        if line is not None and not line.advance(pool):
-            self._lines.pop((pool, slot), None)
+    def _advance(self, pool: Pool, slots: frozenset[int]) -> None:
+        """Send the copies that may go now, in these slots and in those that have waited for them."""
+        due = set(slots)
+        while due:
+            slot = due.pop()
+            line = self._lines.get((pool, slot))
+            if line is None:
+                continue
+            if pool.core.is_ended or not (line.held or line.is_busy()):
+                del self._lines[pool, slot]
+            elif line.held and self._release(pool, copy := line.held[0]):
+                due |= copy.slots
+
+    def _release(self, pool: Pool, copy: _Copy) -> bool:
+        """Send a copy if all its lines allow it. Returns whether they do."""
+        call, topology = copy.call, pool.core.topology
+        call.place = 0 if topology is None else topology.place_of(copy.key)
+        route = pool.writes[call.place if call.place < len(pool.writes) else 0]
+        lines = [self._lines[pool, slot] for slot in copy.slots]
+        if not all(line.allows(copy, route) for line in lines):
+            return False
+        for line in lines:
+            line.held.popleft()
+            if not call.is_over:
+                line.sent.append(call)
+        pool.core.submit(call)
+        return True
+
+
+def _possible_keys(command: Command, words: Sequence[Any]) -> Sequence[Any]:
+    """The keys of a request. For rare commands, also other words, which can only delay a copy."""
+    if command.has_one_key(words):
+        return [command.key_of(words)]
+    if command.counted:
+        return words[command.counted + 1 :][: int(words[command.counted])]
+    return words[1:3] if command.name in _TWO_KEYS else words[1:]
 
 
 def _by_key(command: Command, words: Sequence[Any]) -> Iterator[Sequence[Any]]:

@@ -19,6 +19,7 @@ from trio_dynomite.client.extras import MARK
 from trio_dynomite.client.sync import Dynomite
 from trio_dynomite.client.testing import FakeCluster
 from trio_dynomite.client.transport import failure
+from trio_dynomite.testing.local import wait_until
 
 TEXT = "café " * 100
 
@@ -206,6 +207,36 @@ def test_second_cluster_and_spans_get_transactions(db: Any) -> None:
     assert found == [("MULTI", None), ("PIPELINE", "WRONGTYPE"), ("BLPOP", None)]
 
 
+@pytest.mark.parametrize("how", ["transaction", "script", "rename"])
+def test_copy_with_several_keys_keeps_its_place_among_the_writes_to_each(db: Any, how: str) -> None:
+    with FakeCluster() as second, Dynomite.from_url(second.url, level="DC_QUORUM", timeout=60) as other:
+        key = next(key for key in map(str, range(100)) if other.where(key)[0] != other.where("first")[0])
+        slow = next(name for name, address in second.addresses.items() if address == other.where("first")[0])
+        while not all(node["is_up"] for node in other.stats()["nodes"].values()):
+            other.ping()
+        shadow = db.write_also_to(other)
+        second.pause(slow)
+        db.set("first", "old")
+        if how == "transaction":
+            db.pipeline(transaction=True).delete("first").set(key, "old").execute()
+        elif how == "script":
+            db.eval("return redis.call('SET', KEYS[2], 'old')", 2, "first", key)
+        else:
+            db.rename("first", key)
+        db.set(key, "new")
+        second.resume(slow)
+        wait_until(lambda: shadow.written + shadow.failed == 3 + (how == "transaction"), "all copies end")
+        assert (other.get(key), shadow.failed) == (b"new", 0)
+
+
+def test_sort_groups_by_a_single_pattern(db: Any) -> None:
+    db.rpush("numbers", 2, 1)
+    for get in ("#", ["#"]):
+        assert db.sort("numbers", get=get, groups=True) == [(b"1",), (b"2",)]
+    with pytest.raises(errors.DataError, match="groups needs"):
+        db.sort("numbers", groups=True)
+
+
 def test_lock_lasts_as_long_as_it_says_after_a_lost_reply(
     cluster: FakeCluster, db: Any, clock: Clock
 ) -> None:
@@ -220,7 +251,9 @@ def test_lock_lasts_as_long_as_it_says_after_a_lost_reply(
     assert lock.token == 1
 
 
-@pytest.mark.parametrize(("name", "counter"), [("job", "{job}:token"), ("a{b}", "a{b}:token")])
+@pytest.mark.parametrize(
+    ("name", "counter"), [("a", "{a}:token"), ("a{b}", "a{b}:token"), ("}", "{}}:token")]
+)
 def test_lock_has_the_same_keys_for_text_and_bytes(db: Any, name: str, counter: str) -> None:
     with db.lock(name.encode(), ttl=100):
         assert not db.lock(name).acquire(blocking=False)
