@@ -38,8 +38,8 @@ _CROSSSLOT = (
 class AsyncPipeline(PipelineCommands[S]):
     """Queues commands until `execute`, which returns their replies in order.
 
-    Each node gets its commands in one piece. With `transaction` they are executed atomically. Then all their
-    keys must have the same primary, as keys with the same `{tag}` have."""
+    Each node gets its commands in one piece. With `transaction` they are executed atomically. In a Redis
+    Cluster, all their keys must then have the same `{tag}`."""
 
     _link: Link | None = None
     """The reserved connection while keys are watched. `__del__` needs it, also without `__init__`."""
