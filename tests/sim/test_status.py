@@ -13,6 +13,7 @@ from tests.sim.test_full_storage import NAMES, A, B, C, become, started
 from tests.sim.test_shared_data import edit, restart, say, with_file
 from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.admin.observer import Observer
+from trio_dynomite.cli import repair
 from trio_dynomite.cli.repair import unequal
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level, NodeState
@@ -233,3 +234,36 @@ def test_repair_waits_only_for_replicas_that_serve(racks: list[int]) -> None:
     say(simulation, A, "CLUSTER", "REPAIR", "NOW")
     simulation.run_for(1.0)
     assert unequal(document(simulation), before["time"]) == []
+
+
+def test_repair_now_is_done_while_two_datacenters_keep_writing_a_key() -> None:
+    simulation = Simulation(layout([1], [1]), 1)
+    simulation.network.distances.update({(A, FAR): 0.075, (FAR, A): 0.075})
+    for node in simulation.nodes.values():
+        node.start()
+    simulation.run_for(3.0)
+
+    def write() -> None:
+        for name in (A, FAR):
+            simulation.call(name, Level.DC_ONE, [b"INCR", b"k"], lambda reply: None)
+        simulation.timeline.after(0.05, write)
+
+    write()
+    simulation.run_for(1.0)
+    near, far = simulation.nodes[A].engine, simulation.nodes[FAR].engine
+    slot = near.store.slot_of(b"missed")
+    far.store.put(slot, b"missed", far.keyspace.clock.next(), b"v", 0)
+    began, seeing = document(simulation)["time"], observer(simulation, A)
+
+    def late() -> list[repair.Pair]:
+        trio.run(seeing.document, clock=trio.testing.MockClock(autojump_threshold=0))
+        simulation.run_for(0.2)
+        told = trio.run(seeing.document, clock=trio.testing.MockClock(autojump_threshold=0))
+        return repair.unequal(told, began)
+
+    assert len(late()) == 2
+    for engine in (near, far):
+        engine.repair.repair(None)
+    simulation.run_for(3.0)
+    assert not late()
+    assert b"missed" in near.store.records[slot]

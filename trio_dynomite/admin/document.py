@@ -188,7 +188,11 @@ def _history(points: Sequence[list[Any]], age: int = 0) -> dict[str, Any]:
 
 
 def _replica(progress: PeerProgress) -> dict[str, Any]:
-    return {"peer": progress.peer, "agreed_seconds": _tenths(progress.agreed_s)}
+    return {
+        "peer": progress.peer,
+        "agreed_seconds": _tenths(progress.agreed_s),
+        "copied_seconds": _tenths(progress.copied_s),
+    }
 
 
 def _tenths(value: float | None) -> float | None:

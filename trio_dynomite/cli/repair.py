@@ -24,7 +24,9 @@ _POLL_S = 1.0
 _SILENT_S = 10.0
 """How long to wait for nodes without a report; older versions never send one."""
 _QUIET_S = 10.0
-"""A round is over after this time without a comparison or a result."""
+"""A round is over after this time without a result or the progress of a comparison."""
+_COMPARISONS = 3
+"""So many of each pair may extend a round. Those in the background never stop."""
 _ROUNDS = 3
 _PAIRS_SHOWN = 5
 
@@ -100,34 +102,47 @@ def _compare(options: Namespace, slots: tuple[int, int] | None) -> int:
 
 
 def _wait(options: Namespace, began: float, ask: Callable[[], None]) -> tuple[Document, list[Pair]]:
-    """Wait until all serving replicas were found equal after `began`. Return those that were not.
+    """Wait until all serving replicas have each other's writes from before `began`. Return those that do not.
 
-    A comparison that repairs something does not find them equal, so they are asked again."""
+    A comparison can break off, so they are asked again."""
     first_s = quiet_s = time.monotonic()
-    before: list[Pair] = []
-    rounds = 1
+    fewest = sys.maxsize
+    rounds, seen = 1, dict[Pair, tuple[int, int]]()
     with Progress("Interrupted: the nodes continue comparing.") as progress:
         while True:
             _, document = cluster(options)
             now_s = time.monotonic()
             late = unequal(document, began, has_silent=now_s - first_s < _SILENT_S)
             jobs = [job for job in document["work"] if job["kind"] == "comparison"]
-            if jobs or late != before:
-                quiet_s, before = now_s, late
+            if _have_advanced(jobs, seen) or len(late) < fewest:
+                quiet_s, fewest = now_s, min(fewest, len(late))
             is_stuck = now_s - quiet_s >= _QUIET_S
             if not late or (is_stuck and rounds == _ROUNDS):
                 return document, late
             if is_stuck:
                 ask()
-                quiet_s, rounds = now_s, rounds + 1
+                quiet_s, rounds, seen = now_s, rounds + 1, {}
             left = [job["remaining_seconds"] for job in jobs if job["remaining_seconds"] is not None]
             text = f"Waiting for {_pairs(late)}{f', {words.span(max(left))} left' if left else ''}"
             progress.say(text, logged_every_s=_QUIET_S)
             time.sleep(_POLL_S)
 
 
+def _have_advanced(jobs: list[Document], seen: dict[Pair, tuple[int, int]]) -> bool:
+    """Whether a comparison has come closer to its end. `seen` has the number of each pair's comparisons,
+    and the slots that were left of the last."""
+    has_advanced = False
+    for job in jobs:
+        pair, left = (job["node"], job["peers"][0]), job["slots_left"]
+        count, before = seen.get(pair, (0, -1))
+        count += left > before
+        has_advanced |= left != before and count <= _COMPARISONS
+        seen[pair] = count, left
+    return has_advanced
+
+
 def unequal(document: Document, began: float, *, has_silent: bool = True) -> list[Pair]:
-    """The serving nodes that have not found a serving replica equal since `began`, each with that replica.
+    """The serving nodes that may lack what a serving replica had at `began`, each with that replica.
 
     Those without a report are among them with `has_silent`."""
     serving = {node["name"]: node for node in document["nodes"] if sign(node) == SERVES}
@@ -139,7 +154,7 @@ def unequal(document: Document, began: float, *, has_silent: bool = True) -> lis
         if replicas is None:  # it has no report, or only one figure for all replicas
             replicas = [{**node, "peer": peer} for peer in serving if peer != name]
         for one in replicas:
-            agreed = one["agreed_seconds"]
+            agreed = one.get("copied_seconds", one["agreed_seconds"])
             is_old = agreed is None or document["time"] - (node["heard_seconds"] or 0) - agreed < began
             if is_old and one["peer"] in serving:
                 late.append((name, one["peer"]))

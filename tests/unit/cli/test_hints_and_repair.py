@@ -1,7 +1,9 @@
 """`hints` and `repair`: what is owed, and what is compared and copied."""
 
 import json
+from itertools import count
 from pathlib import Path
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
@@ -104,6 +106,23 @@ def test_repair_now_names_who_was_left_out_and_who_stays_unequal(
         "n2 was not compared: it is down.",
         "not found equal in 3 rounds: n1 with n3",
     ]
+
+
+def test_repair_now_ends_although_comparisons_go_on(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
+    seconds = count()
+    monkeypatch.setattr(repair, "time", SimpleNamespace(monotonic=seconds.__next__, sleep=lambda _: None))
+    replicas = [{"peer": "n2", "agreed_seconds": None, "copied_seconds": None}]
+
+    def cluster(_: Any) -> Any:
+        now = next(seconds)
+        assert now < 500
+        job = dict.fromkeys(repair.FIELDS) | {"kind": "comparison", "node": "n1", "peers": ["n2"]}
+        work = [job | {"slots_left": 9 - now % 6}]
+        return document(node("n1", replicas=replicas), node("n2", rack="b", replicas=[])) | {"work": work}
+
+    with serving({"/api/cluster": cluster, "/api/repair": {}}) as admin:
+        code, _, errors = typed("repair", "now", "--at", admin.at)
+    assert (code, errors.splitlines()[-1]) == (1, "not found equal in 3 rounds: n1 with n2")
 
 
 def test_what_the_node_refuses_is_said(typed: Typed) -> None:

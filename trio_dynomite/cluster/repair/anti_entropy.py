@@ -74,6 +74,8 @@ class AntiEntropy:
     """Number of records that were new, here or on a peer."""
     agreed_s: dict[str, float] = field(factory=dict)
     """For each peer, when a comparison that found no difference began (monotonic)."""
+    copied_s: dict[str, float] = field(factory=dict)
+    """For each peer, when the last complete comparison began: this node has all that the peer had then."""
     _next_s: float = 0.0
     _asked_s: dict[str, float] = field(factory=dict)
     urgent: dict[str, Wanted] = field(factory=dict)
@@ -177,6 +179,7 @@ class AntiEntropy:
         if comparison.is_whole:
             self.tombstones.compared(comparison)
             comparison.peer.hints.is_incomplete = False
+            self.copied_s[name] = comparison.began_s
             if not comparison.differing:
                 self.agreed_s[name] = comparison.began_s
         if comparison.records:
@@ -196,6 +199,7 @@ class AntiEntropy:
     def ring_changed(self) -> None:
         """Forget earlier results, which were about other slots and replicas."""
         self.agreed_s.clear()
+        self.copied_s.clear()
         self.tombstones.round = None
         self.handoff.ring_changed()
 

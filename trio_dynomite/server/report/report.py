@@ -64,6 +64,8 @@ class PeerProgress(msgspec.Struct, array_like=True, frozen=True):
     """The age of the oldest write of this node that it has not acknowledged."""
     agreed_s: float | None
     """The time since it was found to have equal data; None if it never was."""
+    copied_s: float | None = None
+    """This node has all writes that the replica had so long ago, as a comparison has shown."""
 
 
 class SlowCommand(msgspec.Struct, array_like=True, frozen=True):
@@ -227,8 +229,12 @@ def _microseconds(point: Point | None, which: int) -> int | None:
 def _progress(server: Server) -> list[PeerProgress]:
     engine, now_s = server.engine, server.engine.turn.mono_s
     agreed = {name: now_s - when_s for name, when_s in engine.repair.agreed_s.items()}
+    copied = {name: now_s - when_s for name, when_s in engine.repair.copied_s.items()}
     shared = [peer for peer in engine.roster.peers.values() if engine.replica.slots_shared_with(peer)]
-    return [PeerProgress(peer.name, peer.lag_s(now_s), agreed.get(peer.name)) for peer in shared]
+    return [
+        PeerProgress(peer.name, peer.lag_s(now_s), agreed.get(peer.name), copied.get(peer.name))
+        for peer in shared
+    ]
 
 
 def _peer_hints(server: Server) -> list[PeerHints]:
