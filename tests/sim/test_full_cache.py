@@ -3,7 +3,9 @@
 import pytest
 from attrs import evolve
 
+from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.config.settings import Limits, Repair
+from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
@@ -95,6 +97,56 @@ def test_a_replica_that_was_left_out_copies_afresh(fault: str) -> None:
         assert ask(made, name, "HKEYS hash", ONE) == b"*1\r\n$4\r\nkept\r\n"
         assert ask(made, name, "GET new", ONE) == b"$1\r\n1\r\n"
     assert churn(made, C, FILL) < FEW
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+def test_a_cutoff_that_only_a_cut_off_primary_has_deletes_no_new_counter(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if not has_core:
+        monkeypatch.setenv("TRIO_DYNOMITE_NATIVE", "0")
+    made = cache(3, "volatile-lru")
+    first, second, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
+    store, adopt_all = made.nodes[first].engine.store, TombstoneCollection.adopt_all
+
+    def cut_off(self: TombstoneCollection, slots: list[int], cutoff: int) -> None:
+        made.isolate([first])
+        adopt_all(self, slots, cutoff)
+
+    for request in ("HSET {t}old kept 1", "SET {t}deleted 5"):
+        ask(made, first, request)
+    made.crash(third)
+    made.run_for(3.0)
+    ask(made, first, "DEL {t}deleted")
+    monkeypatch.setattr(TombstoneCollection, "adopt_all", cut_off)
+    for number in range(400):
+        made.call(first, ONE, [b"SET", b"{t}%d" % number, b"v", b"PX", b"20"], lambda reply: None)
+    made.run_for(3.0)
+    monkeypatch.setattr(TombstoneCollection, "adopt_all", adopt_all)
+    slot = store.slot_of(b"{t}")
+    assert is_partial(store.cutoffs[slot])
+    assert not made.nodes[second].engine.store.cutoffs[slot]
+
+    monkeypatch.setattr(EarlyCollection, "tick", lambda self: None)  # as with slightly fewer tombstones
+    made.restart(third)
+    made.isolate([first])
+    made.run_for(4.0)
+    counts = ("INCRBY {t}new", "INCRBY {t}deleted", "HINCRBY {t}hash field", "HINCRBY {t}old field")
+    requests = [*(f"{count} 1" for count in counts), "ZINCRBY {t}scores 1 member"]
+    connection, replies = Connection.open(made.nodes[second], QUORUM), list[object]()
+
+    def count() -> None:
+        connection.send([request.encode().split() for request in requests], [replies.append] * 5)
+        made.run_for(0.5)
+
+    count()
+    count()
+    made.network.heal()
+    made.run_for(4.0)
+    assert are_alike(made)
+    count()
+    assert replies == [reply for total in (1, 2, 3) for reply in (*[total] * 4, b"%d" % total)]
+    assert not any([node.engine.store.may_lack_cutoffs for node in made.nodes.values()])
 
 
 @pytest.mark.parametrize("deleter", [A, B])

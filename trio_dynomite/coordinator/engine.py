@@ -414,6 +414,7 @@ class Engine:
 
     def _retry_all(self) -> None:
         """Try again what waits: something may be possible now."""
+        self.eviction.garbage.check_replicas()
         self.turn.soon(self.parking.retry)
         self.turn.soon(self.blocking.reroute)
         if self.borrower.is_busy:

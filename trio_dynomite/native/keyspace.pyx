@@ -19,7 +19,7 @@ from trio_dynomite.data.record import digest as digest_of_record
 
 from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
-    read_signed, read_unsigned, skip,
+    read_signed, read_unsigned, skip, write_number,
 )
 from trio_dynomite.native.effects cimport Effects, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
@@ -116,6 +116,7 @@ cdef class Keyspace:
         """Read which keys are watched, and who counts their uses. Only Python code changes that."""
         watched, self.usage = store.watched, store.usage
         self.written, self.lent = store.written, watched.lent
+        self.may_lack_cutoffs = store.may_lack_cutoffs
         if self.written is not None:
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
             self.is_followed = bool(watched.followers)
@@ -280,6 +281,9 @@ cdef class Keyspace:
         cdef Buffer* content
         result[0] = delta
         if entry != NULL:
+        if self.may_lack_cutoffs and (entry == NULL or not entry.form):
+            self.put(slot, key, size, digits, write_number(digits, delta), 0)
+            return 1
             if entry.form & IS_OBJECT:
                 return 0
             date = date_of(entry)

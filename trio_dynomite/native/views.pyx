@@ -326,6 +326,8 @@ cdef class CellsView(View):
         cdef Stamp origin = stamp_from_int(read(self.access.origin))
         cdef Tally mine = Tally(0, 0, 0, 0), one
         cdef size_t at
+        if cell.type == NOTHING and self.access.merger.store.may_lack_cutoffs:
+            return False
         for at in range(cell.tally_count):
             one = tally_of(cell, at)
             if is_same(Stamp(one.clock, one.node), origin):

@@ -322,6 +322,9 @@ class StoreKeyspace(Reads):
         slot = self.store.slot_of(key)
         record = self.store.get(slot, key)
         if not is_live(record, self.clock.now_ms):
+            if self.store.may_lack_cutoffs:
+                self.put(key, b"%d" % delta)
+                return delta
             if record[EXPIRES] or (record[COUNTS] is not None and type(record[COUNTS]) is not tuple):
                 record = self.reset(slot, key, record)  # else the count would expire, or have another type
         elif type(record[VALUE]) is str:

@@ -101,6 +101,9 @@ class Store(Listing):
     """Whether it was opened with records of an earlier run."""
     may_lack_writes: bool = False
     """Whether these records may be older than the last write that the node acknowledged."""
+    may_lack_cutoffs: bool = False
+    """Whether a replica may have a partial cutoff that is unknown here. It would delete the counts on an
+    absent key or element, so the first increment writes a value instead."""
     is_superseded: bool = False
     """Whether another engine has run since they were written, and has left newer ones in `other_data`."""
     identity: bytes = b""

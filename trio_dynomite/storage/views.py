@@ -97,8 +97,10 @@ class CellsView:
         return len(found)
 
     def _tally(self, element: bytes, delta: int, record: Record) -> bool:
-        """Add to the count of the cell `record`; False when this node's share of it would be too large."""
+        """Add to the count of the cell `record`; False if the caller must write the sum instead."""
         ks = self._ks
+        if record[VALUE] is None and ks.store.may_lack_cutoffs:
+            return False
         mine = [count for count in record[COUNTS] or () if count[0] == ks.origin]
         sequence, running = (mine[0][1] + 1, mine[0][2] + delta) if mine else (1, delta)
         if not INT64_MIN <= running <= INT64_MAX:
@@ -276,8 +278,7 @@ class SortedSetView(CellsView):
             raise CommandError("ERR resulting score is not a number (NaN)")
         if all(isfinite(x) and x == int(x) and abs(x) < _EXACT for x in (old, delta, new)):
             cell = self._cell(member)
-            if (cell[VALUE] or 0.0) == int(cell[VALUE] or 0.0):
-                self._tally(member, int(delta), cell)
+            if (cell[VALUE] or 0.0) == int(cell[VALUE] or 0.0) and self._tally(member, int(delta), cell):
                 return new
         self.put([(member, new)])
         return new

@@ -9,6 +9,10 @@ wait for the next round, or for anti-entropy.
 If tombstones take twice as much, a node that may evict leaves out the replicas that do not serve. Such a
 cutoff is **partial** (`data/stamp.py`), and those replicas must copy the slot afresh
 (`storage/tombstones.py`).
+
+A primary may fail before it has told anyone of a partial cutoff. Counts have no timestamp of their own, so
+that cutoff would later delete the counters that its successor has begun. Under a `volatile` policy, a node
+therefore begins counters with a written value until it has read all replicas (`Store.may_lack_cutoffs`).
 """
 
 from __future__ import annotations
@@ -95,6 +99,17 @@ class EarlyCollection:
         self._limit, self._policy, self.tombstones.is_hurried = limit, policy, limit > 0
         share = max(limit // _PARTS, _HINTS_LEAST) if limit else self._hints_max
         self.roster.hints.bytes_max = min(self._hints_max, share)
+        self.check_replicas()
+
+    def check_replicas(self) -> None:
+        """Update whether a replica may have a partial cutoff that this node lacks."""
+        routes = self.table.routes if self._limit and self._policy.startswith("volatile") else ()
+        self.roster.store.may_lack_cutoffs = any(
+            not (peer.is_open and peer.synced)
+            for route in routes
+            if route.is_replica and not route.remote and len(route.copies) > route.others_needed
+            for peer in route.copies
+        )
 
     def tick(self) -> None:
         """Begin a round if there are too many tombstones."""
