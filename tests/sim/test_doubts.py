@@ -18,6 +18,7 @@ from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.folder import SNAPSHOT
 from trio_dynomite.storage.store import Store
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.contents import contents, parsed, record_on
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -184,6 +185,42 @@ def test_a_doubt_and_its_verdict_survive_a_crash_of_all_nodes(storage: Callable[
     cluster.heal()
     cluster.simulation.run_for(2.0)
     assert cluster.held() == WITHDRAWN
+
+
+@pytest.mark.parametrize("racks", [1, 3])
+async def test_a_snapshot_has_whole_transactions_when_all_nodes_are_killed(
+    racks: int, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    cluster = started([1] * racks, prepare=Simulation.give_disks)
+    simulation, pieces = cluster.simulation, snapshot.pieces
+    node, replies = simulation.nodes[cluster.names[-1]], list[object]()
+    client = Connection.open(simulation.nodes[cluster.names[0]], QUORUM)
+    transfer = [line.split() for line in (b"MULTI", b"DECRBY {t}a 10", b"INCRBY {t}b 10", b"EXEC")]
+
+    def interrupted(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
+        for piece in pieces(store, facts):
+            if store.watched.unsaved is not None:
+                client.send(transfer, [replies.append] * 4)
+                simulation.run_for(0.05)
+            yield piece
+
+    monkeypatch.setattr(snapshot, "pieces", interrupted)
+    monkeypatch.setattr(snapshot, "_PAGE_BYTES", 0)
+    settings = evolve(node.settings, storage=Storage(path=str(tmp_path), snapshot_every=60.0))
+    saver = make_snapshotter(settings, node.engine, node.turn)
+    assert saver is not None
+    saver.partitioner = ""
+    await saver.take()
+    before = cluster.held()
+    for one in simulation.nodes.values():
+        simulation.crash(one.name)
+        assert one.disk is not None
+        one.disk.restore((saver.folder / SNAPSHOT).read_bytes() if one is node else None)
+    for name in cluster.names:
+        simulation.restart(name)
+    cluster.heal()
+    assert len(replies) > 12
+    assert cluster.held() == before
 
 
 @pytest.mark.parametrize("after_s", [0.05, 3.0], ids=["unsettled at its end", "in doubt before"])

@@ -10,7 +10,7 @@ The digest is a sum over the cells, updated by differences, so it costs a few in
 
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
-from itertools import chain, takewhile
+from itertools import chain, islice, takewhile
 from typing import TYPE_CHECKING, Any
 
 import xxhash
@@ -142,6 +142,10 @@ class Cells:
     @abstractmethod
     def pack(self, only: Iterable[bytes] | None = None) -> list[Any]:
         """Encode the body, or `only` these elements, as values for a frame."""
+
+    @abstractmethod
+    def copied_pages(self, limit: int) -> Iterator[list[Any]]:
+        """Copy the cells now, and return the last part of `pack` for `limit` of them at a time."""
 
     def sweep(self, now_ms: int) -> list[bytes]:
         """Remove the values of expired fields, and return those fields."""
@@ -417,14 +421,24 @@ class ShelvedCells(Cells):
 
     def pack(self, only: Iterable[bytes] | None = None) -> list[Any]:
         """As in `Cells`."""
-        flat: list[Any] = []
-        for element, cell in self._kept() if only is None else self._known_of(only):
-            if type(cell) is bytes:
-                flat += (element, *parts(cell), None)
-                continue
-            full = full_cell(cell)
-            flat += (element, pack(full[STAMP]), full[VALUE], packed_extras(full))
+        flat = _flat(self._kept() if only is None else self._known_of(only))
         return [self.kind, pack(self.made), flat]
+
+    def copied_pages(self, limit: int) -> Iterator[list[Any]]:
+        """As in `Cells`."""
+        copy = iter(dict(self._kept()).items())
+        return iter(lambda: _flat(islice(copy, limit)), [])
+
+
+def _flat(cells: Iterable[tuple[bytes, CompactCell]]) -> list[Any]:
+    flat: list[Any] = []
+    for element, cell in cells:
+        if type(cell) is bytes:
+            flat += (element, *parts(cell), None)
+            continue
+        full = full_cell(cell)
+        flat += (element, pack(full[STAMP]), full[VALUE], packed_extras(full))
+    return flat
 
 
 def packed_extras(cell: Record) -> list[Any] | None:

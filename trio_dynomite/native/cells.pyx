@@ -5,7 +5,9 @@ The garbage collector does not track it, so its record is not tracked either.
 """
 
 cimport cython
+from cpython.bytearray cimport PyByteArray_AS_STRING
 from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.string cimport memcpy
 
 from trio_dynomite.data.buckets import joined_pages
 from trio_dynomite.data.cells import Cells, packed_extras
@@ -22,15 +24,19 @@ from trio_dynomite.native.cell cimport (
 )
 from trio_dynomite.native.keys cimport weight_of
 from trio_dynomite.native.keyspace cimport parse_number
-from trio_dynomite.native.records cimport Stamp, Sum, plus, stamp_as_int, stamp_from_int, sum_of_stamp, times
+from trio_dynomite.native.records cimport (
+    Stamp, Sum, plus, prefetch, stamp_as_int, stamp_from_int, sum_of_stamp, times,
+)
 from trio_dynomite.native.tree cimport Cursor, Item, Tree, cursor_at, next_item, rank_of
 from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of
 
 cdef extern from *:
     bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t* sum) noexcept nogil
+    int PyByteArray_Resize(object array, Py_ssize_t size) except -1
 
 cdef enum:
     PORTION_MAX = 512
+    AHEAD = 8  # cells that are fetched into the processor's cache before they are copied
 
 cdef enum:  # what is read of each cell
     CELLS, DEAD_CELLS, SCORES, DATES
@@ -209,14 +215,26 @@ cdef tuple _packed_page(Body body, uint64_t start, Py_ssize_t limit):
     return 0, found
 
 
-cdef int _pack_cell(Body body, const uint8_t* data, list flat) except -1:
+cdef Py_ssize_t _pack_cell(Stamp base, const uint8_t* data, list flat) except -1:
+    """Add the values of an encoded cell to `flat`, and return its size."""
     cdef Cell cell
-    decode(data, &cell, base_of(body))
+    cdef size_t size = decode(data, &cell, base)
     flat.append(bytes_of(cell.element))
     flat.append(packed_stamp(cell.stamp))
     flat.append(value_of(&cell))
     flat.append(packed_extras(as_tuple(&cell)) if is_dated(&cell) or cell.tallies != NULL else None)
-    return 0
+    return size
+
+
+def _packed_pages(bytearray cells, base, Py_ssize_t limit):
+    """Yield the values of encoded cells that follow each other, for `limit` of them at a time."""
+    cdef Py_ssize_t at = 0
+    cdef list flat
+    while at < len(cells):
+        flat = []
+        while at < len(cells) and len(flat) < 4 * limit:
+            at += _pack_cell(stamp_from_int(base), <const uint8_t*>PyByteArray_AS_STRING(cells) + at, flat)
+        yield flat
 
 
 @cython.final
@@ -365,14 +383,36 @@ cdef class NativeCells(Body, Cells):
         for element in () if only is None else only:
             data = locate(self, text_of(element)).data
             if data != NULL:
-                _pack_cell(self, data, flat)
+                _pack_cell(base_of(self), data, flat)
         for what in (CELLS, DEAD_CELLS) if only is None else ():
             walk = _walk(self, what, 0)
             data = next_cell(&walk)
             while data != NULL:
-                _pack_cell(self, data, flat)
+                _pack_cell(base_of(self), data, flat)
                 data = next_cell(&walk)
         return [KINDS[self.type], packed_stamp(Stamp(self.made_clock, self.made_node)), flat]
+
+    def copied_pages(self, limit):
+        cdef bytearray cells = bytearray()
+        cdef Walk walk
+        cdef Cell cell
+        cdef uint8_t* data
+        cdef Py_ssize_t at = 0, size
+        cdef int what
+        for what in (CELLS, DEAD_CELLS):
+            walk = _walk(self, what, 0)
+            data = next_cell(&walk)
+            while data != NULL:
+                if walk.slot == NULL and walk.cursor.end - walk.cursor.at > AHEAD:
+                    prefetch(walk.cursor.at[AHEAD].data)
+                size = decode(data, &cell, base_of(self))
+                if at + size > len(cells):
+                    PyByteArray_Resize(cells, 2 * at + size)
+                memcpy(PyByteArray_AS_STRING(cells) + at, data, size)
+                at += size
+                data = next_cell(&walk)
+        PyByteArray_Resize(cells, at)
+        return _packed_pages(cells, stamp_as_int(self.base_clock, self.base_node), limit)
 
 
 @cython.final

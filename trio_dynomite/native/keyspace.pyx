@@ -119,7 +119,7 @@ cdef class Keyspace:
         self.may_lack_cutoffs = store.may_lack_cutoffs
         if self.written is not None:
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
-            self.is_followed = bool(watched.followers)
+            self.is_followed = bool(watched.followers) or watched.unsaved is not None
         return 0
 
     cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1:
@@ -279,11 +279,12 @@ cdef class Keyspace:
         cdef bint was_dead = False
         cdef Date date = Date(0, 0, 0)
         cdef Buffer* content
+        cdef uint8_t[20] digits
         result[0] = delta
-        if entry != NULL:
         if self.may_lack_cutoffs and (entry == NULL or not entry.form):
             self.put(slot, key, size, digits, write_number(digits, delta), 0)
             return 1
+        if entry != NULL:
             if entry.form & IS_OBJECT:
                 return 0
             date = date_of(entry)

@@ -1,8 +1,7 @@
 """Encode the record of a large collection in many short steps, while commands go on changing it.
 
-The bytes are those of `codec.encode_record` with `merge.pack_body`. A list or a stream is copied first, which
-is many times faster than encoding it. The elements of a hash, set or sorted set may be from different
-moments, each with its timestamp, as the keys of a snapshot are.
+The bytes are those of `codec.encode_record` with `merge.pack_body`. The elements are copied first, which is
+many times faster than encoding them. Cells need no copy if the caller gives up when they change.
 """
 
 from collections.abc import Callable, Generator, Iterator
@@ -15,31 +14,33 @@ from attrs import evolve
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.entry_id import encode
 from trio_dynomite.data.merge import STREAM
-from trio_dynomite.data.record import COUNTS, STAMP, Record
+from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stamp import pack
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.storage.codec import encode_record
 
-_A_STEP = 500
+A_STEP = 500
 """Elements."""
 _HOLE = msgspec.Raw(b"\xc1")
 """One byte in the place of the elements."""
 _encode = msgspec.msgpack.Encoder().encode
+Steps = Generator[bytes, None, list[bytes]]
+"""Yields b"" after each step, and returns the parts of the record."""
 
 
-def is_large(record: Record) -> bool:
-    """Whether a record has so many elements that it must be encoded in steps."""
+def length_of(record: Record) -> int:
+    """Return the number of elements that must be encoded for a record."""
     body = record[COUNTS]
+    if body is None:
+        return 0
     if isinstance(body, Cells):
-        return body.live + body.dead > _A_STEP
-    return isinstance(body, ListBody | StreamBody) and len(body) > _A_STEP
+        return body.live + body.dead
+    return len(body) if isinstance(body, ListBody | StreamBody) else 0
 
 
-def encoded(record: Record, current: Callable[[], Record]) -> Generator[bytes, None, list[bytes] | None]:
-    """Yield b"" after each step, and return the parts of a large record. `current` returns it as it is now.
-
-    Return None if its cells were replaced or deleted meanwhile."""
+def encoded(record: Record, has_changed: Callable[[], bool] | None = None) -> Steps:
+    """Begin to encode a collection as it is now. The steps end without parts as soon as it `has_changed`."""
     body, behind = record[COUNTS], 0
     packed: list[Any]
     if isinstance(body, ListBody):
@@ -50,28 +51,32 @@ def encoded(record: Record, current: Callable[[], Record]) -> Generator[bytes, N
         entries = body.entries.copy()
         pages = _pages([encode(number), entries.get(number)] for number in entries.irange())
     else:
-        pages = _cells(body)
+        packed = [body.kind, pack(body.made), _HOLE]
+        pages = body.copied_pages(A_STEP) if has_changed is None else _cells(body)
+    data = encode_record((*record[:COUNTS], packed))
+    at = len(data) - behind - 1
+    return _steps(data[:at], pages, data[at + 1 :], has_changed)
+
+
+def _steps(
+    head: bytes, pages: Iterator[list[Any]], tail: bytes, has_changed: Callable[[], bool] | None
+) -> Steps:
     parts, count = [], 0
     for page in pages:
         parts.append(_encode(page)[1 if len(page) < 16 else 3 if len(page) < 1 << 16 else 5 :])
         count += len(page)
         yield b""
-        if isinstance(body, Cells):
-            stamp, record = record[STAMP], current()
-            if record[COUNTS] is not body or record[STAMP] != stamp:
-                return None
-            packed = [body.kind, pack(body.made), _HOLE]
-    data = encode_record((*record[:COUNTS], packed))
-    at = len(data) - behind - 1
-    return [data[:at], b"\xdd" + count.to_bytes(4), *parts, data[at + 1 :]]
+        if has_changed is not None and has_changed():
+            return []
+    return [head, b"\xdd" + count.to_bytes(4), *parts, tail]
 
 
 def _pages(values: Iterator[Any]) -> Iterator[list[Any]]:
-    return iter(lambda: list(islice(values, _A_STEP)), [])
+    return iter(lambda: list(islice(values, A_STEP)), [])
 
 
 def _cells(body: Cells) -> Iterator[list[Any]]:
     cursor = None
     while cursor != 0:
-        cursor, cells = body.cells.page(cursor or 0, _A_STEP)
+        cursor, cells = body.cells.page(cursor or 0, A_STEP)
         yield body.pack([element for element, _ in cells])[2]

@@ -7,12 +7,14 @@ bytes) and a body of MessagePack:
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
     the last       {records}
 
-Both maps may get more entries; who does not know one skips it. It needs no single point in time: whatever a
-record was when its turn came is joined with what the others know by now, and so is a floor. A slot's numbers
-are never higher than its records are new: what was forgotten since under a higher cutoff is only missing.
+Both maps may get more entries; who does not know one skips it.
+
+A snapshot holds the store as it was at one moment, near its end. After the last slot come the keys that were
+written meanwhile, and each replaces its earlier record; `ABSENT` removes it. A floor that has risen meanwhile
+is called `flushed`, since it must delete earlier records, too.
 """
 
-from collections.abc import Callable, Generator, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from struct import Struct
 from types import MappingProxyType
@@ -20,20 +22,24 @@ from typing import Any
 from zlib import crc32
 
 import msgspec
+from attrs import define
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import pack_body, refresh_value, unpack_body
-from trio_dynomite.data.record import COUNTS, Record, has_body, newest
+from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, Record, has_body, newest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.large_records import encoded, is_large
+from trio_dynomite.storage.large_records import A_STEP, Steps, encoded, length_of
 from trio_dynomite.storage.store import Store
 
 MARK = b"TDSNAP1\n"
 FORMAT = 1
 _PAGE_RECORDS, _PAGE_BYTES = 500, 256 << 10
+_FEW = 16
+"""So many elements are encoded as fast as they are copied."""
+_FLUSHED = "flushed"
 _HEAD = Struct(">II")
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
@@ -45,51 +51,131 @@ NUMBERS: Mapping[str, Callable[[Store], list[int]]] = MappingProxyType(
 
 
 def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
-    """Iterate over the bytes of a snapshot. The store may change meanwhile. A piece takes little time, and
-    may be empty."""
+    """Iterate over the bytes of a snapshot. A piece takes little time, and may be empty.
+
+    The store may change between two pieces if it lists its unsaved keys (`Store.list_unsaved`)."""
+    unsaved = store.watched.unsaved
+    writer = _Writer(store, set() if unsaved is None else unsaved, list(store.floors), list(store.cutoffs))
     yield MARK + _frame({"format": FORMAT, **facts})
-    count = 0
     for slot in range(SLOTS):
         numbers = {name: pack(kept(store)[slot]) for name, kept in NUMBERS.items() if kept(store)[slot]}
         if numbers or len(store.records[slot]):
-            count += yield from _slot(store, slot, numbers)
-    yield _frame({"records": count})
+            yield from writer.slot(slot, numbers)
+    yield from writer.rounds()
+    yield from writer.rest()
+    yield _frame({"records": writer.count})
 
 
-def _slot(store: Store, slot: int, numbers: dict[str, bytes]) -> Generator[bytes, None, int]:
-    """Yield the frames of a slot, and return the number of their records."""
-    records, page = store.records[slot], list[bytes]()
-    size = count = 0
-    for key in list(records):
-        record = records.get(key)
-        if record is not None and is_large(record):
-            parts = yield from encoded(record, partial(store.get, slot, key))
-            if parts is not None:
-                yield from _long_frame(slot, numbers, key, parts)
-                count += 1
-                continue
+@define(eq=False)
+class _Writer:
+    """Makes the frames of one snapshot's records."""
+
+    store: Store
+    unsaved: set[bytes]
+    """The keys that were written after the snapshot has read them."""
+    floors: list[int]
+    cutoffs: list[int]
+    """Both as they were at the start."""
+    count: int = 0
+    """The number of records so far."""
+
+    def slot(self, slot: int, numbers: dict[str, bytes]) -> Iterator[bytes]:
+        """Yield the frames of a slot."""
+        records, page, size = self.store.records[slot], list[bytes](), 0
+        for key in list(records):
+            self.unsaved.discard(key)
             record = records.get(key)
-        if record is None:
-            continue
-        page += (key, _packed(record))
-        size, count = size + len(page[-1]), count + 1
-        if len(page) >= 2 * _PAGE_RECORDS or size > _PAGE_BYTES:
-            yield _frame([slot, numbers, page])
-            page, size = [], 0
-    if page or not count:
-        yield _frame([slot, numbers, page])
-    return count
+            if record is None:
+                continue
+            if length_of(record) > A_STEP:
+                yield from self._large(slot, key, record)
+                continue
+            page += (key, _packed(record))
+            size += len(page[-1])
+            if len(page) >= 2 * _PAGE_RECORDS or size > _PAGE_BYTES:
+                yield self._page(slot, numbers, page)
+                page, size = [], 0
+        yield self._page(slot, numbers, page)
 
+    def rounds(self) -> Iterator[bytes]:
+        """Yield the unsaved keys, again and again while that halves their number."""
+        while keys := list(self.unsaved):
+            for key in keys:
+                self.unsaved.discard(key)
+                slot, record = self._read(key)
+                if length_of(record) > A_STEP:
+                    yield from self._large(slot, key, record)
+                else:
+                    yield self._page(slot, {}, [key, _packed(record)])
+            if 2 * len(self.unsaved) > len(keys):
+                return
 
-def _long_frame(slot: int, numbers: dict[str, bytes], key: bytes, parts: list[bytes]) -> Iterator[bytes]:
-    """Yield a frame with one record, which has these parts."""
-    size, checksum = sum(map(len, parts)), 0
-    head = _encode([slot, numbers, [key, None]])[:-1] + b"\xc6" + size.to_bytes(4)
-    for part in (head, *parts):
-        checksum = crc32(part, checksum)
-        yield b""
-    yield _HEAD.pack(len(head) + size, checksum) + head
-    yield from parts
+    def rest(self) -> Iterator[bytes]:
+        """Yield the keys that are still unsaved, as they are when none is left.
+
+        Each step takes twice as many as were added since the last, so this ends under any load. Collections
+        are only copied, which is much faster than encoding them, and large ones only in the last step."""
+        store, unsaved = self.store, self.unsaved
+        copies: dict[bytes, Steps] = {}
+        large, left = set[bytes](), len(unsaved)
+        while len(unsaved) > (step := _PAGE_RECORDS + 2 * (len(unsaved) - left)):
+            piece = b"".join([self._take(unsaved.pop(), copies, large) for _ in range(step)])
+            left = len(unsaved)
+            yield piece
+        piece = b"".join([self._take(key, copies) for key in unsaved.union(large, store.written or ())])
+        floors, cutoffs = list(store.floors), list(store.cutoffs)
+        store.watched.unsaved = None
+        yield piece
+        while copies:
+            key, steps = copies.popitem()
+            yield from self._long_frame(store.slot_of(key), key, (yield from steps))
+        for slot in range(SLOTS):
+            if (floors[slot], cutoffs[slot]) != (self.floors[slot], self.cutoffs[slot]):
+                yield self._page(slot, {_FLUSHED: pack(floors[slot]), "cutoff": pack(cutoffs[slot])}, [])
+
+    def _take(self, key: bytes, copies: dict[bytes, Steps], later: set[bytes] | None = None) -> bytes:
+        """Return the frame of a key, or add the key to `copies`, or to `later` if it is large."""
+        slot, record = self._read(key)
+        length = length_of(record)
+        copies.pop(key, None)
+        if length <= _FEW:
+            return self._page(slot, {}, [key, _packed(record)])
+        if length > A_STEP and later is not None:
+            later.add(key)
+        else:
+            copies[key] = encoded(record)
+        return b""
+
+    def _read(self, key: bytes) -> tuple[int, Record]:
+        slot = self.store.slot_of(key)
+        return slot, self.store.records[slot].get(key, ABSENT)
+
+    def _page(self, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> bytes:
+        self.count += len(page) // 2
+        return _frame([slot, numbers, page])
+
+    def _large(self, slot: int, key: bytes, record: Record) -> Iterator[bytes]:
+        """Yield a large record in steps. If it changes meanwhile, it stays unsaved."""
+
+        def has_changed() -> bool:
+            now = self.store.get(slot, key)  # a flush lists no keys
+            return key in self.unsaved or now[COUNTS] is not record[COUNTS] or now[STAMP] != record[STAMP]
+
+        if parts := (yield from encoded(record, has_changed)):
+            yield from self._long_frame(slot, key, parts)
+        else:
+            self.unsaved.add(key)
+
+    def _long_frame(self, slot: int, key: bytes, parts: list[bytes]) -> Iterator[bytes]:
+        """Yield a frame with one record, which has these parts."""
+        self.count += 1
+        size, checksum = sum(map(len, parts)), 0
+        head = _encode([slot, {}, [key, None]])[:-1] + b"\xc6" + size.to_bytes(4)
+        for part in (head, *parts):
+            checksum = crc32(part, checksum)
+            yield b""
+        yield _HEAD.pack(len(head) + size, checksum) + head
+        yield from parts
 
 
 def _packed(record: Record) -> bytes:
@@ -102,7 +188,7 @@ def _unpacked(data: bytes) -> Record:
     if type(counts) is not list:
         return record
     record = (*record[:COUNTS], unpack_body(counts))
-    # The elements of a large collection may be from earlier moments than its record.
+    # In older snapshots, the elements of a large collection may be from earlier moments than its record.
     return refresh_value(record) if isinstance(record[COUNTS], Cells) else record
 
 
@@ -149,6 +235,9 @@ def _frames(read: Callable[[int], bytes]) -> Iterator[Any]:
 
 
 def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> int:
+    if _FLUSHED in numbers:
+        store.flush(slot, slot, unpack(numbers[_FLUSHED]))
+        store.newest, store.was_flushed = max(store.newest, store.floors[slot]), False
     for name, packed in numbers.items():
         if name in NUMBERS:
             kept, number = NUMBERS[name](store), unpack(packed)
@@ -157,6 +246,9 @@ def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]
     store.absent_at[slot] = max(store.floors[slot], store.cutoffs[slot])
     for key, data in zip(page[::2], page[1::2], strict=True):
         record = _unpacked(data)
-        store.set(slot, key, record)
+        if record != ABSENT:
+            store.set(slot, key, record)
+        elif key in store.records[slot]:
+            store.forget(slot, key)
         store.newest = max(store.newest, newest(record))
     return len(page) // 2

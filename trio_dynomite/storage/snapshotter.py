@@ -76,6 +76,8 @@ class Snapshotter(Saver):
         while True:
             file, hold = WholeFile(self.folder / SNAPSHOT), self.begin()
             try:
+                if not self._is_last:
+                    self.turn(self.store.list_unsaved)
                 pieces = snapshot.pieces(self.store, self._facts(time_ms))
                 while made := self._slice(pieces):
                     await trio.to_thread.run_sync(file.write, b"".join(made))
@@ -83,6 +85,7 @@ class Snapshotter(Saver):
                     await trio.to_thread.run_sync(file.finish)
                     return {"bytes": file.size}
             finally:
+                self.store.watched.unsaved = None
                 file.abort()
 
     async def _may_keep(self, hold: Hold) -> bool:

@@ -166,6 +166,12 @@ class Store(Listing):
     def keep_unsettled(self) -> None:
         """Store what `unsettled` returns with the records of this turn, if this engine writes."""
 
+    def list_unsaved(self) -> None:
+        """Collect the written keys in `watched.unsaved`, until that is set to None. Call it in a turn."""
+        self.watched.unsaved = set()
+        if self.written is None:
+            self.written = []
+
     def count_as(self, origin: int) -> None:
         """Tell the native core, if there is one, the origin of this node's counts."""
 
@@ -460,6 +466,8 @@ class Store(Listing):
         self._date(slot, record, -1)
         if self.usage is not None:
             self.usage.forget(key)
+        if self.watched.unsaved is not None and record[VALUE] is not None:
+            self.watched.unsaved.add(key)
         del self.records[slot][key]
         self.hidden.note(slot, key, 0, has_value=False)
 

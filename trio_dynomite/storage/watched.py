@@ -24,6 +24,8 @@ class Watched:
     for them, or they have a trail (`coordinator/loans/`). This holds also while no keys are listed."""
     followers: Set[object] = frozenset()
     """The peers that want all written keys."""
+    unsaved: set[bytes] | None = None
+    """Gets all written keys at the end of each turn, while a snapshot is being made."""
 
     def mark(self, names: Iterable[bytes]) -> None:
         """Add names to `lent`, which counts them."""

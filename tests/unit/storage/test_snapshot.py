@@ -2,6 +2,7 @@
 
 import io
 from collections.abc import Callable
+from itertools import cycle, islice
 from random import Random
 from typing import Any
 
@@ -16,6 +17,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.snapshot import MARK, _frame, load, pieces
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.tombstones import raise_cutoff
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.testing.storms.storm import FlushedStorm
 
@@ -52,6 +54,23 @@ def test_everything_that_chaos_made_comes_back() -> None:
         kinds |= {record[1] for slot in store.records for record in slot.values() if type(record[1]) is str}
     assert kinds == {"hash", "set", "zset", "list", "stream"}
     assert any(store.floors)
+
+
+def test_it_holds_one_moment_of_a_node_in_a_storm() -> None:
+    storm = FlushedStorm(3)
+    storm.simulation.start()
+    storm._begin()
+    storm.simulation.run_for(0.5)
+    node = next(iter(storm.simulation.nodes.values()))
+    store, made = node.engine.store, []
+    node.turn(store.list_unsaved)
+    for piece in pieces(store, FACTS):
+        made.append(piece)
+        if store.watched.unsaved is not None and len(made) < 30:
+            storm.simulation.run_for(0.05)
+    again = memory_store(store.slot_of)
+    load(io.BytesIO(b"".join(made)).read, again, PARTITIONER.fingerprint)
+    assert again.slot_digests([*range(16384)]) == store.slot_digests([*range(16384)])
 
 
 def test_the_newest_stamp_is_known() -> None:
@@ -94,24 +113,54 @@ def test_what_a_later_version_adds_is_skipped() -> None:
     assert facts["later"] == [1]
 
 
-def test_it_goes_in_small_pieces_and_the_store_may_change_meanwhile() -> None:
+def saved_while(store: Store, change: Callable[[int], object]) -> tuple[list[bytes], Store]:
+    """Make a snapshot, with a turn after each piece until its moment. Return the pieces, and their store."""
+    made: list[bytes] = []
+    store.list_unsaved()
+    for piece in pieces(store, FACTS):
+        made.append(piece)
+        if store.watched.unsaved is not None:
+            assert len(made) < 4000
+            change(len(made))
+            store.watched.unsaved.update(store.written or ())
+            store.written = []
+    return made, loaded(b"".join(made))[0]
+
+
+def test_flushes_and_collections_meanwhile_are_in_it() -> None:
     store = MemoryStore(lambda key: 5)
     for number in range(5000):
         store.put(5, b"%d" % number, (number + 1) << NODE_BITS, b"v" * 100, 0)
-    made = []
-    for piece in pieces(store, FACTS):
-        assert len(piece) < 300_000
-        made.append(piece)
-        if len(made) == 3:
+
+    def change(step: int) -> None:
+        if step == 10:
             store.flush(0, 100, 4000 << NODE_BITS)
             store.put(5, b"new", 9000 << NODE_BITS, b"v", 0)
-    assert len(made) > 10
-    again, _ = loaded(b"".join(made))
-    assert 1000 < len(again.records[5]) < 5000
-    for slot, key, record in [(5, key, record) for key, record in store.records[5].items()]:
-        again.merge(slot, key, record)
-    again.flush(0, 100, 4000 << NODE_BITS)
+            store.put(5, b"4100", 9001 << NODE_BITS, None, 0)
+            store.forget(5, b"4200")
+            raise_cutoff(store, 5, 9002 << NODE_BITS)
+
+    made, again = saved_while(store, change)
+    assert max(map(len, made)) < 300_000
     assert known(again) == known(store)
+    assert (again.floors, again.cutoffs) == (store.floors, store.cutoffs)
+    assert not list(unsound(again))
+
+
+@pytest.mark.parametrize("make", [MemoryStore, memory_store])
+def test_it_ends_although_keys_are_written_faster_than_it_goes(make: Any) -> None:
+    store, numbers = make(lambda key: 5), cycle(range(3000))
+    run = commands_on(store)
+
+    def change(step: int) -> None:
+        if step < 10 or step % 500 == 0 or step > 3000:  # the rounds have a piece for each key
+            for number in islice(numbers, 600):
+                run(f"INCR {number}")
+        run(f"HSET medium f{step % 40} {step}")
+
+    for number in range(3000):
+        run(f"INCR {number}")
+    assert known(saved_while(store, change)[1]) == known(store)
 
 
 def test_the_empty_key_outlives_the_freezing() -> None:
@@ -149,20 +198,12 @@ LARGE = {
 @pytest.mark.parametrize("case", LARGE)
 def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make: Any) -> None:
     store, (fill, change) = make(PARTITIONER.slot), LARGE[case]
-    run, slot, made = commands_on(store), PARTITIONER.slot(b"k"), []
+    run = commands_on(store)
     for number in range(1, 2100):
         run(fill.format(number))
     run(change.format(2100))
-    versions = [known(store)]
-    for piece in pieces(store, FACTS):
-        made.append(piece)
-        if len(made) > 1:
-            run(change.format(301 * (len(made) % 5) + len(made)) if len(made) < 5 else "EXISTS k")
-        versions.append(known(store))
-    again, _ = loaded(b"".join(made))
+    assert known(loaded(saved(store))[0]) == known(store)
+    made, again = saved_while(store, lambda step: step > 1 and run(change.format(301 * (step % 5) + step)))
     assert not list(unsound(again))
     assert max(map(len, made)) < 20_000
-    if case in ("hash", "sorted set"):
-        assert 2095 < len(again.records[slot][b"k"][4]) <= 2100
-        again.merge(slot, b"k", store.records[slot][b"k"])
-    assert known(again) in versions
+    assert known(again) == known(store)

@@ -51,7 +51,7 @@ class WrittenKeys:
         assert written is not None
         if self._noticed < 0:
             return
-        at, self._noticed = self._noticed, -1
+        at, self._noticed = self._noticed if self.blocking.room.queues else len(written), -1
         while at < len(written):
             key = written[at]
             at += 1
@@ -90,7 +90,10 @@ class WrittenKeys:
             store.was_flushed = False
             blocking.wake(list(blocking.room.queues))
             self.on_flushed()
-        store.written = None if not self.listeners and blocking.is_quiet else []
+        unsaved = store.watched.unsaved
+        if unsaved is not None and written:
+            unsaved.update(written)
+        store.written = None if not self.listeners and blocking.is_quiet and unsaved is None else []
         if self._read_elsewhere:
             written, self._read_elsewhere = [*(written or ()), *self._read_elsewhere], []
         if written and self.listeners and max(written) >= MARK:
