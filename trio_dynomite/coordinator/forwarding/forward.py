@@ -178,10 +178,14 @@ class Forward(Request):
             self._failed(NotRun("no primary became ready in time", is_late=True))
 
     def _renews(self) -> bool:
-        """Whether it has a second deadline, because a long script of its primary has used up the first."""
+        """Whether it has a second deadline, because a long script of its primary has used up the first.
+
+        Another node's request has none: that node may not hear the primary, and have reported an error."""
         deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.route.primary
         if (
             not self._is_renewed
+            and self.lane is not None
+            and not self.lane.client.is_remote
             and primary is not None
             and turn.mono_s < primary.busy_s + deadlines.patience_s
         ):
