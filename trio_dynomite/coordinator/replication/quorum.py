@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.batch import Batch, nothing_done
 from trio_dynomite.cluster.peers.link import NO_LANE
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.forwarding.group import Group
@@ -122,8 +122,12 @@ class WriteReply(Comparison):
         """Accept any digest: later writes make no difference."""
         return True
 
+    @property
+    def _is_still_primary(self) -> bool:
+        return self.route.is_ready and self.route.term == self.term
+
     def _if_still_primary(self, reply: bytes) -> bytes:
-        if self.route.is_ready and self.route.term == self.term:
+        if self._is_still_primary:
             return reply
         return self.failure(f"{self.level.name}: another node may have been primary meanwhile")
 
@@ -147,13 +151,29 @@ class Confirmation(WriteReply):
 class VerifiedWrite(WriteReply):
     """A write whose reply means that a quorum (in each datacenter) has equal records."""
 
+    batch: Batch | None = field(kw_only=True)
+    """Has its effects; None after the reply."""
+    need: int = field(kw_only=True)
+    """With this many acknowledgements of the batch, a majority of this datacenter has accepted it."""
+
     def failure(self, reason: str) -> bytes:
         """Return an error: the write was executed on this node at least."""
         return error(f"UNKNOWN {reason}; the write may be kept")
 
     def _finish(self, reply: bytes) -> None:
-        """Answer, if no other node was primary meanwhile: equal records could be those of the other one."""
-        super()._finish(self._if_still_primary(reply))
+        """Answer, if no other node was primary meanwhile: equal records could be those of the other one.
+
+        After a lapse of the lease, as in a long script, only the acknowledgements show that."""
+        batch, self.batch = self.batch, None
+        assert batch is not None
+        if self._is_still_primary or batch.acks + batch.outstanding < self.need:
+            super()._finish(self._if_still_primary(reply))
+        elif batch.acks >= self.need:
+            super()._finish(reply)
+        else:
+            self._end()
+            batch.waiting.append((self.need, self.waiter, reply))
+            self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
 
 
 @define(eq=False)
@@ -200,7 +220,12 @@ class Quorums:
             return reply
         if not batch.effects:
             return self.confirm(route, row, args, caller, reply)
-        write = VerifiedWrite(self.comparing, route, caller.write_level, row.keys(args), term=route.term)
+        # Without a guard, other datacenters may be the first to acknowledge.
+        remote = sum(map(len, route.remote.values())) if everywhere and not route.is_guarded else 0
+        keys, need = row.keys(args), route.others_needed + remote
+        write = VerifiedWrite(
+            self.comparing, route, caller.write_level, keys, term=route.term, batch=batch, need=need
+        )
         compared = route.compared(write.level)
         if not compared:
             return reply
