@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from trio_dynomite.data.databases import journal_of
 from trio_dynomite.model import Level
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.testing.connection import Connection
@@ -46,8 +47,10 @@ def run_for(cluster: Simulation, seconds: int) -> None:
         cluster.run_for(0.1)
 
 
-@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
-@pytest.mark.parametrize("is_forwarded", [False, True])
+@pytest.mark.parametrize(
+    ("level", "is_forwarded"),
+    [(Level.DC_ONE, False), (Level.DC_QUORUM, False), *[(one, True) for one in Level]],
+)
 def test_a_long_script_and_the_writes_behind_it_are_answered(level: Level, is_forwarded: bool) -> None:
     behind: list[list[Any]] = []
 
@@ -66,6 +69,59 @@ def test_a_long_script_and_the_writes_behind_it_are_answered(level: Level, is_fo
     assert [note for note in cluster.notes if "peer." in note] == []
 
 
+def key_of(cluster: Simulation, primary: str) -> bytes:
+    table = cluster.nodes[primary].engine.table
+    return next(key for number in range(100) if table.of_key(key := b"%d" % number).is_primary)
+
+
+def test_a_write_is_answered_at_whatever_moment_of_a_script_it_comes() -> None:
+    sent: list[list[Any]] = []
+    cluster, primary = start(lambda cluster: sent.append(send(cluster, OTHER, Level.DC_ONE, [b"INCR", b"k"])))
+
+    send(cluster, primary, Level.DC_ONE, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+    run_for(cluster, 1)
+
+    assert sorted(sent, key=str) == sorted([[2 + number] for number in range(len(sent))], key=str)
+
+
+@pytest.mark.parametrize("name", ["d1r2n1", "d1r3n1"])
+def test_requests_on_several_primaries_wait_for_a_script(name: str) -> None:
+    behind: list[list[Any]] = []
+
+    def write(cluster: Simulation) -> None:
+        if not behind:
+            both = [b"MSETNX", b"{k}1", b"v", key_of(cluster, OTHER), b"v"]
+            behind.append(send(cluster, name, Level.DC_QUORUM, both))
+            behind.append(send(cluster, name, Level.DC_QUORUM, [b"SELECT", b"1"], [b"FLUSHDB"]))
+
+    cluster, primary = start(write)
+    assert not cluster.nodes[primary].engine.table.of_key(journal_of("dc1")).is_primary
+
+    send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+    run_for(cluster, 1)
+
+    assert behind == [[1], [b"OK", b"OK"]]
+
+
+def test_a_write_that_was_passed_on_does_not_start_after_its_error() -> None:
+    behind: list[list[Any]] = []
+
+    def write(cluster: Simulation) -> None:
+        if not behind:
+            behind.append(send(cluster, last, Level.DC_QUORUM, [b"SET", b"{k}late", b"v"]))
+
+    cluster, primary = start(write)
+    last = cluster.nodes[primary].engine.table.of_key(b"k").local_names[-1]
+    cluster.network.cut(primary, last)
+    run_for(cluster, 6)
+
+    send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS.replace(b"8", b"6"), b"1", b"k"])
+    run_for(cluster, 2)
+
+    assert str(behind[0][0]).startswith(("UNKNOWN", "NOREPLICAS"))
+    assert cluster.ask(primary, Level.DC_QUORUM, b"EXISTS", b"{k}late") == b":0\r\n"
+
+
 def test_an_endless_script_is_stopped_at_the_limit() -> None:
     cluster, _ = start()
     began_s = cluster.timeline.now_s
@@ -78,7 +134,8 @@ def test_an_endless_script_is_stopped_at_the_limit() -> None:
     assert cluster.ask(OTHER, Level.DC_QUORUM, b"EXISTS", b"k") == b":0\r\n"
 
 
-def test_a_node_that_is_cut_off_during_a_script_is_replaced() -> None:
+@pytest.mark.parametrize("level", [Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
+def test_a_node_that_is_cut_off_during_a_script_is_replaced(level: Level) -> None:
     down_s: list[float] = []
 
     def cut_off(cluster: Simulation) -> None:
@@ -89,7 +146,7 @@ def test_a_node_that_is_cut_off_during_a_script_is_replaced() -> None:
 
     cluster, primary = start(cut_off)
 
-    replies = send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+    replies = send(cluster, primary, level, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
     run_for(cluster, 3)
 
     assert down_s[0] < 2 + 1.5 * cluster.settings.timeouts.down_after

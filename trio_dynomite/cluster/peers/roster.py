@@ -121,6 +121,10 @@ class Roster:
         """The node's store."""
         return self.keyspace.store
 
+    def peers_busy_s(self) -> float:
+        """Return when a peer last said that it runs a long script."""
+        return max([peer.busy_s for peer in self.peers.values()], default=-inf)
+
     def report(self) -> Report:
         """Return this node's report to its peers."""
         return self.own.report(self.turn)

@@ -199,7 +199,10 @@ class Walk:
 
     def _again(self) -> None:
         self.tried = []
-        if self.stretch is None or self.walker.groups.turn.mono_s > self._deadline_s:
+        groups = self.walker.groups
+        primary = self.stretch and self.stretch.route.primary
+        deadline_s = max(self._deadline_s, primary.busy_s + groups.deadlines.patience_s if primary else 0.0)
+        if self.stretch is None or groups.turn.mono_s > deadline_s:
             self._end(error("TIMEOUT a part of the ring did not answer in time"))
         else:
             self._ask(self.stretch)

@@ -93,11 +93,12 @@ class Group:
             self.end(REFUSED if answer is None else Replied(answer, clock))
 
     def expire(self) -> None:
-        """End the group at its deadline. That is later while the peer runs a long script."""
+        """End the group at its deadline. That is later while a peer runs a long script: this one may
+        wait for it."""
         if self.is_over:
             return
         deadlines, now_s = self.sender.deadlines, self.sender.turn.mono_s
-        if now_s < (later_s := self.peer.busy_s + deadlines.patience_s):
+        if now_s < (later_s := self.sender.peers_busy_s() + deadlines.patience_s):
             deadlines.watch(self, now_s, later_s)
         else:
             self.end(Unknown(f"{self.peer.name} did not answer in time", is_late=True))
@@ -132,6 +133,8 @@ class GroupSender:
     deadlines: Deadlines
     read_your_writes: ReadYourWrites
     counters: Counters
+    peers_busy_s: Callable[[], float]
+    """As in `Roster`."""
 
     def send_one(
         self, group: Group, terms: Terms, args: list[bytes], place: LanePlace, until_s: float, *, writes: bool

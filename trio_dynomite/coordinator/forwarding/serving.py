@@ -21,6 +21,7 @@ from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.bundles import Bundles
     from trio_dynomite.coordinator.requests.router import Router
@@ -86,7 +87,7 @@ class Serving:
             terms = (group.read_level, group.write_level, group.resp)
             answer = Served(acceptor, group.number, lane=lane, again=again)
             late_ms = self.turn.steady_ms - until_ms
-            if 0 <= late_ms < _JUST_MS:
+            if 0 <= late_ms < _JUST_MS and not _was_busy(acceptor.roster):
                 # An answer, and no refusal, which would hold up those behind it until they are late as well.
                 reason = f"the request reached {self.name} too late"
                 answer.have(0, [undone(args, reason) for args in requests])
@@ -161,6 +162,11 @@ class Serving:
         answer.made(before)
         here.ran()
         return True
+
+
+def _was_busy(roster: Roster) -> bool:
+    """Whether a long script has just ended here. Peers then send their late requests again."""
+    return roster.turn.mono_s - roster.busy_s < roster.settings.down_after_s
 
 
 def _lanes_of(acceptor: Acceptor, lane: int) -> Lanes:

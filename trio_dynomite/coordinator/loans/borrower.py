@@ -40,6 +40,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
 
+NOT_BORROWED = nothing_done("the keys could not be borrowed from their primaries in time")
 _RECALL_S = 0.1
 """A recall waits this long for earlier requests. Their other keys may have no primary."""
 
@@ -67,7 +68,7 @@ class Job(Request):
         if roster.turn.mono_s < later_s and not is_unheard:
             self.deadline_s = deadlines.watch(self, roster.turn.mono_s, later_s)
         else:
-            self.done(nothing_done("the keys could not be borrowed from their primaries in time"))
+            self.done(NOT_BORROWED)
 
 
 @define(eq=False)

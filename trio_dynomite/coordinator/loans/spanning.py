@@ -16,6 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.row import Gather, Row
+from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.internal_commands import (
     BLOCKED_BY_LOAN,
@@ -114,12 +115,20 @@ class Joint(Request):
                 return
         else:
             counters = spanning.load.counters
-            counters.spanning += 1
             counters.spanning_s += spanning.router.turn.mono_s - self.since_s
+            if reply == NOT_BORROWED and self._may_wait_on():
+                spanning.parking.call(self.start)
+                return
+            counters.spanning += 1
             if not self.row.write and reply.startswith(b"-UNKNOWN"):
                 reply = _LOST_READ
         self.reply = reply
         self.waiter.done(reply)
+
+    def _may_wait_on(self) -> bool:
+        """Whether a long script, perhaps on a lender, has used up the attempt, and the client has time."""
+        roster = self.spanning.roster
+        return roster.peers_busy_s() > self.since_s and roster.turn.steady_ms < self.until_ms
 
 
 @define(eq=False)
