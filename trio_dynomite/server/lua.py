@@ -27,7 +27,7 @@ from trio_dynomite.commands.scripting.shared import Change
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.all_keys.in_scripts import (
     LISTING,
-    ON_BORROWER,
+    list_borrowed,
     list_keys,
     tagged_key,
     why_incomplete,
@@ -174,7 +174,8 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
         case "echo":
             return bulk(args[1])
         case "keys" | "scan" if server.scripts.keyspace is not server.engine.keyspace:
-            raise CommandError(ON_BORROWER)
+            copies, database = server.scripts.keyspace, server.scripts.calls.database
+            return list_borrowed(server.engine.walker.surveyor, copies, row, args, database)
         case "keys" | "scan":
             return list_keys(server.engine.walker.surveyor, row, args, server.scripts.calls.database)
         case "select":

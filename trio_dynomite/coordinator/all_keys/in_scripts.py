@@ -8,9 +8,10 @@ from __future__ import annotations
 import re
 from typing import TYPE_CHECKING
 
-from trio_dynomite.commands.patterns import pattern_argument
+from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.coordinator.all_keys import keyspace_commands, survey
-from trio_dynomite.coordinator.requests.internal_commands import TOO_EARLY
+from trio_dynomite.coordinator.requests.internal_commands import PROBE, STRAYED, TOO_EARLY
+from trio_dynomite.data.databases import key_of, split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import ListKeys, Scan
@@ -20,6 +21,7 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.all_keys.survey import Surveyor
+    from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.topology.partitioner import Partitioner
 
 LISTING = frozenset(["keys", "scan"])
@@ -28,9 +30,9 @@ _SPREAD = (
     "ERR scripts can list keys only if the pattern has a hash tag before any wildcard, or if one node is"
     " primary for all keys (cluster.primaries)"
 )
-ON_BORROWER = (
-    "ERR a script that uses keys of several slots cannot list keys: use only keys with the pattern's hash"
-    " tag, or call KEYS or SCAN outside"
+_ON_BORROWER = (
+    "ERR a script that borrows keys can list keys only if one node is primary for all keys: use only keys"
+    " with the pattern's hash tag, or call KEYS or SCAN outside"
 )
 _LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
 _ESCAPED = re.compile(rb"\\(.)", re.DOTALL)
@@ -49,10 +51,13 @@ def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes |
 
 
 def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
-    """Return why the keys with the hash tag of `key`, or all, cannot be listed for a moment."""
+    """Return why the keys with the hash tag of `key`, or all, cannot be listed here and now."""
     recalls, reach = surveyor.lender.recalls, surveyor.router.keyspace.reach
     if key is None and not all([route.is_ready for route in surveyor.table.routes]):
-        return None  # they never can
+        if reach is None or len({route.primary_name for route in surveyor.table.routes}) > 1:
+            return None  # they never can
+        reach.failure = STRAYED  # the primary of all keys is the borrower
+        return _SPREAD
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
     if not (lent := recalls.between(*slots)):
         return None
@@ -81,3 +86,34 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int) ->
     pattern, count, kind = keyspace_commands.scan_options(args[2:])
     page = survey.scan(surveyor, Scan(first, last, Level.DC_ONE, place, count, pattern, kind, database))
     return array([bulk(b"%d" % ((page.cursor or 0) >> survey.FINE_BITS)), bulk_array(page.keys)])
+
+
+def list_borrowed(
+    surveyor: Surveyor, copies: StoreKeyspace, row: Row, args: list[bytes], database: int
+) -> bytes:
+    """Like `list_keys`, for a script on the borrower's `copies`. SCAN has one step."""
+    store = surveyor.store
+    if store.capabilities.is_remote:
+        raise CommandError(_ON_SERVER)
+    if not all([route.is_ready for route in surveyor.table.routes]):
+        raise CommandError(_ON_BORROWER)
+    pattern: bytes | None
+    if row.name == "keys":
+        pattern, wanted = pattern_argument(args[1]), None
+    else:
+        keyspace_commands.place_of(args[1])
+        pattern, _, wanted = keyspace_commands.scan_options(args[2:])
+    matches = compile_glob(b"*" if pattern is None else pattern).fullmatch
+    slots = store.filled(range(SLOTS))
+    kinds: dict[bytes, str | None] = {
+        name: kind for slot in slots for name, kind in store.living_in(database, slot, copies.now_ms)
+    }
+    # This node's own records of lent keys may be outdated. So the script uses these keys, too.
+    for name in surveyor.lender.recalls.loans:
+        number, key = split(name)
+        if number == database and matches(key):
+            copies.call(PROBE, [PROBE.name.encode(), name], copies.resp, None)
+            kinds[name] = copies.kind(name)
+    names = [name for name, kind in kinds.items() if kind and wanted in (None, kind.encode())]
+    keys = bulk_array([key for key in map(key_of, names) if matches(key)])
+    return keys if row.name == "keys" else array([bulk(b"0"), keys])

@@ -1,5 +1,7 @@
 """KEYS and SCAN in scripts."""
 
+from functools import partial
+
 import pytest
 from attrs import evolve
 
@@ -23,8 +25,8 @@ TAGGED = [b"page:{a}:%d" % number for number in range(10)]
 OTHERS = [b"page:{b}:1", b"page:1", b"page:2", b"x{c}{a}"]
 
 
-def start(primaries: str) -> Simulation:
-    settings = layout([1, 1, 1])
+def start(primaries: str, racks: tuple[int, ...] = (1, 1, 1)) -> Simulation:
+    settings = layout(racks)
     cluster = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries=primaries)), 1)
     cluster.start()
     cluster.ask("d1r1n1", Level.DC_ONE, b"MSET", *[word for key in TAGGED + OTHERS for word in (key, b"v")])
@@ -35,6 +37,20 @@ def start(primaries: str) -> Simulation:
 def test_a_script_lists_any_keys_where_one_node_is_primary(script: bytes) -> None:
     reply = start("one rack").ask("d1r3n1", Level.DC_QUORUM, b"EVAL", script, b"0", b"page:*")
     assert sorted(parsed(reply)) == sorted(TAGGED + OTHERS[:3])
+
+
+@pytest.mark.parametrize("racks", [(1, 2, 2), (1, 1, 1, 1)], ids=["several routes", "four racks"])
+def test_a_script_lists_keys_that_it_borrows_from_its_own_node(racks: tuple[int, ...]) -> None:
+    cluster = start("one rack", racks)
+    ask = partial(cluster.ask, "d1r3n1", Level.DC_QUORUM, b"EVAL")
+    changing = b"redis.call('DEL', 'page:1') redis.call('SET', 'page:3', 'v') " + KEYS
+
+    assert sorted(parsed(ask(KEYS, b"0", b"page:?"))) == [b"page:1", b"page:2"]
+    assert sorted(parsed(ask(changing, b"0", b"page:?"))) == [b"page:2", b"page:3"]
+    assert sorted(parsed(ask(SCAN, b"0", b"page:*"))) == sorted(
+        [*TAGGED, b"page:{b}:1", b"page:2", b"page:3"]
+    )
+    assert parsed(ask(KEYS, b"0", b"*")) == [b"x{c}{a}"]
 
 
 @pytest.mark.parametrize("declared", [[b"0"], [b"1", b"{a}"]])
