@@ -9,7 +9,9 @@ import pytest
 from tests.conformance.subjects import Subject
 from tests.fuzz.spoiling import RUNS, WRITES, spoil_packed, watched
 from tests.keyspace import memory_keyspace
-from trio_dynomite.data.effect import FIELDS, Flat, pack_record, record_effect
+from trio_dynomite.data.digests import SUM_MASK
+from trio_dynomite.data.effect import COUNT, FIELDS, PUT, TALLY, Flat, pack_record, record_effect
+from trio_dynomite.data.stamp import pack
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.verify import verify
@@ -44,6 +46,20 @@ def usual_effects() -> list[Flat]:
 
 def hear(store: Store, effect: Flat) -> None:
     store.apply(*store.read_effects(memoryview(_encode([1, effect]))))
+
+
+@pytest.mark.parametrize("sequence", [-1, -(2**63), 2**63 - 1])
+def test_counts_with_impossible_sequences_keep_the_sums_of_python(sequence: int) -> None:
+    sums = []
+    for ks in memory_keyspace(), memory_keyspace(is_python=True):
+        slot, count = ks.store.slot_of(b"a"), [pack(0), pack(ks.origin), sequence, 1]
+        hear(ks.store, [COUNT, slot, b"a", 1, count, 0])
+        hear(ks.store, [TALLY, slot, b"{a}hash", 1, ["hash", b"n", *count], 0])
+        sums.append(ks.store.sums[slot] & SUM_MASK)
+        assert ks.count(b"a", 1) == 2
+        hear(ks.store, [PUT, slot, b"a", 2, None, 0])
+        assert verify(ks.store, slot)
+    assert sums[0] == sums[1]
 
 
 def test_spoilt_payloads_leave_records_that_can_be_read_and_sent() -> None:

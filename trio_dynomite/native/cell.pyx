@@ -12,7 +12,7 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
 from trio_dynomite.native.records cimport (
-    Stamp, Sum, plus, stamp_as_int, stamp_from_int, sum_of, sum_of_stamp, times, weight_of_origin,
+    Stamp, Sum, plus, stamp_as_int, stamp_from_int, sum_of_stamp, times, weight_of_origin,
 )
 from trio_dynomite.native.varints cimport (
     Text, bytes_of, read_varint, text_at, text_of, text_size, unzigzag, varint_size, write_text, write_varint,
@@ -173,12 +173,14 @@ cdef Sum digest_of(Cell* cell) noexcept:
     """As `digest` in `data/record.py`."""
     cdef Sum total = sum_of_stamp(cell.stamp.clock, cell.stamp.node)
     cdef Tally tally
+    cdef uint64_t sign
     cdef size_t at
     if is_dated(cell):
         total = plus(total, times(sum_of_stamp(cell.expiry.clock, cell.expiry.node), 0xC2B2AE3D27D4EB4FULL))
     for at in range(cell.tally_count):
         tally = tally_of(cell, at)
-        total = plus(total, times(sum_of(tally.sequence), weight_of_origin(tally.clock, tally.node)))
+        sign = <uint64_t>(tally.sequence >> 63)  # only a faulty peer sends a negative one
+        total = plus(total, times(Sum(tally.sequence, sign, sign), weight_of_origin(tally.clock, tally.node)))
     return total
 
 

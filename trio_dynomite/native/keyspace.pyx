@@ -304,9 +304,8 @@ cdef class Keyspace:
             stamp = Stamp(entry.clock, entry.node)
         else:
             change = sum_of_stamp(stamp.clock, stamp.node)
-        if add_overflows(count.total, delta, &count.total):
+        if add_overflows(count.total, delta, &count.total) or add_overflows(count.sequence, 1, &count.sequence):
             return 0
-        count.sequence += 1
         if entry == NULL or was_dead:
             self.event(NEW, "new", key, size)
         if entry == NULL or not entry.form & IS_COUNTED:
@@ -480,6 +479,7 @@ cdef class Keyspace:
             and _read_stamp(&payload, &base)
             and _read_stamp(&payload, &origin)
             and read_signed(&payload, &count.sequence)
+            and count.sequence >= 0
             and read_signed(&payload, &count.total)
         ):
             return 0

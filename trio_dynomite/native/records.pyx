@@ -16,7 +16,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.mem cimport PyMem_RawCalloc, PyMem_RawFree, PyMem_RawMalloc, PyMem_RawRealloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_DECREF, Py_INCREF
-from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
+from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memset
 
 from trio_dynomite.data.stamp import MAJORITY, MINORITY
@@ -645,6 +645,8 @@ cdef uint8_t _form_of(object record) except 255:
     if counts is not None:
         if type(counts) is not tuple or len(counts) != 1:
             return IS_OBJECT
+        if not 0 <= counts[0][1] <= INT64_MAX or not INT64_MIN <= counts[0][2] <= INT64_MAX:
+            return IS_OBJECT  # only a faulty peer sends it, and `digest_of` would differ from Python's
         form |= IS_COUNTED
     return form
 
