@@ -69,6 +69,14 @@ def test_reads_on_any_replica_are_current_and_never_go_back(reader: int) -> None
     assert repairs(cluster) == 0
 
 
+def test_reads_do_not_exchange_the_tombstones_of_a_set_that_was_large() -> None:
+    cluster, (primary, reader, _) = start()
+    cluster.ask(primary, QUORUM, b"SPOP", b"k", b"%d" % (SIZE - 1))
+    sizes: list[bytes] = []
+    while_it_grows(cluster, primary, lambda _: cluster.call(reader, QUORUM, [b"SCARD", b"k"], sizes.append))
+    assert (len(sizes), repairs(cluster)) == (ROUNDS, 0)
+
+
 @pytest.mark.parametrize("reader", range(3))
 def test_background_comparisons_repair_nothing(reader: int) -> None:
     cluster, replicas = start(read_chance=1.0)

@@ -78,6 +78,8 @@ class Cells:
     """The sum of hash(element) * digest(cell). Compare modulo 2**192."""
     dead: int
     """Cells without a value."""
+    dead_size: int
+    """About the bytes of their elements. Only bodies in memory know it."""
     cells: CellMap
     """All cells, for reading."""
     parts: list[int] | None
@@ -244,6 +246,7 @@ class ShelvedCells(Cells):
     _scores: Order | None = None
     _expiry_index: Order | None = None
     parts: list[int] | None = field(default=None, init=False)
+    dead_size: int = field(default=0, init=False)
 
     def __attrs_post_init__(self) -> None:
         self.cells = self.shelf.cells()
@@ -273,12 +276,14 @@ class ShelvedCells(Cells):
                 self.live += 1
             else:
                 self.dead += 1
+                self.dead_size += len(element)
         else:
             change -= digest(old) if old[EXPIRY] or old[COUNTS] is not None else old[STAMP]
             if (old[VALUE] is None) is not (cell[VALUE] is None):
                 change_live = 1 if old[VALUE] is None else -1
                 self.live += change_live
                 self.dead -= change_live
+                self.dead_size -= change_live * len(element)
         hashed = _hash(element)
         self.sum += hashed * change
         if self.parts is not None:
@@ -301,7 +306,8 @@ class ShelvedCells(Cells):
         self.sum = sum(terms)
         if len(cells) > PARTS_FROM:
             self._divide(zip(hashes, terms, strict=True))
-        self.dead = sum([type(cell) is tuple and cell[VALUE] is None for cell in cells.values()])
+        dead = [len(name) for name, cell in cells.items() if type(cell) is tuple and cell[VALUE] is None]
+        self.dead, self.dead_size = len(dead), sum(dead)
         self.live = len(cells) - self.dead
         if self.kind == HASH:
             for element, cell in cells.items():
@@ -335,6 +341,7 @@ class ShelvedCells(Cells):
         self.put(element, (0, None, 0, 0, None))
         del self.cells[element]
         self.dead -= 1
+        self.dead_size -= len(element)
 
     def _place(self, element: bytes, old: Record | None, cell: Record) -> None:
         order = self._scores

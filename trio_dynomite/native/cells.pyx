@@ -268,6 +268,10 @@ cdef class NativeCells(Body, Cells):
         return dead_count(self)
 
     @property
+    def dead_size(self) -> int:
+        return 0 if self.trees == NULL else self.trees.dead_size
+
+    @property
     def due_ms(self) -> int:
         return due_ms(self)
 

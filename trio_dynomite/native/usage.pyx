@@ -9,7 +9,7 @@ from libc.stdint cimport int64_t, uint32_t, uint64_t
 
 from trio_dynomite.data.record import newest
 from trio_dynomite.data.stamp import milliseconds
-from trio_dynomite.storage.sizes import weight
+from trio_dynomite.storage.sizes import weight, weight_without_core
 from trio_dynomite.storage.usage import waste
 
 from trio_dynomite.native.records cimport (
@@ -86,7 +86,8 @@ cdef class Usage:
         if entry.form & IS_OBJECT:
             key, record = key_of(entry)[:entry.key_size], self.table.record(entry)
             has_value, expires_ms = record[1] is not None, record[3]
-            self.table.resize(entry, weight(key, record) if has_value else 0, waste(key, record))
+            weigh = weight_without_core if self.surcharge else weight
+            self.table.resize(entry, weigh(key, record) if has_value else 0, waste(key, record))
         if not has_value or self.order == NEVER:
             self.table.unlist(entry)
             return NULL

@@ -15,6 +15,7 @@ from trio_dynomite.data.compact_cells import compact
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, VALUE, Record, has_body
 from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.storage.native_bodies import NativeBodies
 
 LARGE_BYTES = 16 << 10
@@ -39,8 +40,13 @@ _COMPACT = 46
 _RANKED = 104
 """A place in the order of scores."""
 _ELEMENT = _BYTES + _PLACE + _COMPACT
+_DEAD_CELL = 100
+"""The tombstone of an element, without its name."""
+_GROUP, _CONSUMER, _PENDING = 1700, 480, 160
+"""A consumer group of a stream, a consumer, and an entry that is not acknowledged."""
 _LOOKED_AT = 5
 """Elements that `weight` measures; it runs at every write."""
+_GROUPS_LOOKED_AT = 32
 
 
 def size_of(key: bytes, record: Record, samples: int) -> int:
@@ -59,7 +65,7 @@ def size_of(key: bytes, record: Record, samples: int) -> int:
     if isinstance(body, OpaqueBody):
         return size + _BODY + len(body)
     fields = [sum(map(getsizeof, entry)) for entry in _some(body.entries.values(), samples)]
-    return size + _BODY + _scaled(fields, len(body), _ENTRY + _RECORD)
+    return size + _BODY + _scaled(fields, len(body), _ENTRY + _RECORD) + _groups_size(body)
 
 
 def native_size(body: Any) -> int:
@@ -68,8 +74,18 @@ def native_size(body: Any) -> int:
         return getattr(body, "size", 0)
     if isinstance(body, OpaqueBody) or type(body.shelf) is not NativeBodies:
         return 0
-    size: int = _LIST + body.items.size if type(body) is ListBody else _BODY + body.entries.size
-    return size
+    if type(body) is ListBody:
+        return _LIST + int(body.items.size)
+    return _BODY + int(body.entries.size) + _groups_size(body)
+
+
+def _groups_size(body: StreamBody) -> int:
+    """Estimate the bytes of a stream's groups. Pending entries stay when the stream is trimmed."""
+    if not body.groups:
+        return 0
+    some = islice(body.groups.values(), _GROUPS_LOOKED_AT)
+    sizes = [_CONSUMER * len(group.consumers) + _PENDING * len(group.pending) for group in some]
+    return _scaled(sizes, len(body.groups), _GROUP)
 
 
 def _some(values: Iterable[Any], samples: int) -> Iterable[Any]:
@@ -107,12 +123,33 @@ def weight(key: bytes, record: Record) -> int:
     if isinstance(body, OpaqueBody):
         return size + len(body)
     entries = [sum(map(len, fields)) + 2 * _BYTES for fields in _some(body.entries.values(), _LOOKED_AT)]
-    return size + _scaled(entries, len(body), _ENTRY + _RECORD)
+    return size + _scaled(entries, len(body), _ENTRY + _RECORD) + _groups_size(body)
+
+
+def weight_without_core(key: bytes, record: Record) -> int:
+    """Estimate the `weight` of a record on a replica that lacks the native core."""
+    body = record[COUNTS]
+    native = native_size(body) if has_body(record) else 0
+    if not native:
+        return weight(key, record)
+    if isinstance(body, Cells):
+        each = _ELEMENT + _ranked(body)
+    else:
+        each = _BYTES + _POINTER if isinstance(body, ListBody) else 2 * _BYTES + _ENTRY + _RECORD
+    return _STRING + _BODY + len(key) + native + each * len(body)
+
+
+def dead_weight(record: Record) -> int:
+    """Estimate the bytes of the tombstones of a record's elements."""
+    body = record[COUNTS]
+    return _DEAD_CELL * body.dead + max(0, body.dead_size) if isinstance(body, Cells) else 0
 
 
 def weight_of_any(key: bytes, record: Record) -> int:
-    """Estimate the size of any record. Without a value, little more than its key is left."""
-    return weight(key, record) if has_body(record) else _STRING + len(key) + _length(record[VALUE] or b"")
+    """Estimate the size of any record as it is sent, with the tombstones of its elements."""
+    if has_body(record):
+        return weight(key, record) + dead_weight(record)
+    return _STRING + len(key) + _length(record[VALUE] or b"")
 
 
 def is_divisible(key: bytes, record: Record) -> bool:

@@ -14,10 +14,9 @@ from collections.abc import Callable
 from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Chance
-from trio_dynomite.data.cells import Cells
-from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record, newest
+from trio_dynomite.data.record import EXPIRES, VALUE, Record, newest
 from trio_dynomite.data.stamp import HybridClock, milliseconds
-from trio_dynomite.storage.sizes import weight
+from trio_dynomite.storage.sizes import dead_weight, weight
 
 NO_EVICTION = "noeviction"
 NEW = 5
@@ -29,13 +28,12 @@ _KEPT = 16
 """Candidates that are remembered for the next round."""
 _ROUNDS, _WALKED = 24, 2000
 """If so many rounds find no key that may be evicted, so many keys are tried in order."""
-_TOMBSTONE, _DEAD_CELL = 260, 100
+_TOMBSTONE = 260
 
 
 def waste(key: bytes, record: Record) -> int:
     """Estimate the bytes of a record that a collection of tombstones would free."""
-    body = record[COUNTS]
-    size = _DEAD_CELL * body.dead if isinstance(body, Cells) else 0
+    size = dead_weight(record)
     return size + _TOMBSTONE + len(key) if record[VALUE] is None else size
 
 
@@ -52,7 +50,8 @@ class Usage:
     limit: int = 0
     """Above it, this node evicts; 0: never."""
     surcharge: int = 0
-    """What the core adds to the size of each string, to count as Python does."""
+    """What the core adds to the size of each string, to count as Python does. Unless it is 0, the core
+    counts collections that way, too."""
     draws: int = 5
     """Random keys in each round."""
     log_factor: int = 10

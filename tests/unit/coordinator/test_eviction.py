@@ -75,6 +75,22 @@ def test_a_node_without_the_core_keeps_its_share_of_the_keys() -> None:
     assert all(node.engine.eviction.used < 63_000 for node in made.nodes.values())
 
 
+@pytest.mark.parametrize("form", ["HSET k{} a 1 b 2 c 3", "RPUSH k{} a b c", "XADD k{} * a 1"])
+def test_collections_count_as_much_as_on_a_replica_without_the_core(form: str) -> None:
+    made = Simulation(layout([1, 1]), 1)
+    made.start()
+    first, second = made.nodes.values()
+    first.engine.eviction.configure(limit=1 << 20)
+    for number in range(20):
+        made.ask("d1r1n1", Level.DC_ONE, *form.format(number).encode().split())
+    second.crash()
+    second.has_core = False
+    second.start()
+    second.engine.eviction.configure(limit=1 << 20)
+    made.run_for(2.0)
+    assert 1 <= first.engine.eviction.used / second.engine.eviction.used < 1.7
+
+
 def test_the_newest_keys_survive_and_those_that_are_read() -> None:
     made = cluster("allkeys-lru")
     names = list(made.nodes)

@@ -7,6 +7,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from trio_dynomite.commands.table import lookup
+from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.record import EXPIRES, VALUE, Record
 from trio_dynomite.data.stamp import HybridClock, cutoff_at, milliseconds
 from trio_dynomite.errors import CommandError
@@ -175,6 +176,35 @@ def test_the_cheap_size_is_near_the_one_of_memory_usage(requests: list[str]) -> 
 
 
 BOTH = pytest.mark.parametrize("has_core", [False, True], ids=["python", "core"])
+
+
+@BOTH
+def test_tombstones_of_elements_count_with_their_names(has_core: bool) -> None:
+    ks, replica = keyspace(has_core=has_core), keyspace(2, has_core=has_core)
+    usages = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
+    run(ks, "ZADD a 0 kept")
+    for number in range(20):
+        run(ks, f"ZADD a 1 {number % 10:010000}")
+        run(ks, "ZPOPMAX a")
+    replica.store.apply(1, record_effect(SLOT_OF(b"a"), b"a", ks.store.get(SLOT_OF(b"a"), b"a")))
+    assert [usage.garbage // 10_000 for usage in usages] == [10, 10]
+    collect(ks, START_MS + 1)
+    run(ks, "ZADD a 1 short")
+    run(ks, "ZPOPMAX a")
+    assert 0 < usages[0].garbage < 200
+
+
+@BOTH
+def test_pending_entries_count_after_their_stream_is_trimmed(has_core: bool) -> None:
+    ks = keyspace(has_core=has_core)
+    usage = limit(ks, "allkeys-lru")
+    run(ks, "XGROUP CREATE a group 0 MKSTREAM")
+    for _ in range(200):
+        run(ks, "XADD a MAXLEN 1 * field value")
+        run(ks, "XREADGROUP GROUP group consumer STREAMS a >")
+    assert min(usage.used, ks.size_of(b"a") or 0) > 200 * 150
+    run(ks, "XGROUP DESTROY a group")
+    assert usage.used < 2000
 
 
 @BOTH

@@ -66,7 +66,7 @@ def _delta_for(store: Store, lack: Lack) -> tuple[Delta, int]:
 def _cells_for(lack: Lack, record: Record) -> tuple[Delta, int]:
     body: Cells = record[COUNTS]
     reader, compared, cost = RangeReader(body), 0, 0
-    element_bytes = weight_of_any(lack.key, record) // body.live
+    element_bytes = weight_of_any(lack.key, record) // (body.live + body.dead)
     for range_, digests in lack.ranges:
         reader.compare(range_, digests)
         compared += 1

@@ -149,9 +149,12 @@ class Eviction:
         self._look_at_routes()
         if is_new:
             usage.set_policy(self.policy)
-            is_counting, self._counted = self._counted is not None, 0
-            if not is_counting:
-                self._count()
+            self._count_again()
+
+    def _count_again(self) -> None:
+        is_counting, self._counted = self._counted is not None, 0
+        if not is_counting:
+            self._count()
 
     def _count(self) -> None:
         """Weigh the existing keys, some slots in each turn. New writes are weighed as they come."""
@@ -178,9 +181,10 @@ class Eviction:
             self.share = sum([route.is_ready for route in held]) / max(1, len(held))
             usage.draws = min(round(self.samples / (self.share or 1)), _DRAWS_MAX)
             peers = [peer for route in held for peer in route.everywhere() if peer.ring]
-            usage.surcharge = (
-                0 if all([peer.abilities & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
-            )
+            surcharge = 0 if all([peer.abilities & Ability.SMALL_KEYS for peer in peers]) else _SURCHARGE
+            if surcharge != usage.surcharge and isinstance(self.store, NativeStore):
+                usage.surcharge = surcharge
+                self._count_again()
 
     def _allow_slack(self) -> None:
         """Raise this node's limit a little while it is primary for too few keys.
