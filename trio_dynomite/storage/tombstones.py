@@ -88,6 +88,8 @@ def purge(store: Store, page: Page, limit: int) -> tuple[int, Page | None]:
     gone = _purge(body, cells, page.cutoff)
     if gone:
         store.set(page.slot, page.key, refresh_value(record), before)
+    elif body.dead:
+        store.with_dead_cells.add(page.slot)
     if not cursor:
         return gone, None
     return gone, evolve(page, cursor=cursor)

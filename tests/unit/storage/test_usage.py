@@ -15,7 +15,7 @@ from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.sizes import size_of, weight
-from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.storage.tombstones import has_garbage, purge, raise_cutoff
 from trio_dynomite.storage.usage import NEW, Usage
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import make
@@ -192,6 +192,17 @@ def test_tombstones_of_elements_count_with_their_names(has_core: bool) -> None:
     run(ks, "ZADD a 1 short")
     run(ks, "ZPOPMAX a")
     assert 0 < usages[0].garbage < 200
+
+
+def test_young_tombstones_of_a_large_set_are_left_for_a_later_round() -> None:
+    ks, slot = keyspace(has_core=True), SLOT_OF(b"a")
+    run(ks, "SADD a " + " ".join(map(str, range(1100))))
+    run(ks, "SREM a 7")
+    for cutoff_ms, gone in (START_MS - 1, 0), (START_MS + 1, 1):
+        assert has_garbage(ks.store, slot)
+        (page,) = raise_cutoff(ks.store, slot, cutoff_at(cutoff_ms))[1]
+        assert purge(ks.store, page, 2000) == (gone, None)
+    assert not has_garbage(ks.store, slot)
 
 
 @BOTH
