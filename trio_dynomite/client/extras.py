@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import zlib
 from collections.abc import Awaitable, Callable, Sequence
-from contextlib import nullcontext
+from contextlib import nullcontext, suppress
 from copy import copy
 from time import monotonic
 from typing import TYPE_CHECKING, Any
@@ -36,7 +36,7 @@ _VALUES = {
 }
 """The positions of the values that may be compressed."""
 _WITH_VALUES = "get getset getdel getex mget set hget hgetall hmget hvals hgetex hgetdel hscan hrandfield"
-VALUE_READS = frozenset(_WITH_VALUES.split())
+VALUE_READS = frozenset([*_WITH_VALUES.split(), "sort", "sort_ro"])
 _BINARY = ("dump", "function|dump")
 _OF_ALL_KEYS = ("flushall", "flushdb", "swapdb")
 _HITS_PER_TURN = 100
@@ -201,8 +201,9 @@ def _inflated(reply: Any) -> Any:
     if isinstance(reply, dict):
         return {name: _inflated(value) for name, value in reply.items()}
     if isinstance(reply, bytes) and reply.startswith(MARK):
-        try:
-            return zlib.decompress(reply[len(MARK) :])
-        except zlib.error:
-            pass  # another client has written it
+        with suppress(zlib.error):  # another client has written it
+            stream = zlib.decompressobj()
+            value = stream.decompress(reply[len(MARK) :])
+            if stream.eof:
+                return value + stream.unused_data  # the latter is from APPEND
     return reply

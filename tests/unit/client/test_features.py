@@ -171,6 +171,10 @@ def test_large_values_are_compressed(cluster: FakeCluster, driver: str) -> None:
         assert await db.hgetall("pages") == {"one": text, "two": "short"}
         assert await db.strlen("large") < 200
         assert await db.pipeline().get("large").execute() == [text]
+        await db.sadd("names", "large")
+        assert await db.sort("names", by="nosort", get="*") == [text]
+        await db.append("large", "more")
+        assert await db.get("large") == text + "more"
 
     run(driver, cluster.url, program, decode_responses=True, compress=1000)
 
