@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any
 
 from trio_dynomite.client.cache import KEPT, Cache
 from trio_dynomite.client.calls import first_error, ignore
-from trio_dynomite.client.commands import Command
+from trio_dynomite.client.commands import COMMANDS, Command
 from trio_dynomite.client.options import Options
 from trio_dynomite.client.wire import Encoder, as_key, packed
 
 if TYPE_CHECKING:
     from trio_dynomite.client.client import AsyncClient
-    from trio_dynomite.client.shadow import Shadow
+    from trio_dynomite.client.shadow import Shadow, Write
     from trio_dynomite.client.telemetry import Tracer
 
 Item = tuple[Command, Any, Any, Any]
@@ -151,13 +151,22 @@ class Extras:
         """Copy the writes that have run to the second cluster."""
         if self.shadow is not None:
             writes = [
-                (command, self._encoded(words))
+                write
                 for (command, words, _, _), reply in zip(items, replies, strict=True)
-                if not (
-                    command.is_repeatable or isinstance(reply, Exception) or (command.blocks and not reply)
-                )
+                if (write := _write_of(command, self._encoded(words), reply)) is not None
             ]
             self.shadow.copy(writes, monotonic(), is_atomic=is_atomic)
+
+
+def _write_of(command: Command, words: Any, reply: Any) -> Write | None:
+    """The request that makes the same change in a second cluster; None if there was no change."""
+    if command.is_repeatable or isinstance(reply, Exception) or (command.blocks and not reply):
+        return None
+    if command.name != "spop":
+        return command, words
+    if reply is None or reply == []:
+        return None
+    return COMMANDS["srem"], ("SREM", words[1], *(reply if isinstance(reply, list) else [reply]))
 
 
 def _copied(reply: Any) -> Any:

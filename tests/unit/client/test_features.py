@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import time
 from collections.abc import Iterator
 from typing import Any
 
@@ -197,6 +198,23 @@ def test_writes_go_to_a_second_cluster_too(cluster: FakeCluster, driver: str) ->
 
     with FakeCluster(1) as second:
         run(driver, cluster.url, program)
+
+
+def test_second_cluster_loses_the_members_that_were_popped() -> None:
+    with (
+        FakeCluster(1) as first,
+        FakeCluster(1) as second,
+        Dynomite.from_url(first.url) as db,
+        Dynomite.from_url(second.url) as other,
+    ):
+        db.sadd("set", *range(100))
+        other.sadd("set", *range(1000))
+        shadow = db.write_also_to(other)
+        popped = [db.spop("set"), *db.spop("set", 20), *db.pipeline().spop("set").execute()]
+        assert db.spop("missing") is None
+        while shadow.written + shadow.failed < 3:
+            time.sleep(0.01)
+        assert other.smembers("set") == {b"%d" % number for number in range(1000)} - set(popped)
 
 
 def threads_client(url: str) -> Any:
