@@ -12,7 +12,7 @@ import hiredis
 from trio_dynomite.client import redis_cluster
 from trio_dynomite.client.api import AsyncCommands, S
 from trio_dynomite.client.calls import WHOLE, Batch, Call, Exchange, Request, Way
-from trio_dynomite.client.commands import COMMANDS, SETTINGS, WAITS, Command, lookup, split
+from trio_dynomite.client.commands import COMMANDS, SETTINGS, WAITS, Command, lookup, newest_streams, split
 from trio_dynomite.client.converters import raw
 from trio_dynomite.client.core import Core
 from trio_dynomite.client.driver import IO
@@ -32,7 +32,7 @@ from trio_dynomite.client.topology import Address, Topology
 from trio_dynomite.client.wire import Encoder, as_key, pack, packed
 from trio_dynomite.model import Level
 
-_PING = COMMANDS["ping"]
+_PING, _LAST = COMMANDS["ping"], COMMANDS["xrevrange"]
 
 
 class AsyncClient(AsyncCommands[S]):
@@ -270,6 +270,8 @@ class AsyncClient(AsyncCommands[S]):
 
     async def _send_unusual(self, command: Command, words: Any, key: Any, started: float) -> Any:
         topology, blocks_s = await self._connected(started), command.blocks_s(words)
+        if command.name == "xread":
+            words = await self._with_fixed_ids(topology, words, started)
         with_limit = command.with_limit
         reword = (lambda seconds: packed(with_limit(words, seconds))) if blocks_s else None
         if command.spread == "least" and topology.forwards:
@@ -289,6 +291,20 @@ class AsyncClient(AsyncCommands[S]):
             io = self._io.begin()
             io.change(io.core.connections.remember, repr(words[1:-1]).lower(), packed(words))
         return reply
+
+    async def _with_fixed_ids(self, topology: Topology, words: Any, started: float) -> Any:
+        """Replace each `$` of XREAD by its stream's last id. Sent again, `$` would skip entries."""
+        found, places = list(words), newest_streams(words)
+        keys = [words[at] for at, _ in places]
+        requests = [
+            (_LAST, topology.place_of(as_key(key)), packed(("XREVRANGE", key, "+", "-", "COUNT", 1)))
+            for key in keys
+        ]
+        replies = await self._send_together(requests, started) if requests else []
+        for (_, at), reply in zip(places, replies, strict=True):
+            if isinstance(reply, list):  # after an error, XREAD gets its own reply
+                found[at] = reply[0][0] if reply else "0-0"
+        return found
 
     async def _send_together(self, requests: Sequence[Request], started: float) -> list[Any]:
         """Send commands to their places, in one piece for each node. Errors stand among the replies."""

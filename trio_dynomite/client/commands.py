@@ -141,6 +141,13 @@ def _option(words: Sequence[Word], name: str) -> int:
     return 0
 
 
+def newest_streams(words: Sequence[Word]) -> list[tuple[int, int]]:
+    """The indices of key and id for each stream that XREAD reads from `$`."""
+    first = _option(words, "streams")
+    count = (len(words) - first) // 2 if first else 0
+    return [(at, at + count) for at in range(first, first + count) if words[at + count] in ("$", b"$")]
+
+
 def _commands() -> dict[str, Command]:
     spreads = {name: spread for spread, names in SPREADS.items() for name in names.split()}
     spreads |= {**dict.fromkeys(_ALL_PRIMARIES.split(), "all"), "scan": "scan"}

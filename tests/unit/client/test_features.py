@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 import pytest
@@ -215,6 +216,17 @@ def test_second_cluster_loses_the_members_that_were_popped() -> None:
         while shadow.written + shadow.failed < 3:
             time.sleep(0.01)
         assert other.smembers("set") == {b"%d" % number for number in range(1000)} - set(popped)
+
+
+def test_reader_of_new_entries_misses_none_when_it_is_sent_again() -> None:
+    with FakeCluster(1) as cluster, Dynomite.from_url(cluster.url) as db, ThreadPoolExecutor() as threads:
+        db.xadd("old", {"n": 1}, id="1-1")
+        cluster.lose_answers("node1", "XREAD")
+        reading = threads.submit(db.xread, {"old": "$", "new": "$"}, block=3000)
+        while not db.info("clients")["blocked_clients"]:
+            time.sleep(0.01)
+        db.xadd("old", {"n": 2}, id="1-2")
+        assert reading.result() == [[b"old", [(b"1-2", {b"n": b"2"})]]]
 
 
 def threads_client(url: str) -> Any:
