@@ -15,6 +15,7 @@ from trio_dynomite.client.commands import SETTINGS, WATCH, Command, lookup, spli
 from trio_dynomite.client.errors import (
     ClientError,
     ConnectionError,
+    DataError,
     ExecAbortError,
     OutcomeUnknown,
     ResponseError,
@@ -201,6 +202,8 @@ class AsyncPipeline(PipelineCommands[S]):
         immediately."""
         if self._is_lost:
             await self.reset()
+        if self._is_multi and self._items:
+            raise DataError("WATCH after MULTI would let commands overtake the queued ones; watch first")
         item = WATCH, ("WATCH", *names), names[0] if names else None, None
         await self._client._extras.run(self._client, item, self._send_now)
         self._is_multi = False
@@ -216,8 +219,9 @@ class AsyncPipeline(PipelineCommands[S]):
         return self
 
     async def unwatch(self) -> bool:
-        """Stop watching, and drop the queued commands."""
-        await self.reset()
+        """If keys are watched, stop that, and drop the queued commands."""
+        if self._link is not None:
+            await self.reset()
         return True
 
     async def _send_now(self, command: Command, words: Any, key: Any) -> Any:

@@ -287,7 +287,7 @@ class Pipeline(PipelineCommands[S]):
         self._inner.discard()
 
     def unwatch(self) -> bool:
-        """Stop watching, and drop the queued commands."""
+        """If keys are watched, stop that, and drop the queued commands."""
         return bool(self._io.run(self._inner.unwatch()))
 
     def reset(self) -> None:

@@ -229,6 +229,17 @@ def test_reader_of_new_entries_misses_none_when_it_is_sent_again() -> None:
         assert reading.result() == [[b"old", [(b"1-2", {b"n": b"2"})]]]
 
 
+def test_queued_commands_are_neither_dropped_nor_overtaken(cluster: FakeCluster) -> None:
+    with Dynomite.from_url(cluster.url) as db, db.pipeline() as queue:
+        queue.set("queued", 1)
+        queue.unwatch()
+        assert queue.execute() == [True]
+        queue.multi()
+        queue.set("queued", 2)
+        with pytest.raises(errors.DataError, match="WATCH"):
+            queue.watch("queued")
+
+
 def threads_client(url: str) -> Any:
     from tests.unit.client.drivers import on_threads
 
