@@ -162,7 +162,7 @@ def test_a_name_that_somebody_gave_to_this_address_is_refused(cluster: LocalClus
 
 def test_a_malformed_request_ends_no_other_connection(cluster: LocalCluster) -> None:
     node = cluster["node1"]
-    with httpx.Client(base_url=base(node)) as other:
+    with httpx.Client(base_url=base(node), timeout=PATIENCE_S) as other:
         assert other.get("/livez").status_code == 200
         with socket.create_connection((HOST, node.admin_port), PATIENCE_S) as malformed:
             malformed.sendall(
@@ -187,7 +187,7 @@ def test_long_and_slow_requests_end(cluster: LocalCluster) -> None:
 def test_a_node_stops_though_connections_are_open(own_cluster: LocalCluster) -> None:
     node = own_cluster["node3"]
     with (
-        httpx.Client(base_url=base(node)) as idle,
+        httpx.Client(base_url=base(node), timeout=PATIENCE_S) as idle,
         socket.create_connection((HOST, node.admin_port)) as silent,
     ):
         assert idle.get("/livez").status_code == 200

@@ -7,7 +7,7 @@ import httpx
 import pytest
 import redis
 
-from tests.clusters import PatientCluster
+from tests.clusters import PATIENCE_S, PatientCluster
 from tests.integration.others import java
 from tests.integration.seeded import SeededNodes, seed
 from trio_dynomite.testing.local import HOST, LocalCluster
@@ -45,7 +45,8 @@ def test_netflix_dyno_client_finds_the_nodes_of_its_keys(
 def test_the_nodes_of_each_rack_list_every_key_once(cluster: LocalCluster) -> None:
     """That is what `dyno_scan` joins. Our own client asks one node for all keys, at the same ports, too."""
     keys = sorted([b"key:%d" % number for number in range(KEYS)])
-    hosts = httpx.get(f"http://{HOST}:{cluster['node1'].admin_port}/REST/v1/admin/cluster_describe").json()
+    page = f"http://{HOST}:{cluster['node1'].admin_port}/REST/v1/admin/cluster_describe"
+    hosts = httpx.get(page, timeout=PATIENCE_S).json()
     with redis.Redis(hosts[0]["ip"], int(hosts[0]["port"])) as first:
         first.execute_command("DYNO_CONFIG:CONN_CONSISTENCY", "DC_QUORUM")
         first.mset(dict.fromkeys(keys, 1))
@@ -67,4 +68,4 @@ def test_nodes_take_the_seeds_of_another_node(tmp_path: Path) -> None:
             nodes.lay_out(name, rack)
             nodes.configure(name, f'{{ http = "{page}" }}').start()
         nodes.wait_joined()
-        assert len(httpx.get(page).text.split("|")) == 3
+        assert len(httpx.get(page, timeout=PATIENCE_S).text.split("|")) == 3
