@@ -169,6 +169,31 @@ def test_no_key_returns_when_both_sides_of_a_cut_have_collected(deleter: str) ->
         assert ask(made, name, "HEXISTS hash gone", ONE) == b":0\r\n"
 
 
+def test_a_cutoff_of_a_minority_leaves_no_part_of_a_collection() -> None:
+    made = cache(3, "allkeys-lru")
+    ask(made, A, "HSET {t}old first 1")
+    made.run_for(0.1)
+    made.isolate([C])
+    made.run_for(4.0)
+    for request in ("HSET {t}old second 1", "SADD {t}new first"):
+        assert ask(made, A, request) == b":1\r\n"
+    made.run_for(0.5)
+    for number in range(200):
+        made.call(C, ONE, [b"SET", b"{t}%d" % number, b"v", b"PX", b"20"], lambda reply: None)
+        made.run_for(0.01)
+    made.run_for(3.0)
+    store = made.nodes[C].engine.store
+    assert is_partial(store.cutoffs[store.slot_of(b"{t}")])
+    assert ask(made, C, "HLEN {t}old", ONE) == b":1\r\n"
+    for request in ("SADD {t}new second", "SADD {t}later first"):
+        assert ask(made, A, request) == b":1\r\n"
+    made.network.heal()
+    made.run_for(5.0)
+    assert are_alike(made)
+    assert ask(made, A, "EXISTS {t}old {t}new") == b":0\r\n"
+    assert ask(made, A, "SCARD {t}later") == b":1\r\n"
+
+
 def test_expiry_goes_on_until_nothing_is_due() -> None:
     made = Simulation(layout([1]), 1)
     made.start()

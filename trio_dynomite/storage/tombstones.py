@@ -108,7 +108,9 @@ def copy_afresh(store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Rec
     """Take a partial cutoff from a replica that has these records in `slot`. Return how many were changed.
 
     What is as old, and unknown there, was deleted, or written only here, and is removed. The rest stays,
-    also tombstones, since the other replica may lack them. The caller merges `theirs` afterwards."""
+    also tombstones, since the other replica may lack them. The caller merges `theirs` afterwards.
+
+    A minority may lack quorum writes, so a collection that would lose elements to it is evicted whole."""
     own, touched = store.cutoffs[slot], 0
     if is_partial(own) and MINORITY in (own & NODE_MASK, cutoff & NODE_MASK):
         touched += _evict_disputed(store, slot, theirs)
@@ -116,7 +118,10 @@ def copy_afresh(store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Rec
         other, has_cells = theirs.get(key, ABSENT), isinstance(record[COUNTS], Cells)
         if cutoff & NODE_MASK == MINORITY and is_hidden(key):
             continue  # a transaction of the other side may need it
-        if other is not ABSENT:
+        if cutoff & NODE_MASK == MINORITY and _would_be_torn(record, cutoff, other):
+            store.set(slot, key, tombstone(max(newest(record), newest(other)) + 1))
+            touched += 1
+        elif other is not ABSENT:
             if has_cells and isinstance(other[COUNTS], Cells):
                 touched += _drop(store, slot, key, record, cutoff, other)
         elif has_cells or record[VALUE] is None:
@@ -126,6 +131,17 @@ def copy_afresh(store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Rec
             touched += 1
     store.set_cutoff(slot, cutoff)
     return touched
+
+
+def _would_be_torn(record: Record, cutoff: int, other: Record) -> bool:
+    """Whether `_drop` would remove live elements of a collection, and not the whole key."""
+    body, theirs = record[COUNTS], other[COUNTS]
+    if not isinstance(body, Cells):
+        return False
+    old = (one for one, cell in body.cells.items() if cell[VALUE] is not None and newest(cell) <= cutoff)
+    if isinstance(theirs, Cells):
+        return any(theirs.cells.get(element) is None for element in old)
+    return other is ABSENT and newest(record) > cutoff and any(True for _ in old)
 
 
 def _evict_disputed(store: Store, slot: int, theirs: Mapping[bytes, Record]) -> int:
