@@ -5,7 +5,7 @@ bytes) and a body of MessagePack:
 
     the first      {format, node, time_ms, partitioner, identity, members, libraries, unsettled, is_last, …}
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
-    the last       {records}
+    the last       {records}, and {libraries} if they have changed meanwhile
 
 Both maps may get more entries; who does not know one skips it.
 
@@ -54,7 +54,7 @@ def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
     """Iterate over the bytes of a snapshot. A piece takes little time, and may be empty.
 
     The store may change between two pieces if it lists its unsaved keys (`Store.list_unsaved`)."""
-    unsaved = store.watched.unsaved
+    unsaved, libraries = store.watched.unsaved, store.libraries
     writer = _Writer(store, set() if unsaved is None else unsaved, list(store.floors), list(store.cutoffs))
     yield MARK + _frame({"format": FORMAT, **facts})
     for slot in range(SLOTS):
@@ -63,7 +63,8 @@ def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
             yield from writer.slot(slot, numbers)
     yield from writer.rounds()
     yield from writer.rest()
-    yield _frame({"records": writer.count})
+    changed = {} if writer.libraries == libraries else {"libraries": writer.libraries}
+    yield _frame({"records": writer.count, **changed})
 
 
 @define(eq=False)
@@ -78,6 +79,8 @@ class _Writer:
     """Both as they were at the start."""
     count: int = 0
     """The number of records so far."""
+    libraries: bytes = b""
+    """The functions at the snapshot's moment."""
 
     def slot(self, slot: int, numbers: dict[str, bytes]) -> Iterator[bytes]:
         """Yield the frames of a slot."""
@@ -124,7 +127,7 @@ class _Writer:
             yield piece
         piece = b"".join([self._take(key, copies) for key in unsaved.union(large, store.written or ())])
         floors, cutoffs = list(store.floors), list(store.cutoffs)
-        store.watched.unsaved = None
+        store.watched.unsaved, self.libraries = None, store.libraries
         yield piece
         while copies:
             key, steps = copies.popitem()
@@ -216,7 +219,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
                 raise SnapshotError("it has more or fewer records than it says")
             store.is_restored, store.may_lack_writes = True, not facts.get("is_last", True)
             store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
-            store.libraries = facts.get("libraries", b"")
+            store.libraries = body.get("libraries", facts.get("libraries", b""))
             store.unsettled = partial(bytes, facts.get("unsettled", b""))
             return facts
         count += _merge(store, *body)

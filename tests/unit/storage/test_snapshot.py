@@ -127,7 +127,7 @@ def saved_while(store: Store, change: Callable[[int], object]) -> tuple[list[byt
     return made, loaded(b"".join(made))[0]
 
 
-def test_flushes_and_collections_meanwhile_are_in_it() -> None:
+def test_flushes_collections_and_functions_meanwhile_are_in_it() -> None:
     store = MemoryStore(lambda key: 5)
     for number in range(5000):
         store.put(5, b"%d" % number, (number + 1) << NODE_BITS, b"v" * 100, 0)
@@ -139,9 +139,11 @@ def test_flushes_and_collections_meanwhile_are_in_it() -> None:
             store.put(5, b"4100", 9001 << NODE_BITS, None, 0)
             store.forget(5, b"4200")
             raise_cutoff(store, 5, 9002 << NODE_BITS)
+            store.keep_libraries(b"loaded")
 
     made, again = saved_while(store, change)
     assert max(map(len, made)) < 300_000
+    assert again.libraries == b"loaded"
     assert known(again) == known(store)
     assert (again.floors, again.cutoffs) == (store.floors, store.cutoffs)
     assert not list(unsound(again))
