@@ -15,7 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.cli.launch.backoff import Backoff
-from trio_dynomite.cli.launch.foreground import READY
+from trio_dynomite.cli.launch.foreground import READY, SIGNALS
 from trio_dynomite.logs import get_logger
 
 log = get_logger()
@@ -47,6 +47,10 @@ class Child:
             returncode = await self._run_once()
             if self.stop.is_set() and returncode == exits.FAILED:
                 self.code = exits.FAILED
+            is_killed = returncode < 0 and -returncode not in SIGNALS  # those end a node that is starting
+            if self.stop.is_set() and is_killed and self.code == exits.CLEAN:
+                log.error("crashed", child=self.name, ended_with=f"signal {-returncode}")
+                self.code = exits.FAILED  # its last snapshot may be missing
             if self.stop.is_set() or not self._crashed(returncode):
                 return
             ran_s = trio.current_time() - started_at

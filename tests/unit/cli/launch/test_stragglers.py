@@ -1,6 +1,7 @@
 """The supervisor kills a node that does not stop, but leaves it time for its snapshot."""
 
 import os
+import signal
 from functools import partial
 from pathlib import Path
 
@@ -51,3 +52,15 @@ async def test_node_is_spared_while_its_snapshot_grows(
 
     file.abort()
     assert killed == ["hangs", "is busy", "saves"]
+
+
+@pytest.mark.parametrize(("returncode", "code"), [(0, 0), (-signal.SIGTERM, 0), (-signal.SIGKILL, 1), (1, 1)])
+async def test_supervisor_fails_if_a_node_dies_while_it_stops(
+    monkeypatch: pytest.MonkeyPatch, returncode: int, code: int
+) -> None:
+    async def end(child: Child) -> int:
+        child.stop.set()
+        return returncode
+
+    monkeypatch.setattr(Child, "_run_process", end)
+    assert await Supervisor(commands={"n1": []}, grace_s=3, on_all_ready=print).run() == code
