@@ -12,7 +12,7 @@ from attrs import define
 
 from tests.sim.spanning import QUORUM, Cluster, started
 from trio_dynomite.data.databases import hidden_prefix, journal_of
-from trio_dynomite.data.record import STAMP, Record, with_body
+from trio_dynomite.data.record import STAMP, Record, with_body, written
 from trio_dynomite.data.sequence import ListBody
 from trio_dynomite.protocol.calls import Borrow, GiveBack
 from trio_dynomite.testing.contents import contents, record_on
@@ -81,6 +81,57 @@ def test_key_is_lent_until_a_majority_has_its_effects() -> None:
     assert copies.count(b"1") >= 2
     cluster.run_until(lambda: replies)
     assert replies == [b"1"]
+
+
+@pytest.mark.parametrize("cut_off", ["borrower", "lender"])
+def test_journal_and_loan_stay_while_effects_have_no_majority(cut_off: str) -> None:
+    cluster = started([2, 2, 2])
+    simulation, borrower = cluster.simulation, cluster.borrower
+    engine = simulation.nodes[borrower].engine
+    near = engine.table.of_key(JOURNAL).local_names
+    key = next(key for key in [b"k%d" % at for at in range(50)] if cluster.primary(key) not in near)
+    write = ["MULTI", f"INCR {key.decode()}", "GET {journal}", "EXEC"]
+    cluster.client(borrower)(*write)
+    first, *others = near if cut_off == "borrower" else engine.table.of_key(key).local_names
+    for name in others:
+        simulation.network.cut(first, name)
+
+    cluster.client(borrower).send(*write)
+    simulation.run_for(0.25)
+    assert key in simulation.nodes[cluster.primary(key)].engine.recalls.loans
+    assert engine.borrower.ledger is not None
+    assert engine.borrower.ledger.loans[key].effects
+
+
+def test_replica_confirms_a_returned_key_only_to_its_primary() -> None:
+    cluster = started()
+    key = cluster.keys["$a"]
+    cluster.client()(*BOTH)
+    cluster.run_until(lambda: not cluster.has_loans)
+
+    replica = cluster.simulation.nodes[cluster.borrower].engine
+    for name, peer in replica.roster.peers.items():
+        assert replica.lent_among(peer, [key]) == ([] if name == cluster.primary(key) else [0])
+
+
+def test_lent_version_is_on_a_majority() -> None:
+    cluster = started()
+    key = cluster.keys["$a"]
+    lender = cluster.simulation.nodes[cluster.primary(key)].engine
+    lender.store.merge(lender.store.slot_of(key), key, written(lender.keyspace.clock.next(), b"only here"))
+
+    call(cluster, Borrow(b"\0", [key], [0]))
+    assert [contents(record(cluster, name, key), 0) for name in cluster.names].count(b"only here") >= 2
+
+
+def test_ledger_ends_with_the_term_of_the_journal() -> None:
+    cluster = without_waves(started())
+    engine = cluster.simulation.nodes[cluster.borrower].engine
+    ledger = engine.borrower.ledger
+    engine.table.of_key(JOURNAL).term += 1
+
+    assert cluster.client()(*BOTH) == [1, 1]
+    assert engine.borrower.ledger is not ledger
 
 
 def test_new_borrower_writes_the_journal_before_it_returns_a_key() -> None:
