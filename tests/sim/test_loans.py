@@ -206,6 +206,34 @@ def test_hot_keys_starve_nobody() -> None:
     assert not [reply for got in replies for reply in got if isinstance(reply, str)]
 
 
+@pytest.mark.parametrize("prepare", [Simulation.give_servers, without_core, lambda simulation: None])
+def test_pipeline_waits_behind_its_write_to_a_lent_key(prepare: Callable[[Simulation], None]) -> None:
+    cluster, seen = started(prepare=prepare), list[Any]()
+    hammer(cluster, ("MULTI", "GET {t}x", "INCR $a", "INCR $b", "EXEC"), 2, [])
+    hammer(cluster, ("MULTI", "MGET {t}x {t}y", "GET $a", "GET $b", "EXEC"), 1, seen)
+    for name in cluster.names:
+        client = cluster.client(name)
+        for at in range(10):
+            cluster.simulation.run_for(at * 0.0003)
+            first, second, read = client.all("INCR {t}x", "INCR {t}y", "GET {t}y")
+            assert first == second == int(read)
+
+    assert len(seen) > 10
+    assert all([int(x or 0) >= int(y or 0) for (x, y), *_ in seen])
+
+
+def test_long_pipeline_on_hot_keys_needs_few_recalls() -> None:
+    cluster = started()
+    for key in ("{t}x", "{t}y"):
+        hammer(cluster, ("MULTI", f"GET {key}", "INCR $a", "INCR $b", "EXEC"), 3, [])
+    for name in cluster.names:
+        cluster.simulation.run_for(0.01)
+        before = cluster.count("loan_waits")
+        replies = cluster.client(name).all("SET {t}x 0", "SET {t}y 0", *["INCR {t}x", "INCR {t}y"] * 100)
+        assert replies[2:] == sorted([*range(1, 101)] * 2)
+        assert cluster.count("loan_waits") - before < 10
+
+
 def test_blocked_moves_are_served_in_their_order() -> None:
     cluster = started([2, 2, 2])
     waiting = []

@@ -18,6 +18,7 @@ TERMS = (Level.DC_ONE, Level.DC_ONE, 2)
 @define
 class Answer:
     replies: list[bytes] = field(factory=list)
+    lanes: None = None
 
     def made(self, before: int) -> None:
         pass

@@ -70,6 +70,8 @@ class Forward(Request):
         if self.forwarder.turn.mono_s >= self.deadline_s and not self._renews():
             self.expire()
             return True
+        if lane.lent and lane.is_behind_loan(self):
+            return False
         if route.is_retired:
             return not lane.under_way and self._run(lane.client)
         if lane.under_way and lane.peer is not None:
@@ -84,6 +86,9 @@ class Forward(Request):
         return not lane.under_way and self._go_elsewhere(lane)
 
     def _go_elsewhere(self, lane: Lane) -> bool:
+        if lane.client.stays:
+            self.done(None)  # type: ignore[arg-type]  # to another node
+            return True
         if self.row.write:
             target = self._primary()
         else:

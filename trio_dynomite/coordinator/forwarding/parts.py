@@ -11,11 +11,12 @@ from trio_dynomite.cluster.peers.batch import Batch, nothing_done
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
-from trio_dynomite.coordinator.requests.request import Request
+from trio_dynomite.coordinator.requests.request import Inner, Request
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
 
@@ -110,8 +111,15 @@ class Here(Part):
         if row.has_one_key:
             if (reply := router.submit_to(route, row, args, self)) is not None:  # type: ignore[arg-type]
                 self.replies.append(reply)
-            return
-        request = Request(row, args, self.read_level, self.write_level, self.resp, None, self.wait())
+        else:
+            self.run_apart(router, row, args)
+
+    def run_apart(
+        self, router: Router, row: Row, args: list[bytes], lanes: Lanes | None = None, until_s: float = 0.0
+    ) -> None:
+        """Run the next request, which may wait in `lanes`, and is answered in its own time."""
+        self._args, terms = args, (self.read_level, self.write_level, self.resp)
+        request = Request(row, args, *terms, lanes, self.wait(), deadline_s=until_s)
         if (reply := router.submit(row, args, request)) is not None:
             request.waiter.done(reply)
 
@@ -130,12 +138,17 @@ class Here(Part):
 
 
 @define(eq=False)
-class Member:
+class Member(Inner):
     """Waits for one reply of a part."""
 
     part: Part
     at: int
     args: list[bytes]
+
+    @property
+    def waiter(self) -> Whole:
+        """Who gets the replies of the part."""
+        return self.part.whole
 
     def done(self, reply: bytes | None) -> None:
         """Pass on the reply. None: the request was not run."""

@@ -11,7 +11,7 @@ from attrs import define
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import find
-from trio_dynomite.coordinator.forwarding.parts import Here, Replies, route_of, row_of, run_each, undone
+from trio_dynomite.coordinator.forwarding.parts import Here, Replies, route_of, row_of, undone
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import Request
@@ -45,6 +45,10 @@ class Served(Answer):
     lane: int = 0
     again: int = 0
     """As in the frame."""
+    until_s: float = 0.0
+    """The group's deadline."""
+    lanes: Lanes | None = None
+    """Where its requests wait, if one of them or an earlier one of its lane does."""
 
     def done(self, reply: Any) -> None:
         """Answer the group's only request. None: nothing was done, because this node cannot serve it."""
@@ -97,13 +101,26 @@ class Serving:
                 continue
             if lane in refused:
                 del refused[lane]
+            answer.until_s = self.turn.mono_s + (until_ms - self.turn.steady_ms) / 1000
+            if group.may_wait or ((held := acceptor.passed_on.get(lane)) is not None and held.are_busy):
+                answer.lanes = _lanes_of(acceptor, lane, stays=not group.may_wait)
             if len(requests) > 1:
                 if acceptor.is_full or not self.run_together(answer, terms, requests):
                     answer.refuse()
                 continue
-            lanes = _lanes_of(acceptor, lane) if group.may_wait else None
-            until_s = self.turn.mono_s + (until_ms - self.turn.steady_ms) / 1000
-            self.run(answer, (*terms, lanes), requests[0], until_s)
+            args = requests[0]
+            lanes = self._lanes_for(answer, args) if lane else answer.lanes
+            self.run(answer, (*terms, lanes), args, answer.until_s)
+
+    def _lanes_for(self, answer: Served, args: list[bytes]) -> Lanes | None:
+        """Return the lanes of a group's next request. If it must wait for a loan, so must the later ones."""
+        router = self.router
+        if answer.lanes is None and router.keyspace.store.watched.lent:
+            row = INTERNAL.get(args[0]) or find(args)
+            keys = [] if row is None else row.keys(args)
+            if not router.are_free(keys) and router.table.of_key(keys[0]).is_ready:
+                answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
+        return answer.lanes
 
     def run(
         self,
@@ -135,7 +152,8 @@ class Serving:
         a read, all are. Otherwise, reads that compare replicas are never among them."""
         write_level, is_packed = terms[1], type(requests) is not list
         first = requests.first() if is_packed else requests[0]
-        route, bundles = route_of(self.router, first), self.bundles() if is_packed else None
+        route = route_of(self.router, first)
+        bundles = self.bundles() if is_packed and answer.lanes is None else None
         if not row_of(first).write:
             return (
                 bundles is not None and route.serves and bundles.serve_reads(route, terms, requests, answer)
@@ -144,13 +162,9 @@ class Serving:
         if not (route.is_ready and route.serves) or need == UNREACHABLE:
             return False
         before = self.router.keyspace.clock.last
-        if need < 0 or self.router.keyspace.store.capabilities.is_remote:  # each is answered in its time
-            apart = run_each(self.router, answer, 0, terms, requests)
-            answer.made(before)
-            apart.ready()
-            return True
+        is_apart = need < 0 or self.router.keyspace.store.capabilities.is_remote
         here = Here(answer, 0, *terms)
-        if bundles is not None:
+        if bundles is not None and not is_apart:
             ran = bundles.run(route, terms, requests)
             answer.made(before)
             if len(ran.replies) == len(requests):
@@ -158,7 +172,12 @@ class Serving:
                 return True
             ran.promise(here.follow(len(ran.replies)))
         for args in requests[len(here.replies) :]:
-            here.run(self.router, route_of(self.router, args), row_of(args), args)
+            if (lanes := self._lanes_for(answer, args)) is not None:
+                here.run_apart(self.router, row_of(args), args, lanes, answer.until_s)
+            elif is_apart:
+                here.run_apart(self.router, row_of(args), args)
+            else:
+                here.run(self.router, route_of(self.router, args), row_of(args), args)
         answer.made(before)
         here.ran()
         return True
@@ -169,12 +188,13 @@ def _was_busy(roster: Roster) -> bool:
     return roster.turn.mono_s - roster.busy_s < roster.settings.down_after_s
 
 
-def _lanes_of(acceptor: Acceptor, lane: int) -> Lanes:
+def _lanes_of(acceptor: Acceptor, lane: int, *, stays: bool) -> Lanes:
     """Return the requests of a peer's lane that this node holds or has passed on."""
     passed_on = acceptor.passed_on
-    if lane not in passed_on:
+    if lane and lane not in passed_on:
         for idle in [number for number, lanes in passed_on.items() if not lanes.are_busy]:
             del passed_on[idle]
         passed_on[lane] = Lanes(is_remote=True)
-    lanes: Lanes = passed_on[lane]
+    lanes: Lanes = passed_on[lane] if lane else Lanes(is_remote=True)  # a bundle follows nothing
+    lanes.stays = stays
     return lanes

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from itertools import islice
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -24,11 +25,14 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.forwarding.forward import Forward, Forwarder
     from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.requests.lanes import Lane
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
 _STRAY_S = 3.0
 """A loan that was not written for this long is one that the borrower does not know."""
+_AHEAD = 500
+"""The keys of this many requests behind a waiting one are recalled with its own."""
 
 
 @define(eq=False)
@@ -38,6 +42,13 @@ class Wait:
     keys: list[bytes]
     then: Callable[[], None]
     since_s: float
+    lane: Lane | None
+    """Has the requests behind it."""
+
+    def needs(self) -> list[bytes]:
+        """Return its keys, and those of the next requests. Else each would need a recall of its own."""
+        behind = () if self.lane is None else islice(self.lane.waiting, _AHEAD)
+        return self.keys + [key for one in behind if one.is_waiting for key in one.row.keys(one.args)]
 
 
 @define(eq=False)
@@ -109,7 +120,9 @@ class Recalls:
             return False
         request = self.forwarder.hold(route, row, args, caller)
         if route.is_ready:
-            self._wait(route, keys, request.resume)
+            if request.lane is not None:
+                request.lane.lent += (request,)
+            self._wait(route, keys, request.resume, request.lane)
         else:
             self._ask_primary(request)
         return True
@@ -153,10 +166,12 @@ class Recalls:
             self.forwarder.parking.call(then)
         return False
 
-    def _wait(self, route: Route, keys: list[bytes], then: Callable[[], None]) -> None:
+    def _wait(
+        self, route: Route, keys: list[bytes], then: Callable[[], None], lane: Lane | None = None
+    ) -> None:
         if route not in self._waits:
             self.post.roster.turn.soon(lambda: self._recall_waited(route))
-        self._waits.setdefault(route, []).append(Wait(keys, then, self.post.roster.turn.mono_s))
+        self._waits.setdefault(route, []).append(Wait(keys, then, self.post.roster.turn.mono_s, lane))
         self._watched.mark(keys)
         count_up(self._awaited, keys)
         self.forwarder.counters.loan_waits += 1
@@ -199,7 +214,8 @@ class Recalls:
             self._recall_waited(route)
 
         self._recalling.add(route)
-        self.recall([key for wait in self._waits[route] for key in wait.keys], again)
+        keys, of_key = [key for wait in self._waits[route] for key in wait.needs()], self.post.table.of_key
+        self.recall([key for key in keys if route.is_retired or of_key(key) is route], again)
 
     def recall(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
         """Have the borrower return keys, with all effects committed so far. `then` is called afterwards, or

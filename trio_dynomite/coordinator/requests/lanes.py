@@ -18,6 +18,7 @@ from attrs import define, field
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.routing.routes import Route
 
 
@@ -34,6 +35,8 @@ class Waiting(Ordered, Protocol):
     order: int
     is_waiting: bool
     tried: list[Peer]
+    row: Row
+    args: list[bytes]
 
     def go(self) -> bool:
         """Run it or send it. False: it must wait."""
@@ -58,6 +61,8 @@ class Lane:
     under_way: int = 0
     """Ordered requests without a reply."""
     waiting: deque[Waiting] = field(factory=deque)
+    lent: tuple[Waiting, ...] = ()
+    """Requests that wait here for a loan to end. No later one runs before them."""
     _is_broken: bool = False
     """A request under way came back undone, so all later ones will."""
     _is_going: bool = False
@@ -93,6 +98,11 @@ class Lane:
         finally:
             self._is_going = False
         self._look_back()
+
+    def is_behind_loan(self, request: Waiting) -> bool:
+        """Whether an earlier request waits for a loan."""
+        self.lent = tuple([one for one in self.lent if one.is_waiting and one is not request])
+        return any([one.order < request.order for one in self.lent])
 
     def retry(self) -> None:
         """Try again, including the nodes that refused."""
@@ -151,11 +161,13 @@ class Lane:
 class Lanes(dict["Route", Lane]):
     """All lanes of one client. It has none until a request must go to another node."""
 
-    __slots__ = ("count", "former", "is_remote", "is_watching", "until_ms", "when_idle")
+    __slots__ = ("count", "former", "is_remote", "is_watching", "stays", "until_ms", "when_idle")
 
     def __init__(self, *, is_remote: bool = False) -> None:
         self.is_remote = is_remote
         """The client is another node's, which has this one pass its requests on."""
+        self.stays = False
+        """That node has not allowed this: what cannot run here goes back undone."""
         self.count = 0
         """Requests so far: the order is the same on all lanes."""
         self.former: list[Lane] = []

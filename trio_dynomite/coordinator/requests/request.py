@@ -168,6 +168,17 @@ class Nobody:
 NOBODY = Nobody()
 
 
+class Inner:
+    """Gets one of several replies that leave together."""
+
+    __slots__ = ()
+
+    @property
+    def waiter(self) -> Any:
+        """Who gets all of them."""
+        raise NotImplementedError
+
+
 @frozen
 class ReplyTo:
     """Passes a reply to a function."""
@@ -188,7 +199,7 @@ def made(waiter: Waiter, clock: int) -> None:
     """Note the newest effect that a request has made.
 
     If another node asked, it waits for that effect before it answers its client."""
-    while isinstance(waiter, Request):
+    while isinstance(waiter, Request | Inner):
         waiter = waiter.waiter
     if isinstance(waiter, Answer):
         waiter.clock = clock
