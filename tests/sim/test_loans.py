@@ -308,6 +308,24 @@ def test_requests_are_refused_until_all_members_know_loans() -> None:
     assert client(*BOTH) == [1, 1]
 
 
+def test_node_without_loans_is_accepted_when_the_last_has_ended() -> None:
+    cluster, replies = started(), list[Any]()
+    simulation, name = cluster.simulation, cluster.borrower
+    others = [node.engine for node in simulation.nodes.values() if node is not simulation.nodes[name]]
+    simulation.isolate([name])
+    simulation.run_for(1.5)
+    client = cluster.client(level=QUORUM)
+    simulation.nodes[name].engine.own.abilities &= ~Ability.LOANS
+    simulation.network.heal()
+
+    while not any([engine.roster.peers[name].is_open for engine in others]):
+        replies.append(client(*BOTH))
+        simulation.run_for(0.02)
+    assert not any([engine.store.hidden.records for engine in others])
+    assert replies[0] == [1, 1]
+    assert replies[-1].startswith("CROSSSLOT")
+
+
 @pytest.mark.parametrize(("racks", "level", "works"), [(2, ONE, True), (2, QUORUM, False), (3, ONE, False)])
 def test_last_rack_goes_on_only_if_it_is_one_of_two(racks: int, level: Level, works: bool) -> None:
     cluster = started([1] * racks)

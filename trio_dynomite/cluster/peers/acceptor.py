@@ -319,6 +319,7 @@ class Acceptor:
             refusal = Refuse(lie)
         if refusal is None:
             reason = roster.members.introduce(members) or roster.members.why_refuse(name, datacenter, rack)
+            reason = reason or roster.loan_gate.why_wait(roster.peers[name], hello.abilities)
             refusal = Refuse(reason) if reason else None
         if refusal is not None:
             self._refuse(name, refusal)

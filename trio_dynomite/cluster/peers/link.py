@@ -380,8 +380,9 @@ class Link:
             self.close(f"expected {self.peer.name} there, found {welcome.name}")
             return
         roster, claim = self.roster, Claim.read(welcome.identity)
-        if (foreign := roster.identity.why_foreign(claim, is_expected=True)) is not None:
-            self.close(foreign)
+        reason = roster.identity.why_foreign(claim, is_expected=True)
+        if reason := reason or roster.loan_gate.why_wait(self.peer, welcome.abilities):
+            self.close(reason)
             return
         self.is_open = self.was_welcome = True
         self.peer.clock = Offset()  # it may be another process

@@ -26,6 +26,7 @@ from trio_dynomite.cluster.peers.gossip_view import NoGossip
 from trio_dynomite.cluster.peers.holdings import Holdings
 from trio_dynomite.cluster.peers.identity import Identity
 from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.peers.loan_gate import LoanGate
 from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.cluster.peers.peer import Liveness, Peer, make_peer
 from trio_dynomite.cluster.peers.refusals import Refusals
@@ -101,6 +102,7 @@ class Roster:
     clocks: Clocks = field(init=False)
     rhythm: Rhythm = field(init=False)
     conflicts: Conflicts = field(init=False)
+    loan_gate: LoanGate = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self.identity = Identity(self)
@@ -112,6 +114,7 @@ class Roster:
         self.conflicts = Conflicts(self.keyspace.clock, self.turn, self.log)
         self.store.on_overtaken, self.store.on_versions = self.conflicts.overtaken, self.conflicts.versions
         self.syncs = Syncs(self)
+        self.loan_gate = LoanGate(self.own, self.peers, self.store, self.turn)
         self.strangers = Strangers(
             Refusals(self.turn, self.log), self.settings.down_after_s, STRANGERS_MAX + len(self.peers)
         )
@@ -273,6 +276,7 @@ class Roster:
             if peer.link is not None:
                 peer.link.look_at_digests()
         self.strangers.tick(now)
+        self.loan_gate.look()
         self.check_leases()
         self.look_at_clocks()
         if self.rhythm.is_time(now):

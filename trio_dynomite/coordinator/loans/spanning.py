@@ -150,10 +150,8 @@ class Spanning:
 
     @property
     def is_possible(self) -> bool:
-        """Whether all members know loans. One that has not reported yet is taken to."""
-        peers = self.roster.peers.values()
-        is_able = bool(self.roster.own.abilities & _LOANS)
-        return is_able and all([peer.abilities & _LOANS or not peer.ring for peer in peers])
+        """Whether all members know loans."""
+        return self.roster.loan_gate.are_all_able
 
     @property
     def is_wide(self) -> bool:
