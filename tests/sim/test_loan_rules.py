@@ -117,6 +117,8 @@ def test_replica_confirms_a_returned_key_only_to_its_primary() -> None:
 def test_lent_version_is_on_a_majority() -> None:
     cluster = started()
     key = cluster.keys["$a"]
+    cluster.client(level=QUORUM)("SET $a old")
+    cluster.simulation.run_for(0.2)  # replicas sync once with a primary that begins to write
     lender = cluster.simulation.nodes[cluster.primary(key)].engine
     lender.store.merge(lender.store.slot_of(key), key, written(lender.keyspace.clock.next(), b"only here"))
 
