@@ -1,5 +1,7 @@
 """A cache at its limit collects tombstones early, and a replica that was left out brings no key back."""
 
+from random import Random
+
 import pytest
 from attrs import evolve
 
@@ -10,6 +12,7 @@ from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.server import SimServer
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.testing.storms.judge import are_alike
 
@@ -23,10 +26,12 @@ WRITES = ("SET string 1", "INCR counter", "HINCRBY hash gone 1", "HSET hash kept
 DELETES = ("DEL string", "DEL counter", "HDEL hash gone", "DEL list")
 
 
-def cache(racks: int, policy: str) -> Simulation:
+def cache(racks: int, policy: str, on_server: str = "") -> Simulation:
     limits = Limits(max_memory=LIMIT, max_memory_policy=policy)
     made = Simulation(evolve(layout([1] * racks, repair=Repair(interval=0.3)), limits=limits), 1)
     made.give_disks()
+    if on_server:
+        made.nodes[on_server].disk, made.nodes[on_server].server = None, SimServer(made.timeline, Random(1))
     made.start()
     return made
 
@@ -99,14 +104,16 @@ def test_a_replica_that_was_left_out_copies_afresh(fault: str) -> None:
     assert churn(made, C, FILL) < FEW
 
 
-@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("successor", ["native", "python", "on a server"])
 def test_a_cutoff_that_only_a_cut_off_primary_has_deletes_no_new_counter(
-    has_core: bool, monkeypatch: pytest.MonkeyPatch
+    successor: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    if not has_core:
+    if successor == "python":
         monkeypatch.setenv("TRIO_DYNOMITE_NATIVE", "0")
     made = cache(3, "volatile-lru")
     first, second, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
+    if successor == "on a server":
+        made = cache(3, "volatile-lru", on_server=second)
     store, adopt_all = made.nodes[first].engine.store, TombstoneCollection.adopt_all
 
     def cut_off(self: TombstoneCollection, slots: list[int], cutoff: int) -> None:

@@ -103,7 +103,9 @@ class EarlyCollection:
 
     def check_replicas(self) -> None:
         """Update whether a replica may have a partial cutoff that this node lacks."""
-        routes = self.table.routes if self._limit and self._policy.startswith("volatile") else ()
+        # Other engines have no limit themselves, but their replicas in memory may.
+        may_be_limited = self._limit or not self.roster.store.capabilities.is_in_memory
+        routes = self.table.routes if may_be_limited and self._policy.startswith("volatile") else ()
         self.roster.store.may_lack_cutoffs = any(
             not (peer.is_open and peer.synced)
             for route in routes
