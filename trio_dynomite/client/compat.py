@@ -22,7 +22,7 @@ from redis.connection import parse_url as parse_redis_url
 from redis.retry import Retry
 
 from trio_dynomite.client import errors
-from trio_dynomite.client.commands import SETTINGS, STATEFUL, lookup, name_of, split
+from trio_dynomite.client.commands import COMMANDS, SETTINGS, STATEFUL, lookup, name_of, split
 from trio_dynomite.client.extras import VALUE_READS
 from trio_dynomite.client.options import NAMES, Options, from_text, make_options, parse_url
 from trio_dynomite.client.pipeline import of_whole
@@ -402,7 +402,10 @@ class Pipeline(redis.client.Pipeline):
         try:
             queue = self._queue()
             for args in sent:
-                queue.execute_command(*args)
+                if name_of(args) == "unwatch":  # only a transaction that watches gets here with it
+                    queue._run(COMMANDS["unwatch"], args, None, None)
+                else:
+                    queue.execute_command(*args)
             replies = queue.execute(raise_on_error=False)
             for reply in replies:
                 if isinstance(reply, errors.ClientError) and not isinstance(reply, errors.ResponseError):

@@ -193,3 +193,19 @@ def test_compressed_bytes_never_pass_for_a_value(cluster: FakeCluster) -> None:
         for call in (lambda: client.get("k"), client.pipeline().get("k").execute):
             with pytest.raises(redis.DataError, match="compress"):
                 call()
+
+
+def test_unwatch_after_multi_is_queued_and_leaves_the_keys_watched(cluster: FakeCluster) -> None:
+    client = connect(cluster)
+    with client.pipeline() as queue:
+        queue.watch("k")
+        queue.multi()
+        queue.set("k", 1).unwatch()
+        assert queue.get("k").execute() == [True, True, b"1"]
+        queue.watch("k")
+        queue.multi()
+        queue.set("k", 2).unwatch()
+        client.set("k", 3)
+        with pytest.raises(redis.WatchError):
+            queue.execute()
+    assert client.get("k") == b"3"
