@@ -20,7 +20,7 @@ from trio_dynomite.client.errors import DataError, ResponseError, WatchError, of
 from trio_dynomite.client.extras import Extras
 from trio_dynomite.client.link import Link
 from trio_dynomite.client.locks import AsyncLock, make_lock
-from trio_dynomite.client.options import Options, checked_timeout, level_name
+from trio_dynomite.client.options import Options, checked_timeout, is_yes, level_name
 from trio_dynomite.client.pipeline import AsyncPipeline
 from trio_dynomite.client.pool import Pool
 from trio_dynomite.client.pubsub import AsyncSubscription
@@ -66,7 +66,7 @@ class AsyncClient(AsyncCommands[S]):
         if timeout is not None:
             view._timeout = checked_timeout(timeout)
         if hedge is not None:
-            view._hedge = hedge
+            view._hedge = is_yes(hedge)
         return view
 
     def where(self, key: Any) -> tuple[Address, ...]:

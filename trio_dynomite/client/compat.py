@@ -164,6 +164,8 @@ def _shared(settings: dict[str, Any]) -> dict[str, Any]:
     found = {name: value for name, value in tls.items() if value or name in ("tls_verify", "ssl_cert_reqs")}
     found |= {name: settings[name] for name in _SHARED if settings.get(name) not in (None, 0)}
     found |= {name: settings.pop(name) for name in settings.keys() & _ONLY_OURS}
+    # For redis-py, any text in these is true, also "False". Its programs rely on the result.
+    found |= {name: bool(found[name]) for name in found.keys() & {"decode_responses", "ssl"}}
     if isinstance(settings.get("cache"), int):  # redis-py's is an object
         found["cache"] = settings.pop("cache")
     return {"encoding_errors": "strict", **found, "db": int(found.get("db", 0))}

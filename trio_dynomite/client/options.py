@@ -56,6 +56,11 @@ def checked_timeout(seconds: float) -> float:
     return min(seconds, _FOREVER_S)
 
 
+def is_yes(value: object) -> bool:
+    """An argument as a boolean. Text is true unless it is empty or a word for no."""
+    return bool(value) and not (isinstance(value, str) and value.lower() in (*_NO, "f", "n"))
+
+
 def _encoding_name(name: str) -> str:
     try:
         return codecs.lookup(name).name
@@ -98,9 +103,9 @@ class Options:
     timeout: float = field(default=5.0, converter=checked_timeout)
     """Seconds after which a call ends in any case. Blocking commands add their own timeout."""
     connect_timeout: float = field(default=2.0, converter=checked_timeout)
-    hedge: bool = False
+    hedge: bool = field(default=False, converter=is_yes)
     """Ask a second replica when a read takes longer than 95 % of the others."""
-    decode_responses: bool = False
+    decode_responses: bool = field(default=False, converter=is_yes)
     encoding: str = field(default="utf-8", converter=_encoding_name)
     encoding_errors: str = "surrogateescape"
     """How to decode replies that are not valid text. The default allows encoding them again without loss."""
@@ -115,12 +120,12 @@ class Options:
     """Compress values of at least this many bytes; 0 disables compression."""
     cache: int = 0
     """Cache the values of this many keys until a server reports a change; 0 disables the cache."""
-    tls: bool = False
+    tls: bool = field(default=False, converter=is_yes)
     tls_ca: str = ""
     """A file of trusted certificate authorities; empty for those of the machine."""
     tls_cert: str = ""
     tls_key: str = ""
-    tls_verify: bool = True
+    tls_verify: bool = field(default=True, converter=is_yes)
 
     @property
     def reads_text(self) -> bool:
@@ -167,7 +172,7 @@ def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) 
 
     `dynos` and `rediss` use TLS, `redis` has Redis's default port, and `unix:///path?db=0` is a socket.
     `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager.
-    `settings` win over the URL, except over its database, or with `url_wins`."""
+    `settings` win over the URL, except over its database and a scheme with TLS, or with `url_wins`."""
     # Recent versions of `urlsplit` refuse an address in brackets beside other hosts.
     head = url.partition("?")[0]
     parts = urlsplit(head.replace("[", "%5B").replace("]", "%5D") + url[len(head) :])

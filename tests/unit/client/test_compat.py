@@ -209,3 +209,10 @@ def test_unwatch_after_multi_is_queued_and_leaves_the_keys_watched(cluster: Fake
         with pytest.raises(redis.WatchError):
             queue.execute()
     assert client.get("k") == b"3"
+
+
+def test_text_for_a_boolean_of_redis_py_is_true_as_there(cluster: FakeCluster) -> None:
+    client = connect(cluster, decode_responses="False", hedge="no")
+    assert client.echo("text") == "text"
+    assert not client._options.hedge
+    assert compat.Redis("db", ssl="False")._options.tls

@@ -138,6 +138,14 @@ def test_arguments_win_over_the_url_except_over_its_database() -> None:
         assert parse_url(url, {"timeout": 1}, url_wins=True).timeout == 9
 
 
+def test_text_for_a_boolean_is_true_unless_it_says_no() -> None:
+    for name in ("hedge", "decode_responses", "tls", "tls_verify"):
+        for text in ("no", "False", "0", "off", "N", ""):
+            assert getattr(make_options("db", 1, {name: text}), name) is False
+        for text in ("yes", "True", "1", "required"):
+            assert getattr(make_options("db", 1, {name: text}), name) is True
+
+
 def test_urls_have_settings_and_say_what_is_wrong() -> None:
     options = parse_url("dynos://me:s%40fe@db/?rack=a&timeout=0.5&hedge=yes&level=dc_quorum", {"db": 2})
     assert (options.username, options.password, options.rack, options.timeout) == ("me", "s@fe", "a", 0.5)
