@@ -172,7 +172,7 @@ def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) 
 
     `dynos` and `rediss` use TLS, `redis` has Redis's default port, and `unix:///path?db=0` is a socket.
     `dyno+http://host:8080/path` is the URL of a token map; without a path, that of Dynomite's manager.
-    `settings` win over the URL, except over its database and a scheme with TLS, or with `url_wins`."""
+    `settings` win over the URL, except over its database, or with `url_wins`."""
     # Recent versions of `urlsplit` refuse an address in brackets beside other hosts.
     head = url.partition("?")[0]
     parts = urlsplit(head.replace("[", "%5B").replace("]", "%5D") + url[len(head) :])
@@ -199,7 +199,7 @@ def parse_url(url: str, settings: Mapping[str, Any], *, url_wins: bool = False) 
     if parts.path.strip("/"):
         known["db"] = given.get("db", from_text("db", parts.path.strip("/")))
     if parts.scheme in ("dynos", "rediss"):
-        known["tls"] = True
+        known["tls"] = url_wins or _known(settings).get("tls", True)
     return Options(seeds=addresses, **known)
 
 

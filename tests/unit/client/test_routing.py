@@ -136,6 +136,8 @@ def test_arguments_win_over_the_url_except_over_its_database() -> None:
         options = parse_url(url, {"db": 0, "timeout": 1})
         assert (options.db, options.timeout) == (3, 1)
         assert parse_url(url, {"timeout": 1}, url_wins=True).timeout == 9
+    assert not parse_url("dynos://db", {"tls": False}).tls
+    assert parse_url("dynos://db", {"tls": False}, url_wins=True).tls
 
 
 def test_text_for_a_boolean_is_true_unless_it_says_no() -> None:
