@@ -124,6 +124,8 @@ class Cluster:
     def _toml(self) -> str:
         lines = ['[cluster]\nname = "chaos"', '[consistency]\nread = "DC_QUORUM"\nwrite = "DC_QUORUM"']
         lines += ["[access]\nallow_unprotected = true", '[repair]\ntombstone_grace = "2s"']
+        # The load has endless scripts. The default of 5 s of CPU time takes a minute on a crowded machine.
+        lines += ['[timeouts]\nscript = "500ms"']
         for host in self:
             node = host.node
             lines += [
