@@ -10,14 +10,27 @@ image:
   pullSecrets: []
 
 # A secret of yours with the keys `password`, of clients, `token`, for the admin port, and `peers`, without which no
-# node can join: 16 characters or more.
-# Left out: the chart makes one with random values, and keeps it.
+# node can join: 16 characters or more. With serviceMonitor, also `viewer`, another token.
+# Left out: the chart makes one with random values, and `helm upgrade` keeps it. `helm template` and Argo CD cannot
+# read it back and would make new values each time, so they need a secret of yours.
 existingSecret: ""
 
 # A secret with ca.crt, tls.crt and tls.key, for `peers.tls` and `tls.ports` in `settings` (docs/containers.md).
 tlsSecret: ""
 
-# More of cluster.toml, by section. What a value is, is explained there.
+# Further variables of the nodes, as in a pod's `env`: for passwords that `settings` name with `env`.
+env: []
+
+# Listen on IPv6 as well as IPv4. Needed if pods have IPv6 addresses.
+ipv6: false
+
+# For the Prometheus Operator. It reads the metrics of every node with a viewer's token.
+serviceMonitor:
+  enabled: false
+  interval: 15s
+  labels: {} # those by which your Prometheus selects monitors
+
+# More of cluster.toml, by section; that file explains the values. They replace those that the chart would write.
 settings:
   # With one node in each rack, this makes transactions on any keys cheapest: one node is primary for all keys.
   # Choose it at the installation. Nodes that differ in it refuse each other, so pods cannot change it one by one.

@@ -72,7 +72,7 @@ def chart_configuration() -> str:
     template = text(CHART / "templates" / "config.yaml").partition(".toml: |\n")[2]
     lines = [line.strip() for line in template.splitlines() if not re.match(r"\s*\{\{[- ]", line)]
     whole = re.sub(r"\{\{[^}]*\| quote \}\}", '"x"', "\n".join(lines))
-    known = {"{{ $section }}": "storage", "{{ index $tokens $index }}": "16383"}
+    known = {"{{ index $tokens $index }}": "16383"}
     return re.sub(r"\{\{.*?\}\}", lambda found: known.get(found[0], "x"), whole)
 
 

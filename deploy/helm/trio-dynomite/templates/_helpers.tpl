@@ -12,9 +12,35 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Values.existingSecret | default .Release.Name }}
 {{- end }}
 
+{{- define "host" -}}
+{{ ternary "::" "0.0.0.0" (eq (toString .Values.ipv6) "true") }}
+{{- end }}
+
+{{- /* A value as TOML. Texts, numbers and booleans are written as in JSON; null leaves a key out. */ -}}
+{{- define "toml" -}}
+{{- $parts := list }}
+{{- if kindIs "map" . }}
+{{- range $key, $value := . }}
+{{- if not (kindIs "invalid" $value) }}
+{{- $parts = append $parts (printf "%s = %s" (toJson $key) (include "toml" $value)) }}
+{{- end }}
+{{- end }}
+{{- printf "{ %s }" (join ", " $parts) }}
+{{- else if kindIs "slice" . }}
+{{- range . }}
+{{- $parts = append $parts (include "toml" .) }}
+{{- end }}
+{{- printf "[%s]" (join ", " $parts) }}
+{{- else }}
+{{- toJson . }}
+{{- end }}
+{{- end }}
+
 {{- /* The lines of one section of `settings`. */ -}}
 {{- define "section" -}}
 {{- range $key, $value := . }}
-    {{ $key }} = {{ $value | toJson }}
+{{- if not (kindIs "invalid" $value) }}
+    {{ $key }} = {{ include "toml" $value }}
+{{- end }}
 {{- end }}
 {{- end }}

@@ -3,6 +3,18 @@
 {{- if not (has (int .Values.nodesPerRack) (list 1 2 4 8 16)) }}
 {{- fail "nodesPerRack must be 1, 2, 4, 8 or 16" }}
 {{- end }}
+{{- $settings := .Values.settings | default dict }}
+{{- if hasKey $settings "nodes" }}
+{{- fail "settings.nodes: the chart writes the nodes; set racks and nodesPerRack" }}
+{{- end }}
+{{- $cluster := $settings.cluster | default dict }}
+{{- $access := $settings.access | default dict }}
+{{- $storage := $settings.storage | default dict }}
+{{- $admin := $settings.admin | default dict | deepCopy }}
+{{- if (.Values.serviceMonitor).enabled }}
+{{- $viewer := dict "name" "prometheus" "role" "viewer" "token" (dict "env" "VIEWER_TOKEN") }}
+{{- $_ := set $admin "tokens" (append ($admin.tokens | default list) $viewer) }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -15,36 +27,48 @@ data:
 {{- $node := printf "%s-rack%d-%d" $.Release.Name (add1 $rack) $index }}
   {{ $node }}.toml: |
     [cluster]
+    {{- if not $cluster.name }}
     name = {{ $.Release.Name | quote }}
+    {{- end }}
+    {{- if kindIs "invalid" $cluster.seeds }}
     seeds = [
     {{- range $other := until (int $.Values.racks) }}
         "{{ $.Release.Name }}-rack{{ add1 $other }}-0.{{ $domain }}:8101",
     {{- end }}
     ]
-    {{- include "section" $.Values.settings.cluster }}
+    {{- end }}
+    {{- include "section" $cluster }}
 
     [access]
+    {{- if not $access.requirepass }}
     requirepass = { env = "REDIS_PASSWORD" }
-    {{- include "section" $.Values.settings.access }}
+    {{- end }}
+    {{- include "section" $access }}
 
     [admin]
-    host = "0.0.0.0"
+    {{- if not $admin.host }}
+    host = "{{ include "host" $ }}"
+    {{- end }}
+    {{- if not $admin.token }}
     token = { env = "TRIO_DYNOMITE_ADMIN_TOKEN" }
-    {{- include "section" $.Values.settings.admin }}
-    {{- range $section, $settings := omit $.Values.settings "cluster" "access" "admin" }}
+    {{- end }}
+    {{- include "section" $admin }}
 
-    [{{ $section }}]
-    {{- include "section" $settings }}
-    {{- if eq $section "storage" }}
+    [storage]
+    {{- if not $storage.path }}
     path = "/data"
     {{- end }}
+    {{- include "section" $storage }}
+    {{- range $section, $values := omit $settings "cluster" "access" "admin" "storage" }}
+    {{- printf "\n\n    [%s]" $section }}
+    {{- include "section" $values }}
     {{- end }}
 
     [[nodes]]
     name = {{ $node | quote }}
     rack = "rack{{ add1 $rack }}"
     tokens = [{{ index $tokens $index }}]
-    host = "0.0.0.0"
+    host = "{{ include "host" $ }}"
     announce_host = "{{ $node }}.{{ $domain }}"
     client_port = 6379
     shard_port = 16379

@@ -87,6 +87,16 @@ spec:
                   name: {{ include "secret" $ }}
                   key: peers
                   optional: true # a secret of the user's may lack it: then every pod can join
+            {{- if ($.Values.serviceMonitor).enabled }}
+            - name: VIEWER_TOKEN
+              valueFrom:
+                secretKeyRef:
+                  name: {{ include "secret" $ }}
+                  key: viewer
+            {{- end }}
+            {{- with $.Values.env }}
+            {{- toYaml . | nindent 12 }}
+            {{- end }}
             {{- if $.Values.tlsSecret }}
             - { name: TRIO_DYNOMITE__TLS__CA, value: /certs/ca.crt }
             - { name: TRIO_DYNOMITE__TLS__CERT, value: /certs/tls.crt }

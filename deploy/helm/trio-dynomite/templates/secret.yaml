@@ -9,4 +9,7 @@ data:
   password: {{ $old.password | default (randAlphaNum 32 | b64enc) }}
   token: {{ $old.token | default (randAlphaNum 32 | b64enc) }}
   peers: {{ $old.peers | default (randAlphaNum 43 | b64enc) }}
+  {{- if (.Values.serviceMonitor).enabled }}
+  viewer: {{ $old.viewer | default (randAlphaNum 32 | b64enc) }}
+  {{- end }}
 {{- end }}

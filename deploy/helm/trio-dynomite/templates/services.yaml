@@ -20,6 +20,7 @@ kind: Service
 metadata:
   name: {{ .Release.Name }}-nodes
   labels: {{- include "labels" . | nindent 4 }}
+    app.kubernetes.io/component: nodes
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

@@ -1,0 +1,73 @@
+"""The chart, as helm renders it, configures nodes that start."""
+
+import json
+import shutil
+import subprocess
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from trio_dynomite.config import Settings, load
+from trio_dynomite.membership.seeds import DnsSeeds
+
+CHART = Path(__file__).parents[3] / "deploy" / "helm" / "trio-dynomite"
+
+pytestmark = pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
+
+
+def render(**values: Any) -> dict[str, Any]:
+    """The objects by kind and name."""
+    command = ["helm", "template", "db", str(CHART), "--values", "-"]
+    done = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stderr
+    return {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(done.stdout)}
+
+
+def settings_of(objects: dict[str, Any], folder: Path) -> Settings:
+    """The settings of the first pod, with the variables that it gets."""
+    path = folder / "cluster.toml"
+    path.write_text(objects["ConfigMap/db"]["data"]["db-rack1-0.toml"], encoding="utf-8")
+    (container,) = objects["StatefulSet/db-rack1"]["spec"]["template"]["spec"]["containers"]
+    return load(path, {one["name"]: one["name"] * 2 for one in container["env"]})
+
+
+def test_nested_settings_reach_the_node_and_replace_those_of_the_chart(tmp_path: Path) -> None:
+    user = {"name": "shop", "rules": "on ~shop:* &<a> +@all", "password": {"env": "SHOP"}}
+    given = {
+        "cluster": {"name": "other", "seeds": {"dns": "db-nodes", "port": 8101}},
+        "access": {"users": [user], "requirepass": 'a "b" \\ é'},
+        "admin": {"host": "127.0.0.1"},
+        "storage": {"path": "/data/here"},
+        "limits": {"multibulk": 2_000_000, "clients": None},
+        "repair": {"read_chance": 0.5},
+    }
+    settings = settings_of(render(settings=given, env=[{"name": "SHOP", "value": "x"}]), tmp_path)
+
+    assert (settings.cluster.name, settings.cluster.seeds) == ("other", DnsSeeds(name="db-nodes"))
+    assert [one.name for one in settings.access.users] == ["shop"]
+    assert (settings.admin.host, settings.storage.path) == ("127.0.0.1", "/data/here")
+    assert (settings.limits.multibulk, settings.repair.read_chance) == (2_000_000, 0.5)
+
+
+@pytest.mark.parametrize(("ipv6", "host"), [(False, "0.0.0.0"), (True, "::")])
+def test_nodes_listen_on_all_addresses_of_the_family(ipv6: bool, host: str, tmp_path: Path) -> None:
+    settings = settings_of(render(ipv6=ipv6), tmp_path)
+    assert settings.admin.host == settings.nodes[0].host == host
+
+
+def test_with_an_existing_secret_each_rendering_is_the_same() -> None:
+    values = {"existingSecret": "mine", "serviceMonitor": {"enabled": True}}
+    assert render(**values) == render(**values)
+
+
+def test_the_service_monitor_reads_each_node_once_as_a_viewer(tmp_path: Path) -> None:
+    objects = render(serviceMonitor={"enabled": True})
+    monitor = objects["ServiceMonitor/db"]["spec"]
+    wanted = monitor["selector"]["matchLabels"].items()
+    chosen = [name for name, one in objects.items() if wanted <= one["metadata"]["labels"].items()]
+
+    assert chosen == ["Service/db-nodes"]
+    assert monitor["endpoints"][0]["authorization"]["credentials"]["key"] in objects["Secret/db"]["data"]
+    assert [one.role for one in settings_of(objects, tmp_path).admin.tokens] == ["viewer"]
