@@ -102,6 +102,7 @@ class Dns:
             resolver.nameservers = [
                 dns.nameserver.Do53Nameserver(*one.address) for one in self.settings.servers
             ]
+        resolver.use_search_by_default = not self.settings.servers  # the list of resolv.conf
         resolver.lifetime = DNS_TIMEOUT_S
         try:
             answer = await resolver.resolve(self.settings.name, self.settings.type)

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from pathlib import Path
 
+import dns.asyncresolver
 import dns.flags
 import dns.message
 import dns.rcode
@@ -108,6 +109,21 @@ async def test_records_of_each_type_are_seeds(kind: str, found: list[tuple[str, 
         seeds = await source_of(named(server, kind)).read()
 
     assert sorted(seed.address for seed in seeds) == found
+
+
+@pytest.mark.parametrize("name", ["cluster", "cluster.example.com", "cluster.example.com."])
+async def test_a_name_is_looked_up_with_the_search_list(
+    name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    path = tmp_path / "resolv.conf"
+    path.write_text(f"nameserver {HOST}\nsearch other.example example.com\noptions ndots:5\n")
+    resolver = dns.asyncresolver.Resolver(str(path))
+    monkeypatch.setattr(dns.asyncresolver, "Resolver", lambda configure: resolver)
+    async with name_server() as server:
+        resolver.port = server.port
+        seeds = await source_of(DnsSeeds(name=name)).read()
+
+    assert sorted(seed.host for seed in seeds) == RECORDS["A"]
 
 
 async def test_a_name_that_is_not_there_is_told() -> None:
