@@ -1,3 +1,3 @@
 """trio-dynomite: a masterless, replicated, Redis-compatible database on Trio."""
 
-__version__ = "0.1.0"
+__version__ = "0.3.0"

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 from attrs import astuple, frozen
 
+from trio_dynomite import __version__
 from trio_dynomite.admin import words
 from trio_dynomite.admin.advice import ADVICE, CRITICAL, NOTICE, WARNING, advice_for, sentence
 from trio_dynomite.model import Level
@@ -31,6 +32,7 @@ _OF_OTHERS = frozenset({"hints_lost", "tombstones_held", "peers_behind"})
 _STORAGE = frozenset({"disk_full", "storage_fails", "memory_full"})
 _JOINING_S = 60.0
 """A node that has found no other to copy from after this time needs an operator."""
+_NAMES_MAX = 5
 
 _UNREACHABLE = "The nodes are down, or the network to them is. In that case they still serve their clients."
 _NO_ROOM = "Replicas cannot store them, so clients get MISCONF, OOM or NOREPLICAS. Reads continue."
@@ -63,6 +65,7 @@ def find_problems(
         *_unreachable(document, settings),
         *_not_serving(document, troubles),
         *_troubles(document, troubles),
+        *_mixed_versions(document),
     ]
     return sorted(found, key=lambda problem: (_ORDER.index(problem["severity"]), -problem["since"]))
 
@@ -228,6 +231,29 @@ def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
         elif state in _SYNCING:
             detail = "It accepts writes, and serves reads after its initial sync."
             yield _problem("node_warming", NOTICE, [name], since, f"{name} is syncing", detail)
+
+
+def _mixed_versions(document: Document) -> Iterator[Problem]:
+    """Only nodes that are up count: one that is down may come back with another version."""
+    known = [node for node in document["nodes"] if node["liveness"] == "up" and node["version"]]
+    groups: dict[str, list[str]] = {}
+    for node in known:
+        groups.setdefault(node["version"], []).append(node["name"])
+    if len(groups) < 2:
+        return
+    parts = [
+        f"{version} on {words.names(names) if len(names) <= _NAMES_MAX else words.many(len(names), 'node')}"
+        for version, names in sorted(groups.items())
+    ]
+    yield _problem(
+        "versions_differ",
+        NOTICE,
+        [node["name"] for node in known if node["version"] != __version__],
+        max([node["since"] for node in known]),
+        "Nodes run different versions",
+        f"{'; '.join(parts)}.",
+        "Finish the upgrade, one node at a time. Some new features wait until all nodes have them.",
+    )
 
 
 # Problems that nodes report

@@ -14,6 +14,7 @@ SETTINGS = Settings(hint_window_s=3 * 3600)
 
 def node(name: str, rack: str, **changed: Any) -> dict[str, Any]:
     facts = {"liveness": "up", "state": "NORMAL", "since": NOW - 9000, "reason": "", "clock_is_off": False}
+    facts["version"] = "0.3.0"
     return {"name": name, "datacenter": "east", "rack": rack, "failed_per_second": 0, **facts, **changed}
 
 
@@ -195,3 +196,15 @@ def test_failing_requests_are_not_told_twice() -> None:
 def test_the_command_for_an_expiring_certificate_replaces_it() -> None:
     (problem,) = find_problems(document(), {"a1": [Trouble("certificate_expires", 0, figure=9)]}, SETTINGS)
     assert problem["command"] == "trio-dynomite certs node a1 --renew"
+
+
+def test_mixed_versions_are_a_notice_that_names_the_nodes() -> None:
+    nodes = [node("a1", "a"), node("b1", "b", version="0.1.0"), node("c1", "c"), node("d", "d", version=None)]
+    found = find_problems(document(nodes), {}, SETTINGS)
+    assert only(found, "versions_differ")["detail"] == "0.1.0 on b1; 0.3.0 on a1 and c1."
+    assert status_of(found) == "ok"
+
+
+def test_the_version_of_a_node_that_is_down_does_not_count() -> None:
+    nodes = [node("a1", "a"), down("b1", "b", version="0.1.0"), node("c1", "c")]
+    assert [problem["kind"] for problem in find_problems(document(nodes), {}, SETTINGS)] == ["node_down"]
