@@ -9,7 +9,8 @@ from hypothesis import settings
 
 from trio_dynomite.data.record import COUNTS, has_body
 from trio_dynomite.storage.memory import MemoryStore
-from trio_dynomite.storage.rocksdb.shelf import BODIES
+from trio_dynomite.storage.rocksdb.opening import Tuning
+from trio_dynomite.storage.rocksdb.shelf import BODIES, DiskShelf
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.storage.store import Store
 
@@ -17,6 +18,8 @@ MakeStore = Callable[[Callable[[bytes], int]], Store]
 
 _TMPFS = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 _OPEN_MAX = 8
+BOTH_FORMS = Tuning(packed_size=60)
+"""Collections of about three elements are too large for one value."""
 _open: deque[tuple[RocksStore, TemporaryDirectory[str]]] = deque()
 
 
@@ -32,7 +35,7 @@ def rocks_store(slot_of: Callable[[bytes], int]) -> RocksStore:
         store.close()
         gone.cleanup()
     place = folder()
-    store = open_store(place.name, slot_of, "of a test")
+    store = open_store(place.name, slot_of, "of a test", tuning=BOTH_FORMS)
     _open.append((store, place))
     return store
 
@@ -51,5 +54,6 @@ def litter(store: Store) -> list[bytes]:
         return []
     store.commit()
     records = [record for slot in store.records if len(slot) for record in slot.values()]
-    shelves = {record[COUNTS].shelf.prefix for record in records if has_body(record)}
+    found = [record[COUNTS].shelf for record in records if has_body(record)]
+    shelves = {shelf.prefix for shelf in found if isinstance(shelf, DiskShelf)}
     return [key for key, _ in store.disk.area(BODIES).walk() if key[: len(BODIES) + 2 + 6] not in shelves]

@@ -4,7 +4,7 @@ from collections.abc import Iterator
 from random import Random
 from typing import Any
 
-from tests.engines import litter
+from tests.engines import BOTH_FORMS, litter
 from tests.writes import EVERYTHING, KEYS, NOW
 from trio_dynomite.data.record import newest
 from trio_dynomite.data.stamp import HybridClock
@@ -12,6 +12,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.calendar import due
 from trio_dynomite.storage.rocksdb.figures import counters
+from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.testing.storms.soundness import plain, unsound
 from trio_dynomite.topology.partitioner import redis_slot
@@ -57,8 +58,8 @@ def keyspace(store: RocksStore) -> StoreKeyspace:
     return StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))
 
 
-def opened(path: str) -> RocksStore:
-    return open_store(path, redis_slot, "slots")
+def opened(path: str, tuning: Tuning = BOTH_FORMS) -> RocksStore:
+    return open_store(path, redis_slot, "slots", tuning=tuning)
 
 
 def known(store: RocksStore) -> Any:

@@ -15,7 +15,7 @@ from attrs import define, field
 from hypothesis import settings
 
 from tests.conformance.contract_remotes import MemcachedEngine, RedisEngine
-from tests.engines import folder
+from tests.engines import BOTH_FORMS, folder
 from tests.search import settings_for
 from tests.servers import KINDS
 from trio_dynomite import model
@@ -125,7 +125,7 @@ class RocksEngine(Here):
         return self._opened(slot_of)
 
     def _opened(self, slot_of: SlotOf) -> RocksStore:
-        store = open_store(self.places[-1].name, slot_of, self.partitioner)
+        store = open_store(self.places[-1].name, slot_of, self.partitioner, tuning=BOTH_FORMS)
         self.stores.append(store)
         return store
 

@@ -1,6 +1,7 @@
 """Data directories that commit 538522e wrote, one for each engine that has any, and what is in them.
 
 `python -m tests.integration.released_data FOLDER` writes them anew, with the code of that commit in FOLDER.
+Without a folder, it adds the data of the present format of RocksDB, which no later version may rewrite.
 """
 
 import sys
@@ -8,10 +9,13 @@ import tarfile
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+from trio_dynomite.storage.rocksdb.store import FORMAT
 from trio_dynomite.testing.local import LocalCluster, LocalNode, Sections
 
 FOLDER = Path(__file__).with_name("released")
 ENGINES = ("memory", "rocksdb", "redis")
+LATER = tuple([f"rocksdb-{number}" for number in range(4, FORMAT + 1)])
+"""The formats since then."""
 _LATE_S = 4_102_444_800
 """The first second of the year 2100."""
 
@@ -54,7 +58,7 @@ READS: list[tuple[list[str | int], object]] = [
 
 def sections(engine: str, storage: Path) -> Sections:
     """The configuration of a node with its data in `storage`."""
-    settings: dict[str, object] = {"engine": engine, "path": str(storage)}
+    settings: dict[str, object] = {"engine": engine.partition("-")[0], "path": str(storage)}
     if engine == "memory":
         settings["snapshot_every"] = "1h"
     return {"storage": settings}
@@ -73,19 +77,19 @@ def _write(node: LocalNode) -> None:
         assert not isinstance(reply, Exception), (request, reply)
 
 
-def main(released: str) -> None:
+def main(released: str = "") -> None:
     """Write all of them."""
     FOLDER.mkdir(exist_ok=True)
-    for engine in ENGINES:
+    for engine in ENGINES if released else LATER[-1:]:
         with TemporaryDirectory() as place:
             cluster = LocalCluster({"dc1": [1]}, sections(engine, Path(place)))
             node = cluster["node1"]
             node.variables.update(PYTHONPATH=released, PYTHONSAFEPATH="1")
             node.variables["TRIO_DYNOMITE__REDIS__SERVER"] = "redis-server"
             with cluster:
-                assert "trio_dynomite_core" not in node.info("server"), "this is no released code"
+                assert ("trio_dynomite_core" in node.info("server")) != bool(released), "this is other code"
                 _write(node)
-                if engine == "rocksdb":
+                if engine.startswith("rocksdb"):
                     node.kill()  # so that there is a log to be read
                 else:
                     node.stop()
@@ -103,4 +107,4 @@ def _kept(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
 
 
 if __name__ == "__main__":
-    main(sys.argv[1])
+    main(*sys.argv[1:])

@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.conftest import MakeCluster
-from tests.integration.released_data import ENGINES, READS, sections, unpack
+from tests.integration.released_data import ENGINES, LATER, READS, sections, unpack
 from trio_dynomite.testing.local import LocalNode
 
 pytestmark = pytest.mark.integration
@@ -16,7 +16,7 @@ def identifiers(node: LocalNode) -> tuple[str, str]:
     return node.info("dynomite")["data_id"], node.info("server")["run_id"]
 
 
-@pytest.mark.parametrize("engine", ENGINES)
+@pytest.mark.parametrize("engine", [*ENGINES, *LATER])
 def test_data_of_the_released_version_opens_whole_and_is_identified(
     make_cluster: MakeCluster, tmp_path: Path, engine: str
 ) -> None:
@@ -26,7 +26,7 @@ def test_data_of_the_released_version_opens_whole_and_is_identified(
     for request, expected in READS:
         assert node.command(*request) == expected, request
     data, run = identifiers(node)
-    assert run.startswith(data)
+    assert run.startswith(data) == (engine not in LATER)
 
     assert node.stop() == 0
     node.start()

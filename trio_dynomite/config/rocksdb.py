@@ -26,6 +26,8 @@ class RocksDB:
     """Number of threads that write and compact tables."""
     level_base: kinds.Bytes = 256 * 2**20
     """Size of the first sorted level; each further level can be ten times as large."""
+    packed_size: kinds.Bytes = 2 * 2**10
+    """Collections up to this size are one value, which each write replaces."""
     backup_path: kinds.Folder = "backups"
     """The directory of backups, with a subdirectory for each node."""
     backups: kinds.Count = 2

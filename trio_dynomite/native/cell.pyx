@@ -3,8 +3,8 @@
     element, form, [value], clock, [node], [expiry's timestamp, expiry time], [number of counts, counts]
 
 The timestamp is stored as its distance from a **base**, the first one in the collection, and a whole score as
-an integer. So a usual cell takes four to eight bytes beside its element and value. These bytes never leave the
-process.
+an integer. So a usual cell takes four to eight bytes beside its element and value. RocksDB stores these bytes
+(`storage/rocksdb/packed_cells.py`), so a change needs a new data format.
 """
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize

@@ -112,7 +112,7 @@ def made_second(path: str) -> None:
 def test_data_of_an_older_format_is_upgraded_once(made_old: Callable[[str], None], seed: int) -> None:
     rng = Random(seed)
     with folder() as path:
-        store = opened(path)
+        store = opened(path, Tuning(packed_size=0))
         ks = keyspace(store)
         for step in range(60):
             ks.clock.advance(ks.now_ms + step)

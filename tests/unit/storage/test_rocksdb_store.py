@@ -229,7 +229,7 @@ def test_a_flush_deletes_few_keys_one_by_one_and_many_as_a_range(
     store = opened(path)
     ks = keyspace(store)
     for number in range(keys):
-        ks.hash_at(b"{k}%d" % number).put([(b"f", b"v")])
+        ks.hash_at(b"{k}%d" % number).put([(b"f", b"v" * 100)])
     ks.put(b"stays", b"v")
     store.commit()
     ks.flush(SLOT, SLOT)

@@ -19,9 +19,10 @@ def test_what_has_drifted_is_found_once(make_store: MakeStore, what: str) -> Non
     store = make_store(redis_slot)
     clock = HybridClock(1)
     ks = StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))
-    ks.hash_at(b"k").put([(b"f", b"1"), (b"g", b"2")])
+    ks.hash_at(b"k").put([(b"f", b"1"), (b"g", b"2" * 100)])
     ks.put(b"{k}", b"v")
     ks.delete(b"{k}")
+    store.commit()
     right = store.slot_digests([SLOT])[0], store.dead[SLOT]
     assert verify(store, SLOT)
 

@@ -3,18 +3,19 @@
 The header has what a body keeps up to date (digest, counts, the first expiry time, the ends of a list, the
 counters of a stream) and the number of its shelf. Cells, elements and entries have keys of their own. A
 module's value is in the header itself. Changes to the groups of a stream are written with the header
-(`groups.py`).
+(`groups.py`). A header begins with a number if its elements are long (`DiskShelf.small_at`).
 """
 
 from typing import Any
 
 from trio_dynomite.data.cells import ShelvedCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
+from trio_dynomite.data.record import COUNTS, Record, has_body
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.storage.codec import signed, signed_in
 from trio_dynomite.storage.rocksdb.disk import Disk
-from trio_dynomite.storage.rocksdb.shelf import DiskShelf
+from trio_dynomite.storage.rocksdb.shelf import SMALL_AT, DiskShelf
 
 _STREAM = "stream"
 
@@ -22,6 +23,10 @@ _STREAM = "stream"
 def header(body: Any) -> list[Any]:
     """Return what a record's header says about a body on a `DiskShelf`. Writes the groups of a stream."""
     shelf: DiskShelf = body.shelf
+    return _fields(body, shelf) if shelf.small_at == SMALL_AT else [shelf.small_at, *_fields(body, shelf)]
+
+
+def _fields(body: Any, shelf: DiskShelf) -> list[Any]:
     if body.kind == LIST:
         return [LIST, shelf.number, body.items.head, body.items.tail]
     if body.kind == _STREAM:
@@ -39,6 +44,10 @@ def header(body: Any) -> list[Any]:
 
 def body_of(disk: Disk, slot: int, owner: bytes, fields: list[Any]) -> Any:
     """Return the body that a header describes."""
+    if type(fields[0]) is int:
+        body = body_of(disk, slot, owner, fields[1:])
+        body.shelf.small_at = fields[0]
+        return body
     kind, number, *rest = fields
     if kind == LIST:
         return ListBody(DiskShelf(disk, slot, number, owner, {"head": rest[0], "tail": rest[1]}))
@@ -64,8 +73,16 @@ def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
     return StreamBody(shelf.entries(), *ids, added, shelf.groups.load(), shelf=shelf)
 
 
+def share_shelf(one: Record, other: Record) -> bool:
+    """Whether two records have the same body on disk. A scan and the cache each make their own object."""
+    first, second = [record[COUNTS].shelf if has_body(record) else None for record in (one, other)]
+    return type(first) is DiskShelf and type(second) is DiskShelf and first.prefix == second.prefix
+
+
 def drop(body: Any) -> None:
-    """Delete all keys of a body on a `DiskShelf`."""
+    """Delete all keys of a body, if it is on a `DiskShelf`."""
+    if type(body.shelf) is not DiskShelf:
+        return
     if body.kind == LIST:
         body.items.drop()
     elif body.kind == _STREAM:

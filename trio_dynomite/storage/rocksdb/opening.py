@@ -39,6 +39,7 @@ class Tuning:
     open_files: int = 1000
     background_jobs: int = 2
     level_base: int = 256 << 20
+    packed_size: int = 2 << 10
 
 
 @frozen

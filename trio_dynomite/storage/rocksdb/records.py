@@ -1,6 +1,8 @@
 """The records of a slot on disk: one header for each key, and a cache of decoded records.
 
-    "R", slot (2 bytes), key → the record, with the header of its body in place of the body
+    "R", slot (2 bytes), key → the record, with its small body (`packing.py`) or the header of a large one
+
+A small body is in memory, and is written whole. A body changes its form at a commit, when no view has it.
 
 The cache has two generations. A record that is read moves to the young one. When that has grown too large at
 the end of a turn, the old generation is dropped and the young one takes its place. No record is dropped while
@@ -25,13 +27,15 @@ from rocksdict import WriteBatch
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.opaque import OpaqueBody
-from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, VALUE, Record, has_body, newest
+from trio_dynomite.data.record import COUNTS, EXPIRES, EXPIRY, STAMP, VALUE, Record, has_body, newest
+from trio_dynomite.data.shelf import MEMORY
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import bodies
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
 from trio_dynomite.storage.rocksdb.disk import Disk, Pair
 from trio_dynomite.storage.rocksdb.journal import Journal
+from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, count_of, new_packing
 from trio_dynomite.storage.rocksdb.shelf import DiskShelf
 
 RECORDS, NUMBERS = b"R", b"N"
@@ -71,6 +75,12 @@ class Book:
         """Changed records that are just a value with a timestamp."""
         self._others: dict[bytes, Record] = {}
         """All other changed records."""
+        self._misshapen: set[bytes] = set()
+        """The records whose bodies may change their form at the commit."""
+        self.packing, self._packed_max = new_packing(), disk.tuning.packed_size
+        self.dates: dict[bytes, int] = {}
+        """The time in the calendar of the records in memory whose fields expire. Their bodies may have
+        changed since."""
         self.replaced: dict[int, Any] | None = None
         """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
         reserved = self._numbers.get(NUMBERS)
@@ -84,6 +94,7 @@ class Book:
             data = self.headers.get(name) if record is None else None
             if data is not None:
                 record = self._decode(name, data)
+                self.note_date(name, record)
         self.keep(name, record)
         return record
 
@@ -97,20 +108,53 @@ class Book:
         return self.young.get(name) or self._old.get(name) or self._decode(name, data)
 
     def _decode(self, name: bytes, data: bytes) -> Record:
+        if data[0] == PACKED:
+            return self.packing.decode(data)
         record = decode_record(data)
         header = record[COUNTS]
         if type(header) is not list:
             return record
-        record = (*record[:COUNTS], bodies.body_of(self._disk, key_in(name)[0], name, header))
-        record[COUNTS].shelf.due_ms = due(record)
-        return record
+        return (*record[:COUNTS], bodies.body_of(self._disk, key_in(name)[0], name, header))
 
-    def shelved(self, name: bytes, body: Any) -> Any:
-        """Return `body` on the record's shelf: itself if it is there, else a copy."""
-        shelf = body.shelf
-        if type(shelf) is DiskShelf and shelf.owner == name:
-            return body
-        return body.on(DiskShelf(self._disk, key_in(name)[0], self._number(), name, {}))
+    def note_date(self, name: bytes, record: Record | None) -> None:
+        """Note that the calendar has the time of `record`."""
+        if record is not None and isinstance(record[COUNTS], Cells) and record[COUNTS].due_ms:
+            self.dates[name] = due(record)
+        elif self.dates:
+            self.dates.pop(name, None)
+
+    def date_of(self, name: bytes, record: Record | None) -> int:
+        """Return the time in the calendar of a record in memory."""
+        return 0 if record is None or record[VALUE] is None else self.dates.get(name, record[EXPIRES])
+
+    def adopted(self, name: bytes, record: Record) -> Record:
+        """Return `record` with a body that it may keep: a small one in memory, or one on its shelf."""
+        body = record[COUNTS]
+        if type(body.shelf) is DiskShelf:
+            return record if body.shelf.owner == name else self._shelved(name, record)
+        return self.packing.adopted(record) if count_of(body) <= ELEMENTS_MAX else self._shelved(name, record)
+
+    def _shelved(self, name: bytes, record: Record) -> Record:
+        """Return `record` with a copy of its body on a new shelf."""
+        shelf = DiskShelf(self._disk, key_in(name)[0], self._number(), name, {})
+        return (*record[:COUNTS], record[COUNTS].on(shelf))
+
+    def _reshape(self, name: bytes, record: Record) -> None:
+        """Give the body of a written record the form that suits its size."""
+        body = record[COUNTS]
+        is_shelved, count = type(body.shelf) is DiskShelf, count_of(body)
+        if is_shelved and count > body.shelf.small_at:
+            return
+        small = self.packing.adopted((*record[:COUNTS], body.on(MEMORY))) if is_shelved else record
+        size = len(self.packing.encode(small))
+        if size > self._packed_max or count > ELEMENTS_MAX:
+            record = record if is_shelved else self._shelved(name, record)
+            shelf = record[COUNTS].shelf
+            shelf.small_at = min(shelf.small_at, count * self._packed_max // (2 * size))
+        elif is_shelved:
+            self.drop(body)
+            record = small
+        self._others[name] = self.young[name] = record
 
     def drop(self, body: Any) -> None:
         """Delete the body of a record that was replaced."""
@@ -138,7 +182,7 @@ class Book:
         self._numbers.put(NUMBERS, number.to_bytes(6))
 
     def set(self, name: bytes, old: Record | None, record: Record) -> None:
-        """Write this record at the end of the turn. Its body is shelved, and `old` is in the young
+        """Write this record at the end of the turn. Its body is adopted, and `old` is in the young
         generation."""
         if self.plain:
             self.plain.pop(name, None)
@@ -162,16 +206,33 @@ class Book:
 
     def _write_others(self) -> None:
         for name, record in self._others.items():
-            if has_body(record):
-                record = (*record[:COUNTS], bodies.header(record[COUNTS]))
-            self.headers.put(name, encode_record(record))
+            self.headers.put(name, self._encode(name, record) if has_body(record) else encode_record(record))
         self._others.clear()
+
+    def _encode(self, name: bytes, record: Record) -> bytes:
+        """Encode a record with its body in the present form, and note whether that should change."""
+        body = record[COUNTS]
+        if type(body.shelf) is DiskShelf:
+            data = encode_record((*record[:COUNTS], bodies.header(body)))
+            is_misshapen = count_of(body) <= body.shelf.small_at
+        else:
+            data = self.packing.encode(record)
+            is_misshapen = len(data) > self._packed_max or count_of(body) > ELEMENTS_MAX
+        if is_misshapen:
+            self._misshapen.add(name)
+        return data
 
     def commit(self) -> None:
         """Write the changes of the turn as one batch, and drop the old generation if the young one is
         large."""
         if self._others:
             self._write_others()
+        if self._misshapen:
+            for name in sorted(self._misshapen):
+                if (record := self.young[name]) is not None and has_body(record):
+                    self._reshape(name, record)
+            self._write_others()
+            self._misshapen.clear()
         if (self.plain or self.journal.touched or self._disk.is_pending) and self._disk.commit(
             self._put_into
         ):
@@ -179,6 +240,7 @@ class Book:
             self.plain.clear()
         if self.bytes + len(self.young) * _WEIGHT > _GENERATION_BYTES:
             self._old, self.young, self.bytes = self.young, {}, 0
+            self.dates = {name: due_ms for name, due_ms in self.dates.items() if name in self._old}
 
     def _put_into(self, batch: WriteBatch) -> None:
         """Add the changed headers to the batch, after those that scans have written."""
@@ -190,7 +252,7 @@ class Book:
     def forget(self) -> None:
         """Clear the memory."""
         self.commit()
-        self.young, self._old, self.bytes = {}, {}, 0
+        self.young, self._old, self.dates, self.bytes = {}, {}, {}, 0
 
 
 class Slot:
@@ -253,15 +315,14 @@ class Slot:
         body = record[COUNTS]
         is_there = old is not None and body is not None and old[COUNTS] is body  # and was changed in place
         if not is_there and has_body(record):
-            body = self._book.shelved(name, body)
-            record = (*record[:COUNTS], body)
+            record = self._book.adopted(name, record)
+            is_there = old is not None and bodies.share_shelf(old, record)
         if old is None:
             self.size += 1
         elif not is_there and has_body(old):
             self._book.drop(old[COUNTS])
         self.summarize(old, record)
-        if not is_there or _calendar_ms(old) != due(record):
-            self.schedule(key, old, record)
+        self.schedule(key, old, record)
         self._book.set(name, old, record)
 
     def summarize(self, old: Record | None, record: Record) -> None:
@@ -277,14 +338,14 @@ class Slot:
 
     def schedule(self, key: bytes, old: Record | None, record: Record | None) -> None:
         """Update the calendar for `record`, which replaces `old`."""
-        before, after = _calendar_ms(old), 0 if record is None else due(record)
+        name = self._head + key
+        before, after = self._book.date_of(name, old), 0 if record is None else due(record)
         if before != after:
             self._book.calendar.move(self._slot, key, before, after)
             if (after > 0) is not (before > 0):
                 self.volatile += 1 if after else -1
                 self._journal.recounted.add(self._slot)
-        if record is not None and has_body(record):
-            record[COUNTS].shelf.due_ms = after
+        self._book.note_date(name, record)
 
     @property
     def newest(self) -> int:
@@ -343,13 +404,3 @@ def _bytes(record: Record | None) -> int:
         return len(value or b"")
     body = record[COUNTS] if record is not None else None
     return _BODY_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)
-
-
-def _calendar_ms(record: Record | None) -> int:
-    """Return the record's time in the calendar. Its body may have changed since."""
-    if record is None:
-        return 0
-    if has_body(record):
-        due_ms: int = record[COUNTS].shelf.due_ms
-        return due_ms
-    return due(record)

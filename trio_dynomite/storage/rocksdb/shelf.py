@@ -17,6 +17,8 @@ from trio_dynomite.storage.rocksdb.order import DiskOrder
 from trio_dynomite.storage.rocksdb.sequence import DiskSequence
 
 BODIES = b"B"
+SMALL_AT = 64
+"""Half as many elements as one value can have, so that a body does not change its form at every write."""
 _CELLS, _SCORES, _EXPIRING, _ELEMENTS, _ENTRIES, _GROUPS = b"c", b"s", b"d", b"l", b"e", b"g"
 _CODECS = {"scores": (_SCORES, sortable, score_in), "deadlines": (_EXPIRING, unsigned, unsigned_in)}
 
@@ -50,8 +52,8 @@ class DiskShelf:
         """The sizes of its containers."""
         self._fronts = fronts or {}
         """Where its orders and entries begin."""
-        self.due_ms = 0
-        """The record's time in the calendar; 0: it has none."""
+        self.small_at = SMALL_AT
+        """With so few elements, the body may fit into one value (`packing.py`)."""
         self._groups: DiskGroups | None = None
 
     def cells(self) -> DiskCells:

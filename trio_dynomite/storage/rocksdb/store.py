@@ -41,7 +41,7 @@ from trio_dynomite.storage.store import Store
 
 _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, _ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
 _LIBRARIES, _UNSETTLED, _HIDDEN = b"L", b"U", b"H"
-_FORMAT = 3
+FORMAT = 4
 _LOOK_EVERY_S = 0.5
 _REOPENING_TAKES = 80 << 20
 """Bytes that reopening a database needs, since it writes its log into tables."""
@@ -318,11 +318,13 @@ def open_store(
 
 
 def _claim(disk: Disk, path: str, partitioner: str) -> None:
-    """Check that the data has this format and `partitioner`. Older formats are upgraded."""
-    mine, second, first = (f"{number} {partitioner}".encode() for number in (_FORMAT, 2, 1))
+    """Check that the data has this format and `partitioner`. Older formats are upgraded.
+
+    The third format lacks only packed bodies. Its number changes, so that older versions refuse the data."""
+    first, second, third, mine = (f"{number} {partitioner}".encode() for number in (1, 2, 3, FORMAT))
     origin = disk.area(_ORIGIN)
     theirs = origin.get(_ORIGIN)
-    if theirs not in (None, first, second, mine):
+    if theirs not in (None, first, second, third, mine):
         disk.close()
         problem = f"holds data of format and partitioner {theirs!r}, not {mine!r}"
         raise ConfigError(path, (ConfigProblem("storage.path", problem),))
