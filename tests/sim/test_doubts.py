@@ -238,18 +238,15 @@ async def test_a_transaction_that_began_during_a_snapshot_is_withdrawn_from_it(
         simulation.run_for(after_s)
         return pieces(store, facts)
 
-    def turn(act: Callable[[], None]) -> None:
-        node.turn(act)
-        simulation.run_for(3.0)
-
     monkeypatch.setattr(snapshot, "pieces", interrupted)
     settings = evolve(node.settings, storage=Storage(path=str(tmp_path), snapshot_every=60.0))
-    saver = make_snapshotter(settings, node.engine, turn)
+    saver = make_snapshotter(settings, node.engine, node.turn)
     assert saver is not None
     assert node.disk is not None
     saver.partitioner = ""
     await saver.take()
     simulation.crash(first)
+    simulation.run_for(3.0)
     cluster.write(second, "SET {t}a 95; SET {t}c 105")
     node.disk.restore((saver.folder / SNAPSHOT).read_bytes())
     simulation.restart(first)

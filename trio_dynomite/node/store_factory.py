@@ -188,7 +188,7 @@ def make_snapshotter(
         node=engine.node.name,
         partitioner=engine.table.view.partitioner.fingerprint,
         every_s=settings.storage.snapshot_every,
-        begin=engine.unsettled.begin_snapshot,
+        is_catching_up=engine.roster.syncs.is_catching_up,
         turn=turn,
         log=log_event,
     )

@@ -3,15 +3,16 @@
 A snapshot is a mark and frames behind it. A frame is a length (4 bytes), a checksum (CRC-32 of its body, 4
 bytes) and a body of MessagePack:
 
-    the first      {format, node, time_ms, partitioner, identity, members, libraries, unsettled, is_last, …}
+    the first      {format, node, time_ms, partitioner, identity, members, libraries, is_last, …}
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
-    the last       {records}, and {libraries} if they have changed meanwhile
+    the last       {records}, and those of {identity, members, libraries, unsettled} that have changed
 
 Both maps may get more entries; who does not know one skips it.
 
 A snapshot holds the store as it was at one moment, near its end. After the last slot come the keys that were
 written meanwhile, and each replaces its earlier record; `ABSENT` removes it. A floor that has risen meanwhile
-is called `flushed`, since it must delete earlier records, too.
+is called `flushed`, since it must delete earlier records, too. What describes the records, such as
+the unsettled writes and the known primaries, must be of the same moment.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -22,7 +23,7 @@ from typing import Any
 from zlib import crc32
 
 import msgspec
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import pack_body, refresh_value, unpack_body
@@ -50,11 +51,16 @@ NUMBERS: Mapping[str, Callable[[Store], list[int]]] = MappingProxyType(
 """The timestamps that a store keeps for each slot, by their names in a snapshot."""
 
 
+def facts_of(store: Store) -> dict[str, bytes]:
+    """Return what the first frame says of the store."""
+    return {"identity": store.identity, "members": store.members, "libraries": store.libraries}
+
+
 def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
     """Iterate over the bytes of a snapshot. A piece takes little time, and may be empty.
 
     The store may change between two pieces if it lists its unsaved keys (`Store.list_unsaved`)."""
-    unsaved, libraries = store.watched.unsaved, store.libraries
+    unsaved = store.watched.unsaved
     writer = _Writer(store, set() if unsaved is None else unsaved, list(store.floors), list(store.cutoffs))
     yield MARK + _frame({"format": FORMAT, **facts})
     for slot in range(SLOTS):
@@ -63,7 +69,7 @@ def pieces(store: Store, facts: dict[str, Any]) -> Iterator[bytes]:
             yield from writer.slot(slot, numbers)
     yield from writer.rounds()
     yield from writer.rest()
-    changed = {} if writer.libraries == libraries else {"libraries": writer.libraries}
+    changed = {name: now for name, now in writer.facts.items() if now != facts.get(name, b"")}
     yield _frame({"records": writer.count, **changed})
 
 
@@ -79,8 +85,8 @@ class _Writer:
     """Both as they were at the start."""
     count: int = 0
     """The number of records so far."""
-    libraries: bytes = b""
-    """The functions at the snapshot's moment."""
+    facts: dict[str, bytes] = field(factory=dict)
+    """What the store keeps beside its records, at the snapshot's moment."""
 
     def slot(self, slot: int, numbers: dict[str, bytes]) -> Iterator[bytes]:
         """Yield the frames of a slot."""
@@ -127,7 +133,7 @@ class _Writer:
             yield piece
         piece = b"".join([self._take(key, copies) for key in unsaved.union(large, store.written or ())])
         floors, cutoffs = list(store.floors), list(store.cutoffs)
-        store.watched.unsaved, self.libraries = None, store.libraries
+        store.watched.unsaved, self.facts = None, {**facts_of(store), "unsettled": store.unsettled()}
         yield piece
         while copies:
             key, steps = copies.popitem()
@@ -201,8 +207,7 @@ def _frame(body: Any) -> bytes:
 
 
 def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[str, Any]:
-    """Read a snapshot into an empty store, and return its first frame. `read` returns the next bytes of the
-    file.
+    """Read a snapshot into an empty store, and return its facts. `read` returns the next bytes of the file.
 
     Raises SnapshotError if the snapshot is damaged or of another kind; the store may be incomplete then."""
     if read(len(MARK)) != MARK:
@@ -217,9 +222,10 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
         if isinstance(body, dict):
             if body["records"] != count or read(1):
                 raise SnapshotError("it has more or fewer records than it says")
+            facts |= {name: value for name, value in body.items() if name != "records"}
             store.is_restored, store.may_lack_writes = True, not facts.get("is_last", True)
             store.identity, store.members = facts.get("identity", b""), facts.get("members", b"")
-            store.libraries = body.get("libraries", facts.get("libraries", b""))
+            store.libraries = facts.get("libraries", b"")
             store.unsettled = partial(bytes, facts.get("unsettled", b""))
             return facts
         count += _merge(store, *body)

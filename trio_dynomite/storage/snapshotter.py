@@ -1,8 +1,10 @@
 """Make snapshots of a node's memory, and load the last one at the start.
 
 A snapshot is made in short slices between the hub's turns; threads write the bytes. It replaces the one
-before when it is complete, and the quorum writes made meanwhile are settled. If one is in doubt, the snapshot
-begins again. If it cannot be read, it is renamed and the node starts empty.
+before when it is complete. If it cannot be read, it is renamed and the node starts empty.
+
+A node that catches up gets transactions key by key. If the other snapshots are older, nothing could complete
+them after a crash of all nodes. So a snapshot waits for that, and begins again if its moment fell into it.
 
 The members of the cluster must not be as old as the last snapshot. So each change is also written to a file
 beside it: their checksum (CRC-32, 4 bytes), then the members.
@@ -36,8 +38,8 @@ _PATIENCE_S = 60.0
 _SLICE_S, _SLICE_BYTES = 0.002, 4 << 20
 _LAST_SLICE_S = 0.1
 """For the last snapshot, when no client is served any more."""
-Hold = Callable[[Callable[[], None], Callable[[], None]], None]
-"""Calls the first function when the records that were read may be kept, or the second if they may not."""
+_CATCH_UP_S, _PAUSE_S = 60.0, 0.1
+"""A sync may wait for a node that is down. After this time, a snapshot is made anyway."""
 
 
 @define(eq=False, kw_only=True)
@@ -50,8 +52,7 @@ class Snapshotter(Saver):
     folder: Path
     node: str
     partitioner: str
-    begin: Callable[[], Hold] = lambda: lambda keep, again: keep()
-    """Called before the first record is read."""
+    is_catching_up: Callable[[], bool] = lambda: False
     _is_last: bool = False
     _has_damaged: bool = True
 
@@ -73,35 +74,41 @@ class Snapshotter(Saver):
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Write the file, slice by slice."""
         self.folder.mkdir(parents=True, exist_ok=True)
-        while True:
-            file, hold = WholeFile(self.folder / SNAPSHOT), self.begin()
-            try:
-                if not self._is_last:
-                    self.turn(self.store.list_unsaved)
-                pieces = snapshot.pieces(self.store, self._facts(time_ms))
-                while made := self._slice(pieces):
-                    await trio.to_thread.run_sync(file.write, b"".join(made))
-                if self._is_last or await self._may_keep(hold):  # no turn runs during the last one
-                    await trio.to_thread.run_sync(file.finish)
-                    return {"bytes": file.size}
-            finally:
-                self.store.watched.unsaved = None
-                file.abort()
+        until_s = trio.current_time() + _CATCH_UP_S
 
-    async def _may_keep(self, hold: Hold) -> bool:
-        send, receive = trio.open_memory_channel[bool](1)
-        self.turn(lambda: hold(partial(send.send_nowait, True), partial(send.send_nowait, False)))
-        return await receive.receive()
+        def must_wait() -> bool:
+            return not self._is_last and trio.current_time() < until_s and self.is_catching_up()
+
+        while True:
+            while must_wait():
+                await trio.sleep(_PAUSE_S)
+            if size := await self._write(time_ms, must_wait):
+                return {"bytes": size}
+
+    async def _write(self, time_ms: int, must_wait: Callable[[], bool]) -> int:
+        """Return the size of the file, or 0 if its moment was a bad one."""
+        file, watched = WholeFile(self.folder / SNAPSHOT), self.store.watched
+        try:
+            if not self._is_last:  # no turn runs during the last one
+                self.turn(self.store.list_unsaved)
+            pieces, is_past = snapshot.pieces(self.store, self._facts(time_ms)), False
+            while made := self._slice(pieces):
+                if watched.unsaved is None and not is_past and must_wait():
+                    return 0
+                is_past = watched.unsaved is None
+                await trio.to_thread.run_sync(file.write, b"".join(made))
+            await trio.to_thread.run_sync(file.finish)
+            return file.size
+        finally:
+            watched.unsaved = None
+            file.abort()
 
     def _facts(self, time_ms: int) -> dict[str, Any]:
         return {
             "node": self.node,
             "time_ms": time_ms,
             "partitioner": self.partitioner,
-            "identity": self.store.identity,
-            "members": self.store.members,
-            "libraries": self.store.libraries,
-            "unsettled": self.store.unsettled(),
+            **snapshot.facts_of(self.store),
             "is_last": self._is_last,
         }
 

@@ -189,10 +189,17 @@ class Syncs:
     def __len__(self) -> int:
         return len(self.under_way)
 
+    def _wanted(self) -> list[Peer]:
+        return [p for p in self.roster.peers.values() if p.is_serving and p.has_same_ring and not p.synced]
+
+    def is_catching_up(self) -> bool:
+        """Whether this node reads a peer of its datacenter, or is about to."""
+        peers = [*self._wanted(), *[sync.peer for sync in self]]
+        return any([peer.node.datacenter == self.roster.node.datacenter for peer in peers])
+
     def tick(self) -> None:
         """Start a sync with every serving peer that this node is not in sync with."""
-        roster = self.roster
-        wanted = [p for p in roster.peers.values() if p.is_serving and p.has_same_ring and not p.synced]
+        roster, wanted = self.roster, self._wanted()
         if roster.own.state.is_warming:
             # Copy from the local datacenter first; little is left to fetch from others then.
             here = roster.node.datacenter

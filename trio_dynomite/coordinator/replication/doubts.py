@@ -131,8 +131,6 @@ class Doubts:
     """A doubt with several routes is under each."""
     has_changed: bool = False
     """Whether they must be stored."""
-    added: int = 0
-    """How many have been opened."""
     _waiting: list[Callable[[], None]] = field(factory=list)
 
     def __attrs_post_init__(self) -> None:
@@ -152,7 +150,6 @@ class Doubts:
 
     def add(self, doubt: Doubt) -> None:
         """Open a doubt. It includes those that are open on the routes of its keys."""
-        self.added += 1
         for old in self._on(self._routes_of(doubt.keys)):
             self._remove(old)
             doubt = old.followed_by(doubt)

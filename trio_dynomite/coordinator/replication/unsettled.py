@@ -233,20 +233,6 @@ class Unsettled:
         else:
             self._hold(routes, partial(answer, value), partial(answer, None))
 
-    def begin_snapshot(self) -> Callable[[Act, Act], None]:
-        """Return a function like `hold_keys`, for all records that are read between now and its call.
-
-        A snapshot lists the writes that are unsettled when it begins. It must have no later one in doubt."""
-        added = self.doubts.added
-
-        def hold(keep: Act, again: Act) -> None:
-            if self.doubts.added == added:
-                self._hold(self.table.routes, keep, again)
-            else:
-                again()
-
-        return hold
-
     def _shared(self, peer: Peer) -> list[Route]:
         is_moving = self.table.is_changing or not peer.has_same_ring
         return [route for route in self.table.routes if is_moving or peer.name in route.placement.all]
