@@ -33,7 +33,8 @@ _MESSAGE_MAX = 1 << 20
 _IMPORTED = """streams cli.launch.command_line cli.launch.commands cli.launch.foreground node.lifecycle
     node.reload node.storage_session coordinator.remote.fetching storage.snapshotter storage.rocksdb.backups
     storage.rocksdb.store storage.redis.driver server.memcached.service network.seeds.asking admin.application
-    admin.metrics topology.describe native.core native.poll"""
+    admin.metrics topology.describe"""
+_COMPILED = "native.core native.poll"
 
 
 @define
@@ -169,7 +170,9 @@ def _main() -> int:
     from trio_dynomite import __main__
 
     for name in _IMPORTED.split():
-        with suppress(ModuleNotFoundError):  # the core may not be compiled
+        import_module(f"trio_dynomite.{name}")
+    with suppress(ModuleNotFoundError):
+        for name in _COMPILED.split():
             import_module(f"trio_dynomite.{name}")
     gc.freeze()  # else each node would copy all of these objects to look at them
     gc.enable()
