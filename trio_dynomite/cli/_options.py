@@ -11,7 +11,8 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli._running import CODES, WIDTH
 from trio_dynomite.cli._style import Style, in_ascii
 
-FILE = "cluster.toml"
+FILE = os.path.join(os.environ.get("DYNOMITE_RUN_IN", ""), "cluster.toml")
+"""The default configuration. `./run` names its checkout if the caller's directory has none."""
 _BARE_TERMINALS = ("linux", "dumb")
 """Their fonts lack our signs."""
 

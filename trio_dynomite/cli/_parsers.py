@@ -5,6 +5,7 @@ import os
 from collections.abc import Sequence
 
 from trio_dynomite import __version__, cli
+from trio_dynomite.cli._options import FILE
 
 PROGRAM = "trio-dynomite"
 LEVELS = ("debug", "info", "warning", "error")
@@ -109,9 +110,7 @@ def _restore_parser() -> argparse.ArgumentParser:
 
 
 def _add_common(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument(
-        "file", metavar="FILE", nargs="?", default="cluster.toml", help="default: cluster.toml"
-    )
+    parser.add_argument("file", metavar="FILE", nargs="?", default=FILE, help=f"default: {FILE}")
     parser.add_argument(
         "--set",
         metavar="SECTION.KEY=VALUE",

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Sequence
 from getpass import getpass
 
 from trio_dynomite.cli import _replies as replies
+from trio_dynomite.cli._options import FILE
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._session import LostError, Session
 from trio_dynomite.cli._tls import Trust, can_read, context
@@ -33,7 +34,7 @@ _EXAMPLE = """examples:
 def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
     parser.epilog = f"{_EXAMPLE}\n\n{CODES}\nA command that is answered with an error has failed."
-    parser.add_argument("--file", metavar="FILE", default="cluster.toml", help="default: cluster.toml")
+    parser.add_argument("--file", metavar="FILE", default=FILE, help=f"default: {FILE}")
     parser.add_argument("--user", metavar="NAME", help="log in as NAME; the password is asked for")
     parser.add_argument("--askpass", action="store_true", help="ask for the password; default: REDISCLI_AUTH")
     parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this authority; default: tls.ca")

@@ -3,6 +3,8 @@
 import sys
 from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 
+from trio_dynomite.cli._options import FILE
+
 SUMMARY = "write all data of a cluster into a file that Redis and Valkey load"
 _EXAMPLES = """
 Examples:
@@ -28,8 +30,8 @@ def add_arguments(parser: ArgumentParser) -> None:
         "cluster",
         metavar="CLUSTER",
         nargs="?",
-        default="cluster.toml",
-        help="HOST:PORT of any node, a URL (dyno://), or a configuration; default: cluster.toml",
+        default=FILE,
+        help="HOST:PORT of any node, a URL (dyno://), or a configuration; default: %(default)s",
     )
     parser.add_argument(
         "--format",

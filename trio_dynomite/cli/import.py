@@ -3,6 +3,8 @@
 
 from argparse import ArgumentParser, Namespace, RawDescriptionHelpFormatter
 
+from trio_dynomite.cli._options import FILE
+
 SUMMARY = "copy the data of a Redis or Valkey, running or in a file, into a cluster"
 _EXAMPLES = """
 Examples:
@@ -33,8 +35,8 @@ def add_arguments(parser: ArgumentParser) -> None:
         "target",
         metavar="TARGET",
         nargs="?",
-        default="cluster.toml",
-        help="HOST:PORT of any node, a URL (dyno://), or a configuration; default: cluster.toml",
+        default=FILE,
+        help="HOST:PORT of any node, a URL (dyno://), or a configuration; default: %(default)s",
     )
     parser.add_argument(
         "--follow",

@@ -48,7 +48,8 @@ path = "data"
 secret = {secret} # nodes without this secret cannot join; never publish it
 {tls}
 # Every rack holds a full copy of the data; the nodes of one rack share it. In a cluster of several machines
-# each node has its address, host = "10.0.0.1", every machine gets both files, and clients need a password:
+# each node has its address, host = "10.0.0.1", every machine gets this file, the secret and cluster.token,
+# and clients need a password:
 # [access]
 # requirepass = "a long one"
 """
@@ -91,19 +92,23 @@ def _count(text: str) -> int:
 
 def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
+    from trio_dynomite.config.secrets import TOKEN_FILE
+
     path = Path(options.file)
     last = options.nodes * 10
     port = options.port or next(_free_ports(last), _FIRST_PORT)
     if not 1 <= port <= 1 + 0xFFFF - last:
         raise RefusedError(
-            f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for {options.nodes} nodes", MISUSE
+            f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for {many(options.nodes, 'node')}", MISUSE
         )
     start = _program.typed() + ("" if options.file == _FILE else f" {shlex.quote(options.file)}")
     if path.exists():
         raise RefusedError(f"{path} exists, and stays as it is. Give another name.", FAILED)
     secret = path.with_suffix(".secret")
+    token = path.with_name(TOKEN_FILE)
     try:
         is_new = _keep_or_make(secret)
+        _keep_or_make(token)
         with path.open("x", encoding="utf-8") as file:
             made = text(port, options.nodes, start, secret.name, is_full=options.full, has_tls=options.tls)
             file.write(made)
@@ -120,6 +125,7 @@ def run(options: Namespace) -> int:
         f"{''.join(first) if options.tls else ''}  {start}\n"
         f"{secret} {kept}admits nodes to the cluster."
         " Copy it to all machines, and keep it secret.\n"
+        f"{token} has the operator's token, which `drain` and `repair now` need. Treat it the same way.\n"
     )
     return DONE
 

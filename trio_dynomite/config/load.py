@@ -1,5 +1,6 @@
 """`load`: read, override, structure, check; then settings, or every mistake at once."""
 
+import os
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Any, cast
@@ -9,10 +10,11 @@ import attrs
 from trio_dynomite.config import checks, ports, secrets, sources
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import check_admin
-from trio_dynomite.config.kinds import Text
+from trio_dynomite.config.kinds import MEMORY, Text
 from trio_dynomite.config.nodes import NodeSettings
+from trio_dynomite.config.rocksdb import RocksDB
 from trio_dynomite.config.security import Tls, check_peers, check_tls_ports
-from trio_dynomite.config.settings import Access, Settings
+from trio_dynomite.config.settings import Access, Settings, Storage
 from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.config.structure import structure, unknown
 from trio_dynomite.errors import ConfigError, ConfigProblem
@@ -25,6 +27,8 @@ def _keys(section: "attrs.Attribute[Any]") -> list[str]:
 
 KEYS = {section.name: _keys(section) for section in attrs.fields(Settings)}
 """The sections, and what can be set in each."""
+_CHECKOUT = "DYNOMITE_RUN_IN"
+"""`./run` names its checkout in this variable if it is called from elsewhere."""
 
 
 def load(
@@ -55,6 +59,9 @@ def load(
     overrides = list(overrides)
     problems = sources.apply(tree, env, overrides, KEYS, remark)
     problems += ports.fill(tree, base_port)
+    _drop_unused_snapshots(tree)
+    if folder == Path(env.get(_CHECKOUT, os.devnull)):
+        _resolve_data(tree, folder)
     unread = secrets.resolve(tree, env, folder, remark)
     problems += unread if needs_secrets else []
     for visible in secrets.visible(overrides):
@@ -65,6 +72,26 @@ def load(
     if settings is None:
         raise ConfigError(str(path), tuple(_report(tree, problem) for problem in problems))
     return settings
+
+
+def _drop_unused_snapshots(tree: dict[str, Any]) -> None:
+    """An engine from outside the file replaces the file's memory engine, and with it its snapshots."""
+    storage = tree.get("storage")
+    if not isinstance(storage, dict) or isinstance(storage.get("snapshot_every"), Text):
+        return
+    engines = [table.get("storage", storage.get("engine", MEMORY)) for table in sources.node_tables(tree)]
+    if MEMORY not in engines and any(isinstance(engine, Text) for engine in engines):
+        storage.pop("snapshot_every", None)
+
+
+def _resolve_data(tree: dict[str, Any], folder: Path) -> None:
+    """The cluster of a checkout has the same data from every directory."""
+    paths = (("storage", "path", Storage().path), ("rocksdb", "backup_path", RocksDB().backup_path))
+    for section, name, default in (*paths, ("hints", "path", None)):
+        table = tree.setdefault(section, {})
+        given = table.get(name, default) if isinstance(table, dict) else None
+        if isinstance(given, str) and not isinstance(given, Text):
+            table[name] = str(folder / given)
 
 
 def _resolve_seeds_file(tree: dict[str, Any], folder: Path) -> None:

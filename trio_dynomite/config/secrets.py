@@ -5,6 +5,7 @@ starts from where `cluster.toml` is. Its byte-order mark and last line break are
 Spaces at either end are part of it, and cause a warning at the start.
 """
 
+import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -16,6 +17,7 @@ from trio_dynomite.errors import ConfigError
 _SINGLE = (("peers", "secret"), ("redis", "password"), ("admin", "token"), ("access", "requirepass"))
 _LISTED = (("access", "users", "password"), ("admin", "tokens", "token"))
 """Settings that are secrets: one of a section, and one of each table in a list."""
+TOKEN_FILE = "cluster.token"
 _UNKNOWN = "a secret that cannot be read"
 """Stands for one; nothing is started with it."""
 
@@ -27,6 +29,7 @@ def resolve(
 
     `remark` is called with what may be a mistake."""
     problems: list[Problem] = []
+    _default_token(tree, folder)
     for table, key, place in _passwords(tree):
         given, table[key] = table[key], _UNKNOWN
         try:
@@ -38,6 +41,13 @@ def resolve(
         if odd := _odd(password):
             remark(f"{source}: {odd}, which are part of the password; remove them if they are not meant")
     return problems
+
+
+def _default_token(tree: dict[str, Any], folder: Path) -> None:
+    """If the configuration has no tokens, the operator's may be in a file beside it."""
+    admin = tree.get("admin", {})
+    if isinstance(admin, dict) and not {"token", "tokens"} & {*admin} and os.path.exists(folder / TOKEN_FILE):
+        tree["admin"] = {**admin, "token": {"file": TOKEN_FILE}}
 
 
 def secret_in(path: str | Path, environ: Mapping[str, str], section: str, key: str) -> str | None:

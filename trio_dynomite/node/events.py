@@ -21,7 +21,10 @@ WARNINGS = {
     "clock.off": "set this machine's clock; until then, the node serves no reads",
     "collection.held": "start these nodes, or remove them with CLUSTER FORGET",
     "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
-    "data.missing": "start the nodes with this data, or start this node with --set storage.accept_loss=true",
+    "data.missing": (
+        "start the nodes with this data, change the settings back, or start this node without the data:"
+        " --set storage.accept_loss=true"
+    ),
     "quorum.refused": "start the other nodes; if they are lost, see docs/runbooks.md",
     "doubt.waiting": "start or reconnect these replicas; if they are lost, see docs/runbooks.md",
     "data.given_up": "remove storage.accept_loss before the next start",

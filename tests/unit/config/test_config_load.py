@@ -34,16 +34,17 @@ def _text_of(section: str) -> str:
     return re.split(r"^\[", text.partition(f"[{section}]")[2], maxsplit=1, flags=re.MULTILINE)[0]
 
 
-def test_the_shipped_file_shows_every_setting_with_its_default() -> None:
+def test_the_shipped_file_shows_every_setting_with_its_default(file: File) -> None:
     given = tomli.loads(CLUSTER_TOML.read_text(encoding="utf-8"))
-    settings = load(CLUSTER_TOML, {})
+    settings = file.load(CLUSTER_TOML.read_text(encoding="utf-8"))  # not beside the token of ./run
 
     for section in SECTIONS:
         table = getattr(settings, section)
         remarks = set(re.findall(r"^# (\w+) = ", _text_of(section), re.MULTILINE))
         assert set(given[section]) | remarks == {each.name for each in attrs.fields(type(table))}
-        if section != "cluster":
+        if section not in ("cluster", "storage"):
             assert table == type(table)()
+    assert settings.storage == type(settings.storage)(snapshot_every=60)
     assert settings.cluster == config.Cluster(name="demo", primaries="one rack")
     assert config.Cluster().primaries == "spread"
 
@@ -59,14 +60,16 @@ def test_the_shipped_file_mentions_every_setting_of_a_node() -> None:
     ("section", "tables"),
     [("access", (config.Access, config.UserSettings)), ("admin", (Admin, AdminToken))],
 )
-def test_the_shipped_file_mentions_every_setting_about_people(section: str, tables: tuple[type, ...]) -> None:
+def test_the_shipped_file_mentions_every_setting_about_people(
+    file: File, section: str, tables: tuple[type, ...]
+) -> None:
     text = CLUSTER_TOML.read_text(encoding="utf-8")
     told = text.partition(f"\n[{section}]")[2].partition("[[nodes]]")[0]
 
     for each in [each for table in tables for each in attrs.fields(table)]:
         setting = rf"^(# )?({each.name} = |\[\[{section}.{each.name}\]\])"
         assert re.search(setting, told, re.MULTILINE), each.name
-    assert getattr(load(CLUSTER_TOML, {}), section) == tables[0]()
+    assert getattr(file.load(text), section) == tables[0]()
 
 
 def test_a_list_of_nodes_is_enough(file: File) -> None:
@@ -268,3 +271,27 @@ def test_an_override_that_names_nothing_is_refused(file: File, override: str, me
 
     assert list(problems) == [""]
     assert problems[""].startswith(f"--set {override}: {message}")
+
+
+def test_an_engine_from_outside_the_file_drops_the_snapshots_of_the_file(file: File) -> None:
+    text = '[storage]\nsnapshot_every = "1m"\n' + node("a")
+    assert file.load(text, {}, "storage.engine=redis").storage.snapshot_every == 0
+    assert file.load(text, {}, "nodes.a.storage=redis").storage.snapshot_every == 0
+    assert file.load(text, {}, "storage.engine=memory").storage.snapshot_every == 60
+    both = file.problems(text, {}, "storage.engine=redis", "storage.snapshot_every=1m")
+    assert [*both] == ["storage.snapshot_every"]
+
+
+def test_the_token_beside_the_file_counts_only_if_the_file_has_none(file: File) -> None:
+    assert file.load(node("a")).admin.known == ()
+    file.path.with_name("cluster.token").write_text("beside")
+    assert file.load(node("a")).admin == file.load('[admin]\ntoken = "beside"\n' + node("a")).admin
+    viewer = '[[admin.tokens]]\nname = "v"\nrole = "viewer"\ntoken = "other"\n'
+    assert file.load(viewer + node("a")).admin.token is None
+
+
+def test_the_data_of_a_checkout_stays_in_it_unless_the_caller_names_a_path(file: File) -> None:
+    env = {"DYNOMITE_RUN_IN": str(file.path.parent)}
+    assert file.load(node("a"), env).storage.path == str(file.path.with_name("data"))
+    assert file.load(node("a"), env, "storage.path=here").storage.path == "here"
+    assert file.load(node("a"), {"DYNOMITE_RUN_IN": "/another"}).storage.path == "data"

@@ -151,12 +151,9 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
 
     def greet(pids: Mapping[str, int]) -> None:
         has_redis_cli = shutil.which("redis-cli") is not None
-        words = {
-            "program": program.typed(),
-            "typed": options.typed,
-            "has_redis_cli": has_redis_cli,
-        }
-        print(welcome(settings, local, pids, **words), flush=True)
+        print(
+            welcome(settings, local, pids, program=program.typed(), has_redis_cli=has_redis_cli), flush=True
+        )
 
     supervisor = Supervisor(
         commands={node.name: child_command(options, node.name) for node in local},

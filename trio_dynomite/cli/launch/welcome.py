@@ -6,8 +6,6 @@ from collections.abc import Mapping, Sequence
 from trio_dynomite.config import NodeSettings, Settings, kinds
 from trio_dynomite.config.addresses import is_loopback, is_wildcard
 
-_KEEP = ("--set", "storage.snapshot_every=1m")
-
 
 def welcome(
     settings: Settings,
@@ -15,12 +13,11 @@ def welcome(
     pids: Mapping[str, int],
     *,
     program: str = "trio-dynomite",
-    typed: Sequence[str] = (),
     has_redis_cli: bool = True,
 ) -> str:
     """Return a short guide for the first use of a cluster.
 
-    `program` and `typed` are the words that started it. All commands in the text work in the same directory.
+    `program` is the command that started it. All commands in the text work in the same directory.
     """
 
     def client(node: NodeSettings) -> str:
@@ -48,7 +45,7 @@ def welcome(
             f"Read:       {client(last)} get greeting",
             f"Kill one:   kill -9 {pids[first.name]}    # {first.name}, which starts again",
             *_dashboard(settings, local),
-            *_memory(settings, local, shlex.join([*typed, *_KEEP]), program),
+            *_memory(settings, local),
             "Stop:       Ctrl-C",
             "",
         ]
@@ -63,13 +60,13 @@ def _dashboard(settings: Settings, local: Sequence[NodeSettings]) -> list[str]:
     return [f"Dashboard:  {scheme}://{_bracketed(shown)}:{port}/"] if port else []
 
 
-def _memory(settings: Settings, local: Sequence[NodeSettings], words: str, program: str) -> list[str]:
+def _memory(settings: Settings, local: Sequence[NodeSettings]) -> list[str]:
     engines = {settings.engine_of(node) for node in local}
     if engines != {kinds.MEMORY} or settings.storage.snapshot_every:
         return []
     return [
-        "Data:       in memory, and gone when all nodes have stopped. To keep it, a snapshot every minute:",
-        f"            {program} {words}",
+        "Data:       in memory, and gone when all nodes have stopped. To keep it, add to the configuration:",
+        '            snapshot_every = "1m" in [storage]',
     ]
 
 

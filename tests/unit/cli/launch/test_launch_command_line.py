@@ -125,9 +125,9 @@ PIDS = {"node1": 71, "node2": 72, "node3": 73}
 
 
 def test_the_welcome_says_what_to_type() -> None:
-    settings = load(CLUSTER_TOML, {})
+    settings = load(CLUSTER_TOML, {}, ["storage.snapshot_every=0"])
 
-    told = welcome(settings, settings.nodes, PIDS, program="./run", typed=("--port", "7000"))
+    told = welcome(settings, settings.nodes, PIDS, program="./run")
 
     for line in (
         "redis-cli -p 8102 set greeting hello\n",
@@ -135,7 +135,7 @@ def test_the_welcome_says_what_to_type() -> None:
         "kill -9 71 ",
         " http://127.0.0.1:22222/\n",
         "in memory, and gone when all nodes have stopped",
-        " ./run --port 7000 --set storage.snapshot_every=1m\n",
+        ' snapshot_every = "1m" in [storage]\n',
     ):
         assert line in told
 
