@@ -163,7 +163,7 @@ def _plainly(path: str, environment: Mapping[str, str]) -> _Nodes | None:
         return None
     try:
         tree = tomli.loads(Path(path).read_text(encoding="utf-8-sig"))
-        if "tls" in tree:
+        if "tls" in tree or tree.get("cluster", {}).get("processes", 1) != 1:
             return None
         nodes = [_node(table) for table in tree["nodes"]]
         return nodes, _typed(tree.get("admin", {}).get("host", _HERE), str)

@@ -101,7 +101,7 @@ def in_force(path: str, overrides: Sequence[str], base_port: int | None = None) 
     import attrs
 
     from trio_dynomite.cli._nodes import settings
-    from trio_dynomite.config import ports, sources
+    from trio_dynomite.config import ports, processes, sources
 
     found = settings(path, overrides, base_port)
     sections = attrs.fields(type(found))
@@ -109,6 +109,7 @@ def in_force(path: str, overrides: Sequence[str], base_port: int | None = None) 
     known = {name: [field.name for field in attrs.fields(type(table))] for name, table in tables.items()}
     tree = sources.read_file(Path(path))
     sources.apply(tree, os.environ, overrides, known)
+    processes.multiply(tree, [])
     given_ports = [set() if base_port else set(table) for table in tree[_SECTION_OF_NODES]]
     ports.fill(tree, base_port)
     filler = f"--port {base_port}" if base_port else "cluster.base_port"

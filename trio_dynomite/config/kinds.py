@@ -8,7 +8,7 @@ allowed.
 import difflib
 import re
 from collections.abc import Callable, Iterable
-from typing import Annotated
+from typing import Annotated, Literal
 
 from trio_dynomite.access.passwords import hash_of, hashed
 from trio_dynomite.access.words import has_spaces
@@ -61,6 +61,8 @@ POLICIES = (
 
 _NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*", re.ASCII)
 
+_PROCESSES_MAX = 256
+
 Name = Annotated[str, "name"]
 Host = Annotated[str, "host"]
 Partitioner = Annotated[str, "partitioner"]
@@ -77,6 +79,7 @@ Bytes = Annotated[int, "size"]
 BytesOrZero = Annotated[int, "size or zero"]
 Policy = Annotated[str, "policy"]
 Count = Annotated[int, "count"]
+Processes = Annotated[int | Literal["cores"], "processes"]
 Port = Annotated[int, "port"]
 PortOrZero = Annotated[int, "port or zero"]
 Token = Annotated[int, "token"]
@@ -147,6 +150,15 @@ def count(value: object) -> int:
     if found < 1:
         raise ValueError(f"must be at least 1, not {found}")
     return found
+
+
+def processes(value: object) -> int | Literal["cores"]:
+    """A number of processes, or "cores" for one on each core."""
+    if value == "cores":
+        return "cores"
+    if not (str(value).isdecimal() and 1 <= int(str(value)) <= _PROCESSES_MAX):
+        raise ValueError(f'must be "cores" or a number from 1 to {_PROCESSES_MAX}, not "{value}"')
+    return int(str(value))
 
 
 def port(value: object) -> int:
@@ -359,6 +371,7 @@ def _shown(value: object) -> str:
 
 READERS: tuple[tuple[object, Callable[[object], object]], ...] = (
     (Name, name),
+    (Processes, processes),
     (Host, host),
     (Partitioner, partitioner),
     (Primaries, primaries),

@@ -1,13 +1,13 @@
 """`load`: read, override, structure, check; then settings, or every mistake at once."""
 
 import os
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, cast
 
 import attrs
 
-from trio_dynomite.config import checks, ports, secrets, sources
+from trio_dynomite.config import checks, ports, processes, secrets, sources
 from trio_dynomite.config.addresses import is_loopback
 from trio_dynomite.config.admin import check_admin
 from trio_dynomite.config.kinds import MEMORY, Text
@@ -58,6 +58,7 @@ def load(
     tree, folder = sources.read_file(Path(path)), Path(path).parent if folder is None else folder
     overrides = list(overrides)
     problems = sources.apply(tree, env, overrides, KEYS, remark)
+    origins = processes.multiply(tree, problems)
     problems += ports.fill(tree, base_port)
     _drop_unused_snapshots(tree)
     if folder == Path(env.get(_CHECKOUT, os.devnull)):
@@ -70,7 +71,7 @@ def load(
     _resolve_certificates(tree, folder)
     settings = settings_of(tree, problems)
     if settings is None:
-        raise ConfigError(str(path), tuple(_report(tree, problem) for problem in problems))
+        raise ConfigError(str(path), tuple(_report(tree, one) for one in _in_file(problems, origins)))
     return settings
 
 
@@ -181,6 +182,19 @@ def _nodes(tables: object, problems: list[Problem]) -> checks.Numbered:
         problems.append((("nodes",), "at least one [[nodes]] table is needed"))
     read = [(at, structure(table, NodeSettings, ("nodes", at), problems)) for at, table in enumerate(tables)]
     return [(at, node) for at, node in read if node is not None]
+
+
+def _in_file(problems: list[Problem], origins: Mapping[int, int]) -> Iterator[Problem]:
+    """Move the mistakes of further nodes to their table in the file, unless that has one at this place."""
+    taken = {place for place, _ in problems}
+    for place, message in problems:
+        match place:
+            case ("nodes", int(index), *rest) if index in origins:
+                if (moved := ("nodes", origins[index], *rest)) not in taken:
+                    taken.add(moved)
+                    yield moved, f"{message} (in a further node of cluster.processes)"
+            case _:
+                yield place, message
 
 
 def _report(tree: dict[str, Any], problem: Problem) -> ConfigProblem:

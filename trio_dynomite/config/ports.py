@@ -37,9 +37,9 @@ def fill(tree: dict[str, Any], instead: int | None) -> list[Problem]:
         return []
     taken: dict[str, set[int]] = defaultdict(set)
     for table in tables:
-        taken[_machine(table)] |= _given(table)
+        taken[machine(table)] |= _given(table)
     for table in tables:
-        if not _take_block(table, first, taken[_machine(table)]):
+        if not _take_block(table, first, taken[machine(table)]):
             most = f"ports end at 65535, and {len(tables)} nodes need {BLOCK} each"
             return [(("cluster", "base_port"), f"must be lower than {first}: {most}")]
     return []
@@ -82,7 +82,7 @@ def _given(table: dict[str, Any]) -> set[int]:
     return {*ports.values()}
 
 
-def _machine(table: dict[str, Any]) -> str:
+def machine(table: dict[str, Any]) -> str:
     """Return a key that is equal for nodes on the same machine."""
     host = str(table.get("host", "127.0.0.1"))
     if is_wildcard(host):

@@ -45,6 +45,8 @@ class Cluster:
     """The nodes to ask for the members of the cluster; None: the file lists all nodes."""
     base_port: kinds.Port | None = None
     """From which nodes have the ports that they do not give (`ports.py`)."""
+    processes: kinds.Processes = 1
+    """How many nodes each `[[nodes]]` table stands for (`processes.py`)."""
 
     @property
     def spreads(self) -> bool:

@@ -1,0 +1,69 @@
+"""`cluster.processes` makes several nodes of each table."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from tests.unit.config.files import CLUSTER_TOML, File, node
+from trio_dynomite.cli.config import in_force
+from trio_dynomite.config import load
+
+
+@pytest.fixture
+def file(tmp_path: Path) -> File:
+    return File(tmp_path / "cluster.toml")
+
+
+def test_further_nodes_share_the_rack_and_have_the_next_ports(file: File) -> None:
+    settings = file.load(node("a", memcached_port=0), {}, "cluster.processes=4")
+    assert [
+        (one.name, one.rack, one.client_port, one.memcached_port, one.tokens) for one in settings.members
+    ] == [
+        ("a", "r1", 1000, 0, (4095,)),
+        ("a-2", "r1", 1010, 0, (8191,)),
+        ("a-3", "r1", 1020, 0, (12287,)),
+        ("a-4", "r1", 1030, 0, (16383,)),
+    ]
+
+
+def test_a_base_port_leaves_the_first_nodes_their_ports() -> None:
+    settings = load(CLUSTER_TOML, {}, ["cluster.processes=2"], base_port=7100)
+    assert [one.client_port for one in settings.nodes] == [*range(7100, 7160, 10)]
+    assert [one.name for one in settings.nodes[:4]] == ["node1", "node2", "node3", "node1-2"]
+
+
+@pytest.mark.parametrize(("cores", "nodes"), [(1, 3), (8, 6), (12, 12)])
+def test_cores_are_divided_among_the_tables(cores: int, nodes: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(os, "sched_getaffinity", lambda _: set(range(cores)))
+    assert len(load(CLUSTER_TOML, {}, ["cluster.processes=cores"]).nodes) == nodes
+
+
+def test_the_cores_of_other_machines_are_not_guessed(file: File) -> None:
+    text = node("a", host="10.0.0.1") + node("b", host="10.0.0.2")
+    found = file.problems(text, {}, "cluster.processes=cores", "access.allow_unprotected=true")
+    assert "must be a number" in found["cluster.processes"]
+
+
+def test_tokens_are_dealt_out(file: File) -> None:
+    text = node("a", tokens=[1, 2, 3])
+    assert [one.tokens for one in file.load(text, {}, "cluster.processes=2").nodes] == [(1, 3), (2,)]
+    assert (
+        "a token for each of its 4 nodes" in file.problems(text, {}, "cluster.processes=4")["nodes[0].tokens"]
+    )
+
+
+def test_a_mistake_is_reported_once_at_its_table(file: File) -> None:
+    assert [*file.problems(node("a", rack="a b"), {}, "cluster.processes=3")] == ["nodes[0].rack"]
+    clash = file.problems(node("a") + node("b", 1010), {}, "cluster.processes=2")
+    assert "further node" in clash["nodes[0].client_port"]
+
+
+@pytest.mark.parametrize("given", ["0", "-1", "257", "all", "1.5"])
+def test_other_values_are_refused(file: File, given: str) -> None:
+    assert [*file.problems(node("a"), {}, f"cluster.processes={given}")] == ["cluster.processes"]
+
+
+def test_the_config_command_lists_further_nodes() -> None:
+    values = {one.name: one.value for one in in_force(str(CLUSTER_TOML), ["cluster.processes=2"])}
+    assert values["nodes.node3-2.client_port"] == 8312
