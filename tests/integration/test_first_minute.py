@@ -1,19 +1,23 @@
-"""The first minute of a new user: a configuration, a start on a terminal, what it says to type, Ctrl-C."""
+"""The first minute of a new user: `init` or `./run`, and the commands and programs that the docs offer."""
 
 import os
 import re
 import select
 import shlex
+import shutil
 import signal
 import subprocess
 import sys
 import time
 from collections.abc import Iterator
+from contextlib import closing
+from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
 
 from tests.servers import HoldPorts
+from tests.tidy.pages import blocks
 from trio_dynomite.testing.local import PATIENCE_S
 
 pytestmark = pytest.mark.integration
@@ -120,3 +124,100 @@ def test_a_new_user_starts_reads_writes_kills_and_stops(
         terminal.text[before:].split() == ["^C", "Stopped."]
         or terminal.text[before:].strip("^C\n") == "Stopped."
     )
+
+
+class Checkout:
+    """`./run` and `cluster.toml` in a directory, on other ports, with this Python as its `.venv`."""
+
+    def __init__(self, path: Path, first_port: int) -> None:
+        self.path = path
+        usual = (8102, 8101, 22222, 8202, 8201, 22322, 8302, 8301, 22422)
+        self._ports = {str(port): str(first_port + at) for at, port in enumerate(usual)}
+        for folder in ("scripts", ".venv/bin", "elsewhere"):
+            (path / folder).mkdir(parents=True)
+        shutil.copy(TOP / "run", path)
+        (path / "cluster.toml").write_text(self.adapted((TOP / "cluster.toml").read_text(encoding="utf-8")))
+        (path / "scripts/venv.sh").touch()
+        (path / ".venv/bin/python").write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
+        (path / ".venv/bin/python").chmod(0o755)
+
+    def adapted(self, text: str) -> str:
+        """`text` with this cluster's ports, and its address in the place of the docs' hosts."""
+        text = text.replace("db1,db2", "127.0.0.1:8102").replace('"db1"', '"127.0.0.1", 8102')
+        return re.sub(r"\b\d{4,5}\b", lambda found: self._ports.get(found[0], found[0]), text)
+
+    def start(self, folder: str) -> Terminal:
+        command = f"PATH={os.defpath} exec {shlex.quote(str(self.path / 'run'))}"
+        return Terminal(self.path / folder, "/bin/sh", "-c", command)
+
+    def shell(self, line: str, folder: str = ".", given: str = "") -> str:
+        """The output of a command, which must succeed."""
+        done = subprocess.run(
+            ["/bin/sh", "-c", self.adapted(line)],
+            cwd=self.path / folder,
+            env=environment() | {"PATH": os.defpath},
+            input=self.adapted(given),
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_S,
+        )
+        assert done.returncode == 0, f"{line}\n{given}\n{done.stdout}{done.stderr}"
+        return done.stdout
+
+
+NOT_RUN = re.compile(r"import (coredis|glide)|rq\.Queue|dyno\+http|ssl=True")
+"""Programs that need other packages or servers. The tests of clients and of TLS do the same."""
+IN_TRIO = """
+import ast, sys, trio
+names = {}
+for text in sys.stdin.read().split("\\0"):
+    code = compile(text, text, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
+    if (waiting := eval(code, names)) is not None:
+        trio.run(lambda: waiting)
+"""
+"""Runs the programs on standard input, one after the other. They may `await` outside of a function."""
+
+
+def follow_the_readme(checkout: Checkout) -> None:
+    first, *others = blocks(TOP / "README.md", "")
+    commands = [line for line in first.splitlines() if line.startswith("./run cli")]
+    assert [checkout.shell(line) for line in commands] == ["OK\n", "hello\n"]
+    steps = [
+        step for block in others for step in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", block, re.MULTILINE)
+    ]
+    assert steps
+    for line, shown in steps:
+        assert checkout.shell(line) == shown.replace('"', "")  # only a terminal gets the quotes
+
+
+def run_the_programs(checkout: Checkout) -> None:
+    pages = [TOP / "README.md", *sorted((TOP / "docs").glob("*.md"))]
+    programs = [text for page in pages for text in blocks(page, "python") if not NOT_RUN.search(text)]
+    (checkout.path / "users.csv").write_text("id,name\n7,Ada\n")
+    checkout.shell(f".venv/bin/python -c {shlex.quote(IN_TRIO)}", given="\0".join(programs))
+
+
+def type_the_first_commands(checkout: Checkout) -> None:
+    """Those in the first table of the page, from another directory."""
+    table = (TOP / "docs/command-line.md").read_text(encoding="utf-8").partition("| To | Type |")[2]
+    commands = re.findall(r"`trio-dynomite (?!top)(.*?)`", table.partition("\n\n")[0])
+    assert {"repair now", "drain node2", "backup"} <= {*commands}
+    for command in [*commands, "drain node2 --undo"]:
+        checkout.shell(f"../run {command}", "elsewhere")
+    checkout.shell("../run export dump.rdb", "elsewhere")
+    assert [path.name for path in (checkout.path / "elsewhere").iterdir()] == ["dump.rdb"]
+
+
+def test_the_commands_and_programs_of_the_docs_work_on_the_cluster_of_run(
+    tmp_path: Path, terminals: list[Terminal], hold_ports: HoldPorts
+) -> None:
+    checkout = Checkout(tmp_path, hold_ports(9)[0])
+    terminals.append(terminal := checkout.start("elsewhere"))
+    terminal.wait_for(r"Stop: +Ctrl-C\n")
+    run_the_programs(checkout)
+    for port in ("22222", "22322", "22422"):  # on a busy machine, admin ports open later than commands wait
+        with closing(HTTPConnection("127.0.0.1", int(checkout.adapted(port)), timeout=PATIENCE_S)) as admin:
+            admin.request("GET", "/")
+            admin.getresponse().read()
+    type_the_first_commands(checkout)
+    follow_the_readme(checkout)

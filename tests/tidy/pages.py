@@ -5,7 +5,9 @@ A stale part fails its test. `REWRITE_DOCS=1 python -m pytest tests/tidy` writes
 
 import os
 import re
+import textwrap
 from collections.abc import Iterable, Sequence
+from pathlib import Path
 
 from tests.tidy.source import ROOT
 
@@ -27,3 +29,11 @@ def table(head: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
     """A Markdown table."""
     lines = [head, ["---"] * len(head), *rows]
     return "".join("| " + " | ".join(line) + " |\n" for line in lines)
+
+
+def blocks(page: Path, language: str) -> list[str]:
+    """The code blocks of a page that are marked with `language`; "": those without a mark."""
+    found = re.findall(
+        r"^ *```(\w*)\n(.*?)^ *```", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE
+    )
+    return [textwrap.dedent(text) for mark, text in found if mark == language]

@@ -31,6 +31,8 @@ def test_a_new_cluster_has_a_secret_and_tls_if_wanted(typed: Typed, tmp_path: Pa
     assert settings.peers.secret == secret.read_bytes().strip()
     assert len(bytes.fromhex(secret.read_text())) == 32
     assert (settings.peers.tls, settings.tls.ports) == ("all", ("client_port", "admin_port"))
+    assert settings.admin.token is not None
+    assert (tmp_path / "etc/cluster.token").stat().st_mode & 0o777 == 0o600
     assert "certs init --file etc/shop.toml" in told
     assert "all machines" in told
     assert secret.read_text().strip() not in told
