@@ -44,6 +44,7 @@ IMPURE = {
 """Modules of others that bring the outside world with them."""
 
 KNOWN = {
+    "config.processes → os": "counts the cores of this machine",
     "native → os": "whether there is a core is asked of the environment once, when the first store is made",
     "cli.launch.backoff → random": "names the type of the generator that it is given, and uses no other",
 }

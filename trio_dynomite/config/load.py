@@ -1,6 +1,5 @@
 """`load`: read, override, structure, check; then settings, or every mistake at once."""
 
-import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any, cast
@@ -61,7 +60,7 @@ def load(
     origins = processes.multiply(tree, problems)
     problems += ports.fill(tree, base_port)
     _drop_unused_snapshots(tree)
-    if folder == Path(env.get(_CHECKOUT, os.devnull)):
+    if _CHECKOUT in env and folder == Path(env[_CHECKOUT]):
         _resolve_data(tree, folder)
     unread = secrets.resolve(tree, env, folder, remark)
     problems += unread if needs_secrets else []

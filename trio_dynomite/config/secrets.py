@@ -5,7 +5,6 @@ starts from where `cluster.toml` is. Its byte-order mark and last line break are
 Spaces at either end are part of it, and cause a warning at the start.
 """
 
-import os
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
@@ -46,7 +45,7 @@ def resolve(
 def _default_token(tree: dict[str, Any], folder: Path) -> None:
     """If the configuration has no tokens, the operator's may be in a file beside it."""
     admin = tree.get("admin", {})
-    if isinstance(admin, dict) and not {"token", "tokens"} & {*admin} and os.path.exists(folder / TOKEN_FILE):
+    if isinstance(admin, dict) and not {"token", "tokens"} & {*admin} and (folder / TOKEN_FILE).exists():
         tree["admin"] = {**admin, "token": {"file": TOKEN_FILE}}
 
 
