@@ -22,6 +22,8 @@ A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
 ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
 LIMIT, FEW = 40_000, 350
 """The limit, and the tombstones that a quarter of it holds, with those of a round."""
+MANY = 750
+"""The tombstones that the limit and a quarter hold."""
 WRITES = ("SET string 1", "INCR counter", "HINCRBY hash gone 1", "HSET hash kept 1", "RPUSH list 1")
 DELETES = ("DEL string", "DEL counter", "HDEL hash gone", "DEL list")
 
@@ -166,7 +168,7 @@ def test_no_key_returns_when_both_sides_of_a_cut_have_collected(deleter: str) ->
     for request in DELETES:
         assert ask(made, deleter, request, ONE) == b":1\r\n"
     for name, other in ((A, B), (B, A)):
-        assert churn(made, name, *SET_AND_DELETE, level=ONE) < FEW
+        assert churn(made, name, *SET_AND_DELETE, level=ONE) < MANY
         made.nodes[name].engine.roster.peers[other].hints.clear()
     made.network.heal()
     made.run_for(4.0)
@@ -174,6 +176,22 @@ def test_no_key_returns_when_both_sides_of_a_cut_have_collected(deleter: str) ->
     for name in made.nodes:
         assert ask(made, name, "EXISTS string counter list", ONE) == b":0\r\n"
         assert ask(made, name, "HEXISTS hash gone", ONE) == b":0\r\n"
+
+
+def test_a_minority_whose_keys_only_expire_evicts_no_quorum_write() -> None:
+    made = cache(3, "allkeys-lru")
+    for number in range(200):
+        made.call(A, QUORUM, [b"SET", b"{t}%d" % number, b"v", b"PX", b"6000"], lambda reply: None)
+    made.run_for(0.5)
+    made.isolate([C])
+    made.run_for(4.0)
+    assert ask(made, A, "SET {t}lock mine") == b"+OK\r\n"
+    made.run_for(5.0)
+    made.network.heal()
+    made.run_for(5.0)
+    assert are_alike(made)
+    assert ask(made, A, "GET {t}lock") == b"$4\r\nmine\r\n"
+    assert not sum(made.nodes[C].engine.store.dead[:])
 
 
 def test_a_cutoff_of_a_minority_leaves_no_part_of_a_collection() -> None:
@@ -185,11 +203,12 @@ def test_a_cutoff_of_a_minority_leaves_no_part_of_a_collection() -> None:
     for request in ("HSET {t}old second 1", "SADD {t}new first"):
         assert ask(made, A, request) == b":1\r\n"
     made.run_for(0.5)
-    for number in range(200):
-        made.call(C, ONE, [b"SET", b"{t}%d" % number, b"v", b"PX", b"20"], lambda reply: None)
-        made.run_for(0.01)
-    made.run_for(3.0)
     store = made.nodes[C].engine.store
+    for number in range(1000):
+        if not store.cutoffs[store.slot_of(b"{t}")]:
+            made.call(C, ONE, [b"SET", b"{t}%d" % number, b"v", b"PX", b"20"], lambda reply: None)
+            made.run_for(0.002)
+    made.run_for(3.0)
     assert is_partial(store.cutoffs[store.slot_of(b"{t}")])
     assert ask(made, C, "HLEN {t}old", ONE) == b":1\r\n"
     for request in ("SADD {t}new second", "SADD {t}later first"):

@@ -26,9 +26,10 @@ from trio_dynomite.data.record import (
     is_stripped,
     made,
     merge_cells,
+    newest,
 )
 from trio_dynomite.data.sequence import LIST, ListBody, unpack_list
-from trio_dynomite.data.stamp import is_partial
+from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial
 from trio_dynomite.data.stream import StreamBody
 
 STREAM = "stream"
@@ -119,6 +120,17 @@ def drop_collected(theirs: Record, mine: Record, cutoff: int) -> None:
         is_old = max(cell[STAMP], cell[EXPIRY]) <= cutoff and not may_be_new
         if is_old and known.cells.get(element) is None:
             body.forget(element, cell)
+
+
+def tears(record: Record, other: Record) -> bool:
+    """Whether `record` was begun on a minority's cutoff, and merging would leave a part of `other`.
+
+    That minority may never have seen the older elements."""
+    reset, body = record[STAMP], other[COUNTS]
+    if reset & NODE_MASK != MINORITY or reset <= other[STAMP] or not isinstance(body, Cells):
+        return False
+    is_left = max(newest(record), newest(other)) > reset
+    return is_left and any(cell[VALUE] is not None and cell[STAMP] < reset for _, cell in body.cells.items())
 
 
 def refresh_value(record: Record) -> Record:

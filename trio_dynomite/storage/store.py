@@ -36,7 +36,7 @@ from trio_dynomite.data.effect import (
     unpack_record,
 )
 from trio_dynomite.data.elements import CELLS
-from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge
+from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge, tears
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
@@ -320,10 +320,12 @@ class Store(Listing):
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
         if type(value) is str and not isinstance(extra, Cells):
             self.on_versions(key, old[STAMP], stamp)
+        if cutoff_there >= cutoff and key not in self.records[slot]:
+            old = (self.floors[slot], None, 0, 0, None)
+        if tears(old, record) or tears(record, old):
+            record = tombstone(max(newest(old), newest(record)) + 1)  # it is evicted whole
         if cutoff_there < cutoff:
             drop_collected(record, old, cutoff)
-        elif key not in self.records[slot]:
-            old = (self.floors[slot], None, 0, 0, None)
         before, fingerprint = self.digest_here(slot, key), fingerprint_of(old)
         new = merge(old, record)
         if (new == old and fingerprint_of(new) == fingerprint) or newest(new) < self.floors[slot]:

@@ -8,7 +8,8 @@ wait for the next round, or for anti-entropy.
 
 If tombstones take twice as much, a node that may evict leaves out the replicas that do not serve. Such a
 cutoff is **partial** (`data/stamp.py`), and those replicas must copy the slot afresh
-(`storage/tombstones.py`).
+(`storage/tombstones.py`). Without a majority, that evicts whatever the others have written meanwhile. So a
+minority first lets tombstones take the room that its keys leave: keys that only expire never fill it.
 
 A primary may fail before it has told anyone of a partial cutoff. Counts have no timestamp of their own, so
 that cutoff would later delete the counters that its successor has begun. Under a `volatile` policy, a node
@@ -161,7 +162,7 @@ class EarlyCollection:
         }
         serving = [peer for peer in replicas if peer.may_be_primary]
         is_majority = not route.remote and len(serving) >= route.others_needed
-        may_lose = self._policy.startswith("allkeys") or (is_majority and self._policy != NO_EVICTION)
+        may_lose = self._policy != NO_EVICTION if is_majority else self._must_evict_unseen_keys
         are_able = all([not peer.ring or peer.abilities & Ability.PARTIAL_CUTOFFS for peer in replicas])
         needed = serving if may_leave_out and may_lose and are_able else replicas
         if not links.keys() >= set(needed):
@@ -170,6 +171,13 @@ class EarlyCollection:
             self.terms.overrule(route)  # of a write that is kept later, new keys would count as deleted
         cutoff = partial_cutoff(cutoff_ms, self.roster.node.id, MAJORITY if is_majority else MINORITY)
         return Question(route, route.term, slots, links, needed, cutoff)
+
+    @property
+    def _must_evict_unseen_keys(self) -> bool:
+        """Whether any key may be evicted, and keys and tombstones together exceed both their bounds."""
+        usage = self.roster.store.usage
+        is_full = usage is not None and usage.used + usage.garbage > self._limit + 2 * (self._limit // _PARTS)
+        return is_full and self._policy.startswith("allkeys")
 
     def _ask(self, question: Question, cutoff: int) -> None:
         roster = self.roster
