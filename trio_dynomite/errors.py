@@ -55,6 +55,10 @@ class SnapshotError(DynomiteError):
     """A snapshot cannot be read or written; the text says why."""
 
 
+class ForeignSnapshotError(SnapshotError):
+    """A snapshot is intact, but of another format or partitioner."""
+
+
 class MigrationError(DynomiteError):
     """The migration cannot continue. The text has the cause, and what to do."""
 

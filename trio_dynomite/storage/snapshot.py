@@ -29,7 +29,7 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import pack_body, refresh_value, unpack_body
 from trio_dynomite.data.record import ABSENT, COUNTS, STAMP, Record, has_body, newest
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.errors import SnapshotError
+from trio_dynomite.errors import ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.large_records import A_STEP, Steps, encoded, length_of
@@ -215,8 +215,8 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
     frames = _frames(read)
     facts: dict[str, Any] = next(frames, {})
     mine, theirs = (FORMAT, partitioner), (facts.get("format"), facts.get("partitioner"))
-    if mine != theirs:
-        raise SnapshotError(f"it is of format and partitioner {theirs}, not {mine}")
+    if facts and mine != theirs:
+        raise ForeignSnapshotError(f"it is of format and partitioner {theirs}, not {mine}")
     count = 0
     for body in frames:
         if isinstance(body, dict):

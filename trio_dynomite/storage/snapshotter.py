@@ -1,7 +1,7 @@
 """Make snapshots of a node's memory, and load the last one at the start.
 
 A snapshot is made in short slices between the hub's turns; threads write the bytes. It replaces the one
-before when it is complete. If it cannot be read, it is renamed and the node starts empty.
+before when it is complete. If it is damaged, it is renamed and the node starts empty.
 
 A node that catches up gets transactions key by key. If the other snapshots are older, nothing could complete
 them after a crash of all nodes. So a snapshot waits for that, and begins again if its moment fell into it.
@@ -25,7 +25,7 @@ from zlib import crc32
 import trio
 from attrs import define
 
-from trio_dynomite.errors import SnapshotError
+from trio_dynomite.errors import ConfigError, ConfigProblem, ForeignSnapshotError, SnapshotError
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.files import WholeFile, write_whole
 from trio_dynomite.storage.folder import SNAPSHOT
@@ -142,7 +142,9 @@ def restored(
     folder: Path, make_store: Callable[[], Store], partitioner: str, log: Callable[..., None]
 ) -> Store:
     """Return a store with the records of the snapshot in `folder`, or an empty one if there is none that can
-    be read. It has the last known members in both cases."""
+    be read. It has the last known members in both cases.
+
+    Raises ConfigError if the snapshot was made with other settings."""
     store = _loaded(folder, make_store, partitioner, log)
     store.members = _read_members(folder / MEMBERS, log) or store.members
     store.on_members = partial(_write_members, folder / MEMBERS, log)
@@ -183,6 +185,9 @@ def _loaded(
             facts = snapshot.load(file.read, store, partitioner)
     except FileNotFoundError:
         return store
+    except ForeignSnapshotError as why:
+        problem = f"{why}: change the setting back, or move the file away to start empty"
+        raise ConfigError(str(path), (ConfigProblem("cluster.partitioner", problem),)) from None
     except (SnapshotError, OSError, ValueError, LookupError, TypeError, AttributeError) as why:
         path.replace(folder / DAMAGED)
         log("snapshot.refused", reason=str(why), told=f"the node starts empty; the file is {DAMAGED} now")

@@ -9,6 +9,7 @@ import pytest
 import trio
 
 from tests.unit.storage.snapshot_subject import PARTITIONER, known, small
+from trio_dynomite.errors import ConfigError
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.storage import files
 from trio_dynomite.storage.folder import SNAPSHOT
@@ -79,6 +80,15 @@ async def test_a_damaged_one_is_set_aside(tmp_path: Path) -> None:
     assert (known(store), events) == ({}, ["snapshot.refused"])
     assert (tmp_path / DAMAGED).read_bytes() == bytes(data)
     assert again(tmp_path)[1] == []
+
+
+async def test_one_of_another_partitioner_stays_and_stops_the_start(tmp_path: Path) -> None:
+    made, _ = snapshotter(tmp_path)
+    made.partitioner = "murmur/{}"
+    await made.take()
+    with pytest.raises(ConfigError, match="change the setting back"):
+        again(tmp_path)
+    assert os.listdir(tmp_path) == [SNAPSHOT]
 
 
 async def test_one_that_fails_leaves_the_last_and_tells_who_waits(
