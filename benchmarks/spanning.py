@@ -15,7 +15,7 @@ from trio_dynomite.testing.local import LocalCluster
 from trio_dynomite.topology.partitioner import SLOT_COUNT, redis_slot
 
 Pair = tuple[str, str]
-_PATIENT = {"timeouts": {"down_after": "20s", "request": "10s"}}
+PATIENT = {"timeouts": {"down_after": "20s", "request": "10s"}}
 
 
 def apart(number: int) -> Pair:
@@ -61,7 +61,7 @@ def main(arguments: list[str]) -> None:
     parser.add_argument("--levels", nargs="+", default=["DC_ONE", "DC_QUORUM"])
     options, numbers = parser.parse_args(arguments), count(1)
     choices: dict[str, Callable[[], int]] = {"same keys": lambda: 0, "new keys": lambda: next(numbers)}
-    with LocalCluster({"dc1": [options.nodes] * 3}, _PATIENT) as cluster:
+    with LocalCluster({"dc1": [options.nodes] * 3}, PATIENT) as cluster:
         measure(cluster, "DC_QUORUM", 10, list(map(apart, range(-100, 0))))  # every node takes a journal
         for level in options.levels:
             for connections in options.connections:
