@@ -4,7 +4,8 @@ Loans are used while a member is away, although it may come back with an older v
 ignore them. As the primary of the journal, it would neither apply the last commits nor return the keys.
 
 A node that has met it begins no more loans. Each node reports whether it has or may begin any, and refuses
-the connection until none does.
+the connection until none does. There is no limit of time: if loans lack a majority, the missing nodes must
+return, or the refused one must run this version.
 """
 
 from __future__ import annotations
@@ -18,21 +19,23 @@ from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.own_state import OwnState
+    from trio_dynomite.model import Node
     from trio_dynomite.storage.store import Store
-    from trio_dynomite.turn import Turn
 
 _LOANS, _IN_USE = int(Ability.LOANS), int(Ability.LOANS_IN_USE)
-_PATIENCE_S = 5.0
-"""A node is accepted after this long anyway: the loans may lack a majority without it."""
-_NOT_YET = "transactions on keys of several primaries must end before a node without them joins; call again"
+_NOT_YET = (
+    "transactions on keys of several primaries must end before a node of an older version joins;"
+    " if this lasts, start the nodes that are down, or upgrade that node"
+)
 
 
 class Member(Protocol):
     """What the gate needs of a `Peer`."""
 
+    node: Node
     abilities: int
     ring: int
-    unable_s: float | None
+    is_unable: bool
 
     @property
     def is_open(self) -> bool:
@@ -43,24 +46,27 @@ class Member(Protocol):
 class LoanGate:
     """The gate of one node."""
 
+    node: Node
     own: OwnState
     peers: Mapping[str, Member]
     store: Store
-    turn: Turn
+    _are_peers_able: bool = True
 
     @property
     def are_all_able(self) -> bool:
         """Whether all members know loans. One that has not reported yet is taken to."""
-        return bool(self.own.abilities & _LOANS) and all(
+        return self._are_peers_able and bool(self.own.abilities & _LOANS)
+
+    def look(self) -> None:
+        """Look at the peers, and update this node's report: loans are in use from the first one, for as long
+        as more can follow."""
+        own = self.own
+        self._are_peers_able = all(
             [
-                (peer.abilities & _LOANS or not peer.ring) and peer.unable_s is None
+                (peer.abilities & _LOANS or not peer.ring) and not peer.is_unable
                 for peer in self.peers.values()
             ]
         )
-
-    def look(self) -> None:
-        """Update this node's report: loans are in use from the first one, for as long as more can follow."""
-        own = self.own
         if self.store.hidden.records:
             own.abilities |= _IN_USE
         elif own.abilities & _IN_USE and not self.are_all_able:
@@ -68,14 +74,20 @@ class LoanGate:
 
     def why_wait(self, peer: Member, abilities: int) -> str | None:
         """Return why a peer that greets with these abilities is not accepted yet; None if it is."""
-        now_s = self.turn.mono_s
-        if abilities & _LOANS:
-            peer.unable_s = None
+        peer.is_unable = not abilities & _LOANS
+        if not peer.is_unable:
             return None
-        if peer.unable_s is None:
-            peer.unable_s = now_s
         self.look()
-        is_used = self.own.abilities & _IN_USE or any(
-            [other.is_open and other.abilities & _IN_USE for other in self.peers.values()]
-        )
-        return _NOT_YET if is_used and now_s < peer.unable_s + _PATIENCE_S else None
+        users = [other for other in self.peers.values() if other.abilities & _IN_USE]
+        is_used = self.own.abilities & _IN_USE or any([other.is_open for other in users])
+        return _NOT_YET if is_used or self._may_hide_loans(users) else None
+
+    def _may_hide_loans(self, absent: list[Member]) -> bool:
+        """Whether these absent nodes may be a majority with a commit, which one of them could still apply."""
+        here = self.node.datacenter
+        absent = [peer for peer in absent if peer.node.datacenter == here]
+        racks = {self.node.rack} | {
+            peer.node.rack for peer in self.peers.values() if peer.node.datacenter == here
+        }
+        is_majority = 2 * len({peer.node.rack for peer in absent}) > len(racks)
+        return is_majority and not all([peer.is_unable for peer in absent])

@@ -83,8 +83,8 @@ class Peer:
     """It has all data of its part of the ring."""
     abilities: int = 0
     """Protocol features that it supports (`frames.Ability`)."""
-    unable_s: float | None = None
-    """Since when it greets as a node that knows no loans (`loan_gate.py`)."""
+    is_unable: bool = False
+    """Whether it greets as a node that knows no loans (`loan_gate.py`)."""
     clock: Offset = field(factory=Offset)
     """Its monotonic clock, in which deadlines for its requests are given."""
     unanswered: list[Asked] = field(factory=list)

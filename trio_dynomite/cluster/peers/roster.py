@@ -114,7 +114,7 @@ class Roster:
         self.conflicts = Conflicts(self.keyspace.clock, self.turn, self.log)
         self.store.on_overtaken, self.store.on_versions = self.conflicts.overtaken, self.conflicts.versions
         self.syncs = Syncs(self)
-        self.loan_gate = LoanGate(self.own, self.peers, self.store, self.turn)
+        self.loan_gate = LoanGate(self.node, self.own, self.peers, self.store)
         self.strangers = Strangers(
             Refusals(self.turn, self.log), self.settings.down_after_s, STRANGERS_MAX + len(self.peers)
         )
@@ -215,7 +215,7 @@ class Roster:
         is_prompt = self._is_prompt(peer, self.turn.mono_s - asked_s)
         self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
-        counted, handicap = peer.counts_for_quorums, peer.handicap
+        counted, handicap, abilities = peer.counts_for_quorums, peer.handicap, peer.abilities
         peer.abilities = report.abilities
         if counted is not peer.counts_for_quorums:
             peer.synced = False  # it has learned writes that this node may lack, too
@@ -229,6 +229,8 @@ class Roster:
             peer.ring = ring
             self._compare_rings(peer)
             self.members.ring_differs(peer)
+        if has_moved or peer.abilities != abilities:
+            self.loan_gate.look()
         if peer.state != state or peer.has_all_data is not has_all_data:
             if peer.state != state:
                 peer.changed_ms = self.turn.now_ms

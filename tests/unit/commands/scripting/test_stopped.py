@@ -101,7 +101,8 @@ def test_a_key_that_cannot_be_borrowed_undoes_a_script_that_does_not_catch_the_e
 ) -> None:
     wire, table = subject.connect(), subject.server.engine.table
     other = next(key for key in "abcdefgh" if table.of_key(key.encode()) is not table.of_key(b"k"))
-    subject.server.engine.roster.peers["n2"].ring = 1  # it has reported, and knows no loans
+    roster = subject.server.engine.roster
+    roster.loan_gate.why_wait(roster.peers["n2"], 0)  # it knows no loans
     script = f"local other = '{other}' redis.call('SET', KEYS[1], 1) {end}"
 
     assert ask(subject, wire, "EVAL", script, "1", "k").startswith(reply)
