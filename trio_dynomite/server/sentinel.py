@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.model import Node, NodeState
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 
 if TYPE_CHECKING:
@@ -37,6 +38,7 @@ class Sentinel:
 
     def __attrs_post_init__(self) -> None:
         self.engine.on_routes = self.look
+        self.engine.own.abilities |= int(Ability.SENTINEL)
 
     @property
     def listed_names(self) -> list[bytes]:
@@ -59,6 +61,11 @@ class Sentinel:
         best = [node.name for node in replicas_of(engine.table.of_position(0), engine.roster)]
         ordered = [nodes[name] for name in dict.fromkeys([*best, *sorted(nodes)]) if name in nodes]
         return [node for node in ordered if node.datacenter == engine.node.datacenter]
+
+    def others(self) -> list[Node]:
+        """Return the other serving nodes that act as Sentinels. Those of older versions do not."""
+        able = {peer.name for peer in self.engine.roster.peers.values() if peer.abilities & Ability.SENTINEL}
+        return [node for node in self.serving() if node.name in able]
 
     @property
     def quorum(self) -> int:

@@ -32,7 +32,7 @@ _HELP = (
     "REPLICAS <master-name>",
     "    Show the other serving nodes of this datacenter.",
     "SENTINELS <master-name>",
-    "    Show the serving nodes of this datacenter, except this one.",
+    "    Show the other serving nodes of this datacenter that answer SENTINEL.",
 )
 _SYNONYMS = {
     b"get-primary-addr-by-name": b"get-master-addr-by-name",
@@ -81,7 +81,7 @@ def _master_state(session: Session, name: bytes) -> bytes:
         "role-reported": "master",
         "down-after-milliseconds": round(session.server.settings.timeouts.down_after * 1000),
         "num-slaves": len(serving) - 1,
-        "num-other-sentinels": len(_other_sentinels(session)),
+        "num-other-sentinels": len(found.others()),
         "quorum": found.quorum,
     }
     return _state(session, name, found.master, "master", more)
@@ -98,12 +98,8 @@ def _replicas(session: Session, args: list[bytes]) -> bytes:
 
 
 def _sentinels(session: Session, args: list[bytes]) -> bytes:
-    nodes = _other_sentinels(session)
+    nodes = session.server.sentinel.others()
     return array([_state(session, node.cluster_id.encode(), node, "sentinel", {}) for node in nodes])
-
-
-def _other_sentinels(session: Session) -> list[Node]:
-    return [node for node in session.server.sentinel.serving() if node is not session.server.engine.node]
 
 
 def _check_quorum(session: Session, args: list[bytes]) -> bytes:
