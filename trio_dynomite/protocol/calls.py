@@ -479,6 +479,8 @@ class Copy(Fields):
     """The effects since the key was given back, encoded as in frames."""
     digest: int = 0
     """That of the record, if there are changes."""
+    uses: tuple[int | None, int] | None = None
+    """Its LFU counter (None: another policy) and idle seconds, if the lender tracks uses."""
 
 
 class Lent(Fields):

@@ -82,6 +82,23 @@ class Noting(Executor):
         return Executor.execute(self, row, args, resp, route)
 
 
+@define(eq=False, repr=False)
+class Borrowed(StoreKeyspace):
+    """The keyspace of the copies. Only lenders track the uses of keys, so it has these as of each loan."""
+
+    uses: dict[bytes, tuple[int | None, int]] = field(factory=dict)
+    """For each key, its LFU counter and the wall-clock milliseconds of its last use."""
+
+    def frequency(self, key: bytes) -> int | None:
+        """As for any keyspace."""
+        return self.uses.get(key, (None, 0))[0]
+
+    def idle_s(self, key: bytes) -> int:
+        """As for any keyspace."""
+        used_ms = self.uses.get(key, (None, 0))[1]
+        return min(StoreKeyspace.idle_s(self, key), max(0, self.now_ms - used_ms) // 1000)
+
+
 @define(eq=False)
 class Copies:
     """The copies in one term of the borrower."""
@@ -93,6 +110,7 @@ class Copies:
     inherited: set[bytes] = field(factory=set)
     """Keys whose first patch must be sent as the whole value."""
     _executor: Noting = field(init=False)
+    _keyspace: Borrowed = field(init=False)
     _store: MemoryStore = field(init=False)
     _kept: dict[bytes, tuple[float, int]] = field(factory=dict)
     """For large values that were returned, when that was and their bytes; the oldest first."""
@@ -101,7 +119,8 @@ class Copies:
     def __attrs_post_init__(self) -> None:
         own, clock = self.own, self.own.keyspace.clock
         self._store = MemoryStore(own.keyspace.store.slot_of, expiry_index=NoExpiryIndex())
-        keyspace = StoreKeyspace(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
+        keyspace = Borrowed(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
+        self._keyspace = keyspace
         self._executor = Noting(keyspace, counters=own.counters, log=own.log, on_failed=own.on_failed)
 
     # Records
@@ -121,6 +140,8 @@ class Copies:
         store.floors[slot] = max(store.floors[slot], unpack(copy.floor))
         store.set_cutoff(slot, max(store.cutoffs[slot], unpack(copy.cutoff)))
         (self.inherited.add if copy.is_inherited else self.inherited.discard)(key)
+        if copy.uses is not None:
+            self._keyspace.uses[key] = copy.uses[0], self._keyspace.now_ms - 1000 * copy.uses[1]
         for body in copy.changes:
             store.apply(*decode_effects(memoryview(body)))
         is_right = not copy.changes or self.digest_of(key) == copy.digest
@@ -142,6 +163,7 @@ class Copies:
         """End the use of a copy. Return whether it is kept, so that the next loan need not send it."""
         self.need(key)
         self.inherited.discard(key)
+        self._keyspace.uses.pop(key, None)
         size = weight_of_any(key, self._store.records[self._store.slot_of(key)].get(key, ABSENT))
         if size <= LARGE_BYTES:
             self._drop(key)

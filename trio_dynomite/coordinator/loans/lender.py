@@ -109,7 +109,7 @@ class Lender:
 
     def _copy(self, route: Route, slot: int, key: bytes, kept: int) -> Copy:
         """Describe a key for the borrower, which has the version with the digest `kept`."""
-        store = self.post.roster.store
+        store, keyspace = self.post.roster.store, self.post.roster.keyspace
         record = store.records[slot].get(key, ABSENT)
         now, trail = mixed(digest(record)), self.trails.end(key)
         changes = trail.bodies if trail is not None and trail.digest == kept != now else []
@@ -122,6 +122,7 @@ class Lender:
             is_awaited=key in store.watched.awaited,
             changes=changes,
             digest=now if changes else 0,
+            uses=None if keyspace.accesses is None else (keyspace.frequency(key), keyspace.idle_s(key)),
         )
 
     def _apply(self, call: Apply, answer: Reply) -> None:
