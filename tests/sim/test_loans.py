@@ -90,6 +90,47 @@ def test_pipeline_keeps_its_order_around_a_script_that_strays() -> None:
         assert replies == [b"OK", 11, 12, 13, 14, b"14"]
 
 
+@pytest.mark.parametrize("level", [ONE, QUORUM])
+def test_pipeline_keeps_its_order_when_a_script_strays_for_the_first_time(level: Level) -> None:
+    cluster = started([2, 2, 2])
+    for name in cluster.names:
+        client = cluster.client(name, level)
+        source = f"return {{redis.call('INCR', KEYS[1]), redis.call('INCR', ARGV[1])}} -- {name}"
+        stays, strays, other = (["EVAL", source, "1", *keys.split()] for keys in ("$a $a", "$a $b", "$b $b"))
+        declared = ["EVAL", "return redis.call('INCR', KEYS[1])", "1", "$a"]
+        client.all(stays, "MSET $a 0 $b 0")
+        replies = client.all("INCR $b", stays, strays, stays, declared, other, "INCR $a", "GET $b")
+        assert replies == [1, [1, 2], [3, 2], [4, 5], 6, [3, 4], 7, b"4"]
+
+
+def test_scripts_on_one_primary_do_not_wait_for_each_other() -> None:
+    cluster = started()
+    client, timeline = cluster.client(cluster.borrower), cluster.simulation.timeline
+    script, took_s = ["EVAL", "return redis.call('INCR', ARGV[1])", "1", "$a", "$a"], []
+    for count in (1, 100):
+        start_s = timeline.now_s
+        last = client(*[script] * count)
+        took_s.append(timeline.now_s - start_s)
+    assert last == 101
+    assert took_s[1] < 10 * took_s[0]
+
+
+def test_transaction_sees_the_uses_that_the_lender_has_tracked() -> None:
+    cluster = started()
+    client = cluster.client()
+    for name in cluster.names:
+        cluster.client(name)("CONFIG SET maxmemory-policy allkeys-lfu lfu-log-factor 0")
+    client("SET $a 1", *["GET $a"] * 20)
+    counter = client("OBJECT FREQ $a")
+    assert client("MULTI", "OBJECT FREQ $a", "SET $b 1", "OBJECT FREQ $b", "EXEC") == [counter, b"OK", 5]
+    assert counter > 20
+
+    for name in cluster.names:
+        cluster.client(name)("CONFIG SET maxmemory-policy allkeys-lru")
+    cluster.simulation.run_for(3.5)
+    assert client("GET $a", "MULTI", "OBJECT IDLETIME $a", "OBJECT IDLETIME $b", "EXEC") == [0, 3]
+
+
 def test_split_read_of_lent_keys_sees_no_later_transaction() -> None:
     cluster = started()
     for name in cluster.names:
@@ -324,6 +365,33 @@ def test_node_without_loans_is_accepted_when_the_last_has_ended() -> None:
     assert not any([engine.store.hidden.records for engine in others])
     assert replies[0] == [1, 1]
     assert replies[-1].startswith("CROSSSLOT")
+
+
+@pytest.mark.parametrize("is_known", [True, False])
+def test_node_without_loans_waits_while_a_commit_has_no_majority(is_known: bool) -> None:
+    cluster = started()
+    simulation, old = cluster.simulation, cluster.borrower
+    lender = cluster.primary(cluster.keys["$a"])
+    third = next(name for name in cluster.names if name not in (old, lender))
+    client = cluster.client(old, QUORUM)
+    client(*BOTH)
+    simulation.run_for(1)
+    if not is_known:
+        simulation.isolate([third])
+        simulation.run_for(3)
+    assert client(*BOTH) == [2, 2]
+    simulation.isolate([old])
+    simulation.isolate([lender])
+    simulation.run_for(3)
+    simulation.nodes[old].engine.own.abilities &= ~(Ability.LOANS | Ability.LOANS_IN_USE)
+    simulation.network.heal()
+    simulation.isolate([lender])
+
+    simulation.run_for(8)
+    assert not simulation.nodes[third].engine.roster.peers[old].is_open
+    simulation.network.heal()
+    cluster.run_until(lambda: simulation.nodes[third].engine.roster.peers[old].is_open, 10)
+    assert cluster.client(third, QUORUM)("MGET $a $b") == [b"2", b"2"]
 
 
 @pytest.mark.parametrize(("racks", "level", "works"), [(2, ONE, True), (2, QUORUM, False), (3, ONE, False)])

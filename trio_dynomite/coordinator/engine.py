@@ -147,9 +147,7 @@ class Engine:
         self.unsettled = Unsettled(roster, self.table, self.doubts)
         self.sender = Sender(self.node, self.turn, self.table, self.deadlines, self.unsettled)
         self.executor = Executor(self.keyspace, self.sender.mark_dirty, self.counters, self.log)
-        groups = GroupSender(
-            self.turn, self.load, self.deadlines, self.read_your_writes, self.counters, roster.peers_busy_s
-        )
+        groups = GroupSender(self.turn, self.load, self.deadlines, self.read_your_writes, self.counters)
         self.blocking = Blocking(self, self.store, self.turn, self.broadcasts, self.parking, groups)
         self.written_keys = WrittenKeys(self.store, self.blocking)
         self.blocking.on_queued = self.written_keys.listen

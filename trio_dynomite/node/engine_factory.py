@@ -91,7 +91,7 @@ def build_engine(
     engine = _kind(store, settings)(
         roster,
         make_routes(view, node, peers, keyspace),
-        Deadlines(settings.timeouts.request),
+        Deadlines(settings.timeouts.request, roster),
         Load(settings.limits.requests_in_flight, settings.limits.request_bytes),
     )
     known = {member.name: Member.of(member, 0) for member in members}

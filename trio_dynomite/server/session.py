@@ -183,7 +183,7 @@ class Session(Paced):
     def _run_each(self, commands: list[list[bytes]], goes_together: bool) -> list[list[bytes]]:
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
         out: list[bytes] = []
-        server, queue, row_of = self.server, self._queue, QUICK.get
+        server, queue, joints, row_of = self.server, self._queue, self.lanes.joints, QUICK.get
         engine, tallies = server.engine, server.statistics.tallies
         locate, submit_to = engine.table.locate, engine.submit_to
         is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
@@ -198,7 +198,7 @@ class Session(Paced):
                 row is not None
                 and ((size := len(args)) == row.fixed_arity or size >= row.least_arity)
                 and not (is_special or (row.write and self.pending_reads))
-                and not (queue and row.announces and self.unanswered.kinds & ~row.announces)
+                and not (queue and (joints or (row.announces and self.unanswered.kinds & ~row.announces)))
             ):
                 if args[row.first] >= first_renamed:
                     args = self.with_name(row, args)
@@ -379,6 +379,8 @@ class Session(Paced):
             if row is not None and row.takes(len(args)) and pause.holds(self, row, args):
                 held = row
                 return lambda: pause.holds(self, held, args)
+        if self.lanes.joints and not self.server.engine.spanning.may_follow(find(args)):
+            return lambda: self.lanes.joints
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
             return lambda: self._queue
         if self.lanes or self.pending_reads or (self._queue and self.is_fetched_for):

@@ -91,6 +91,8 @@ class StoreKeyspace(Reads):
     """What can undo the writes of the running script, or of a request around it (`undo.py`)."""
     reach: Any = None
     """The keys that the running request may use, if it is only tried here (`internal_commands.Reach`)."""
+    passed: set[bytes] = field(factory=set, kw_only=True)
+    """The names of the latest such attempts that have succeeded."""
     on_event: Callable[[str, bytes], None] | None = None
     """Called with keyspace events, if anybody listens."""
     wants_events: bool = False

@@ -95,12 +95,7 @@ class Group:
     def expire(self) -> None:
         """End the group at its deadline. That is later while a peer runs a long script: this one may
         wait for it."""
-        if self.is_over:
-            return
-        deadlines, now_s = self.sender.deadlines, self.sender.turn.mono_s
-        if now_s < (later_s := self.sender.peers_busy_s() + deadlines.patience_s):
-            deadlines.watch(self, now_s, later_s)
-        else:
+        if not (self.is_over or self.sender.deadlines.extend_for_peers(self, self.sender.turn.mono_s)):
             self.end(Unknown(f"{self.peer.name} did not answer in time", is_late=True))
 
     def end(self, outcome: Replied | Failure) -> None:
@@ -133,8 +128,6 @@ class GroupSender:
     deadlines: Deadlines
     read_your_writes: ReadYourWrites
     counters: Counters
-    peers_busy_s: Callable[[], float]
-    """As in `Roster`."""
 
     def send_one(
         self, group: Group, terms: Terms, args: list[bytes], place: LanePlace, until_s: float, *, writes: bool

@@ -3,6 +3,8 @@
 A process may be paused, wait for the processor, or be busy with one thing. Answers that arrived meanwhile
 have not been read, so that time counts for no deadline. A node that is late again and again runs on an
 overloaded machine, and so may its peers: new requests get more time.
+
+A node that runs a long script does nothing else, and says so. Requests that may wait for it get more time.
 """
 
 from __future__ import annotations
@@ -28,6 +30,15 @@ class Operation(Protocol):
 
     def expire(self) -> None:
         """End the operation at its deadline; ignored if it has ended already."""
+
+
+class Scripts(Protocol):
+    """What deadlines need of the `Roster`."""
+
+    busy_s: float
+
+    def peers_busy_s(self) -> float:
+        """Return when a peer last said that it runs a long script."""
 
 
 @define
@@ -66,6 +77,7 @@ class Deadlines:
     """The deadlines of one node, in monotonic time without the time in which it was late."""
 
     request_timeout_s: float
+    scripts: Scripts
     lateness: Lateness = field(factory=Lateness)
     _usual: deque[tuple[float, Operation]] = field(factory=deque)
     """Operations with the request timeout, in order."""
@@ -94,6 +106,24 @@ class Deadlines:
         left_s = (until_ms - turn.steady_ms) / 1000
         is_earlier = turn.mono_s + left_s < deadline_s if deadline_s else left_s < self.patience_s
         return max(turn.mono_s + left_s, _AT_ONCE_S) if is_earlier else deadline_s
+
+    def extend_for_peers(self, operation: Operation, now_s: float) -> float:
+        """Give an operation that waits for other nodes the request timeout after a peer's long script.
+
+        Return the new deadline; 0 if that has passed, too."""
+        later_s = self.scripts.peers_busy_s() + self.patience_s
+        return self.watch(operation, now_s, later_s) if now_s < later_s else 0.0
+
+    def extend_for_self(self, operation: Operation, until_ms: float, turn: Turn) -> float:
+        """The same after a long script here, for a request that has not run. Its client's node waits at least
+        as long. `until_ms` is the client's own deadline."""
+        later_s = self.within(until_ms, turn, self.scripts.busy_s + self.request_timeout_s)
+        return self.watch(operation, turn.mono_s, later_s) if turn.mono_s < later_s else 0.0
+
+    def may_repeat(self, since_s: float, until_ms: float, turn: Turn) -> bool:
+        """Whether a peer's long script has used up an attempt that began at `since_s`, and the client has
+        time for another."""
+        return self.scripts.peers_busy_s() > since_s and turn.steady_ms < until_ms
 
     def tick(self, now_s: float) -> None:
         """End the operations whose deadline has passed."""

@@ -127,7 +127,7 @@ class FullDisk:
         """Return the error for a write that cannot be stored; None if it can."""
         store = self.roster.store
         if row is TRY:
-            row, args = inner_of(args)
+            row, args = inner_of(args[1:])
         if store.failure is None:
             if store.shortage is not None:
                 return self._too_large(row, args, store.shortage)

@@ -62,11 +62,10 @@ class Job(Request):
         After a long script here, such as its own trial, its client's node waits longer."""
         if not self.is_waiting:
             return
-        roster, deadlines = self.post.roster, self.post.deadlines
-        later_s = deadlines.within(self.until_ms, roster.turn, roster.busy_s + deadlines.request_timeout_s)
         is_unheard = isinstance(self.waiter, Answer) and self.waiter.acceptor.is_closed
-        if roster.turn.mono_s < later_s and not is_unheard:
-            self.deadline_s = deadlines.watch(self, roster.turn.mono_s, later_s)
+        deadlines, turn = self.post.deadlines, self.post.roster.turn
+        if not is_unheard and (later_s := deadlines.extend_for_self(self, self.until_ms, turn)):
+            self.deadline_s = later_s
         else:
             self.done(NOT_BORROWED)
 

@@ -243,7 +243,7 @@ class Ledger:
             elif loan.serves > number and now_s - loan.since_s > _RENEW_S:
                 loan.serves = number
         for route, keys in self._groups(idle):
-            self._give_back(route, keys, lambda answer: None)
+            self._give_back(route, keys)
         if not (self.loans or self._commits) and self.post.journal in self.post.roster.store.hidden.records:
             self.journal.clear(self._cleared)
 
@@ -263,7 +263,9 @@ class Ledger:
         self._calls += 1
         return self._epoch + self._calls.to_bytes(8)
 
-    def _call(self, route: Route, call: Borrow | Apply | GiveBack, then: Reply, also: Reply) -> None:
+    def _call(
+        self, route: Route, call: Borrow | Apply | GiveBack, then: Reply, also: Reply | None = None
+    ) -> None:
         """Send a call. `then` gets its answer if it was served, `also` in any case."""
 
         def answered(answer: Any) -> None:
@@ -277,7 +279,8 @@ class Ledger:
                 for key in call.keys:
                     self.loans[key].is_busy = False
                 then(answer)
-            also(answer)
+            if also is not None:
+                also(answer)
 
         for key in call.keys:
             self.loans[key].is_busy = True
@@ -304,7 +307,7 @@ class Ledger:
             self.loans[key].serves = 0
             self.copies.need(key)
         call = Borrow(self._ticket(), keys, [self.copies.digest_of(key) for key in keys])
-        self._call(route, call, lent, lambda answer: None)
+        self._call(route, call, lent)
 
     def _apply(self, route: Route, keys: list[bytes]) -> None:
         counts = [self.loans[key].committed for key in keys]
@@ -328,9 +331,9 @@ class Ledger:
         effects = [
             one for key, count in zip(keys, counts, strict=True) for one in self.loans[key].effects[:count]
         ]
-        self._call(route, Apply(keys, bodies_of(effects)), applied, lambda answer: None)
+        self._call(route, Apply(keys, bodies_of(effects)), applied)
 
-    def _give_back(self, route: Route, keys: list[bytes], also: Reply) -> None:
+    def _give_back(self, route: Route, keys: list[bytes], also: Reply | None = None) -> None:
         def given(answer: object) -> None:
             for key in keys:
                 del self.loans[key]

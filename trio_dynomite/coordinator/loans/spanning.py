@@ -5,7 +5,10 @@ wait for it.
 
 A script may use keys that it has not declared. It is first tried at the primary of its declared keys. If it
 **strays** to another slot or to a lent key, it is undone there and sent to the borrower. This node remembers
-which scripts do: they go there directly, and only those that never did are pipelined.
+which scripts do: they go there directly.
+
+Only scripts on the same route follow one that is being tried. Each names the attempt before it, and the
+primary runs it only if that one has succeeded there. Otherwise it is repeated in its turn.
 """
 
 from __future__ import annotations
@@ -19,8 +22,10 @@ from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.internal_commands import (
+    BEHIND,
     BLOCKED_BY_LOAN,
     LISTS,
+    RUNS_SCRIPTS,
     SPAN,
     STRAYED,
     TOO_EARLY,
@@ -28,7 +33,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
     near,
 )
-from trio_dynomite.coordinator.requests.lanes import NO_LANES
+from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_limit
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
@@ -59,14 +64,20 @@ class Joint(Request):
     """A request that is, or may become, one for the borrower. It is the caller of its attempts."""
 
     spanning: Spanning = field(kw_only=True)
+    client: Lanes = field(kw_only=True)
+    """Has it among its `joints` until the reply."""
     script: int = 0
     """Identifies its scripts while it is tried at a primary; 0: it is not."""
+    attempt: bytes = b""
+    """The name of its attempt at a primary, while that is under way."""
     reply: bytes | None = None
     """Its reply, if that came before it had a waiter."""
     since_s: float = 0.0
     """When it was sent to the borrower, or began to wait for loans to end."""
-    is_apart: bool = True
-    """Whether no other request of its client may be under way meanwhile."""
+    is_held: bool = False
+    """Whether it starts when the earlier requests of its client are answered."""
+    is_blocking: bool = False
+    """Whether its attempt lets no other request of its client follow."""
     reading: Route | None = None
     tag: bytes = b""
     """The hash tag that it lists, if it has declared no key."""
@@ -78,57 +89,69 @@ class Joint(Request):
 
     def block(self) -> Waiter:
         """Like `wait`; its client's next commands must wait, too."""
-        self.is_apart = True
+        self.is_blocking = True
         return self
 
-    def start(self) -> None:
-        """Try it at the primary of its keys, or send it to the borrower."""
+    def start(self, after: bytes = b"") -> None:
+        """Try it at the primary of its keys, behind the attempt `after`, or send it to the borrower."""
         spanning = self.spanning
         if self.script:
-            row = TRY if self.row.write else TRY_READING
+            row, self.attempt = TRY if self.row.write else TRY_READING, spanning.next_attempt()
             args = near(self.tag, self.args) if self.tag else self.args
-            reply = atomic.submit(spanning.router, row, [row.name.encode(), *args], self)
+            request = [row.name.encode(), b"%b %b" % (self.attempt, after), *args]
+            reply = atomic.submit(spanning.router, row, request, self)
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
             reply = spanning.borrower.submit(SPAN, [SPAN.name.encode(), *self.args], self)
         if reply is not None:
             self.done(reply)
 
-    def done(self, reply: bytes) -> None:
-        """Pass on the reply, unless it says that the borrower must run the request."""
-        spanning = self.spanning
-        if reply.startswith(LISTS):
-            self.tag = reply.removeprefix(LISTS)
+    def start_in_turn(self) -> None:
+        """Start when the earlier requests of its client are answered."""
+        client = self.client
+        if client.joints[0] is not self:
+            self.is_held = True
+        elif client.are_busy:
+            client.when_idle += (self.start,)
+        else:
             self.start()
+
+    def done(self, reply: bytes) -> None:
+        """Pass on the reply, unless it says that the request must be repeated."""
+        spanning, self.attempt = self.spanning, b""
+        now_s, deadlines = spanning.router.turn.mono_s, spanning.borrower.post.deadlines
+        if self.script and reply.startswith((LISTS, BEHIND, STRAYED, BLOCKED_BY_LOAN)):
+            if reply.startswith(LISTS):
+                self.tag = reply.removeprefix(LISTS)
+            elif reply != BEHIND:
+                if reply == STRAYED:
+                    spanning.note_straying(self.script)
+                self.script = 0
+            self.start_in_turn()
             return
         if reply == TOO_EARLY:
-            self.since_s = self.since_s or spanning.router.turn.mono_s
-            if spanning.router.turn.mono_s < self.since_s + spanning.borrower.post.deadlines.patience_s:
+            self.since_s = self.since_s or now_s
+            if now_s < self.since_s + deadlines.patience_s:
                 spanning.parking.call(self.start)
                 return
             reply = nothing_done("keys that the script lists are on loan for transactions all the time")
-        elif self.script:
-            spanning.learn(self.script, has_strayed=reply == STRAYED)
-            if reply in (STRAYED, BLOCKED_BY_LOAN):
-                self.script = 0
-                self.start()
-                return
-        else:
+        elif not self.script:
             counters = spanning.load.counters
-            counters.spanning_s += spanning.router.turn.mono_s - self.since_s
-            if reply == NOT_BORROWED and self._may_wait_on():
+            counters.spanning_s += now_s - self.since_s
+            if reply == NOT_BORROWED and deadlines.may_repeat(
+                self.since_s, self.until_ms, spanning.router.turn
+            ):
                 spanning.parking.call(self.start)
                 return
             counters.spanning += 1
             if not self.row.write and reply.startswith(b"-UNKNOWN"):
                 reply = _LOST_READ
-        self.reply = reply
+        self.reply, joints = reply, self.client.joints
+        joints.remove(self)
+        if joints and joints[0].is_held:
+            joints[0].is_held = False
+            spanning.router.turn.soon(joints[0].start_in_turn)
         self.waiter.done(reply)
-
-    def _may_wait_on(self) -> bool:
-        """Whether a long script, perhaps on a lender, has used up the attempt, and the client has time."""
-        roster = self.spanning.roster
-        return roster.peers_busy_s() > self.since_s and roster.turn.steady_ms < self.until_ms
 
 
 @define(eq=False)
@@ -141,7 +164,8 @@ class Spanning:
     borrower: Borrower
     parking: Parking
     _scripts: dict[int, float] = field(factory=dict)
-    """For each script that has run, until when it goes to the borrower; 0: it has never strayed."""
+    """For each script that has strayed, until when it goes to the borrower."""
+    _attempts: int = 0
 
     def __attrs_post_init__(self) -> None:
         able = self.roster.store.capabilities
@@ -177,44 +201,55 @@ class Spanning:
             return self.borrower.submit(row, args, caller) if self.is_possible else atomic.CROSS_SLOT
         if row is TRY or row is TRY_READING:
             return atomic.submit(self.router, row, args, caller)
+        client = None if isinstance(caller, Request) else caller.lanes
         if self.is_for_borrower(row, args, caller, script):
-            return self._start(Joint.of(caller, row, args, NOBODY, spanning=self), caller)
-        if not script or isinstance(caller, Request) or not self.may_stray():
+            return self._start(
+                Joint.of(
+                    caller, row, args, NOBODY, spanning=self, client=Lanes() if client is None else client
+                ),
+                caller,
+            )
+        if client is None or not (client.joints or (script and self.may_stray())):
             return atomic.submit(self.router, row, args, caller)
+        joint, keys = Joint.of(caller, row, args, NOBODY, spanning=self, client=client), row.keys(args)
         # With and without hash tags, one script can behave differently.
-        name = hash((script, b"{" in key_of(next(iter(row.keys(args)), b"")))) or 1
-        until_s = self._scripts.get(name)
-        joint = Joint.of(caller, row, args, NOBODY, spanning=self)
-        joint.script = name if (until_s or 0) <= self.router.turn.mono_s else 0
-        joint.is_apart = until_s != 0
+        name = hash((script, b"{" in key_of(next(iter(keys), b"")))) or 1
+        if self._scripts.get(name, 0) <= self.router.turn.mono_s:
+            joint.script, joint.route = name, self.router.table.of_key(keys[0]) if keys else None
         return self._start(joint, caller)
+
+    def may_follow(self, row: Row | None) -> bool:
+        """Whether a client may submit a command while it has `joints`."""
+        return row is not None and row.name in RUNS_SCRIPTS and self.is_possible
 
     def may_stray(self) -> bool:
         """Whether a script may need keys that the primary of its declared keys cannot give it."""
         is_simple = len(self.router.table.routes) == 1 and not self.is_wide
         return (not is_simple or self.roster.store.capabilities.is_remote) and self.is_possible
 
-    def learn(self, script: int, *, has_strayed: bool) -> None:
-        """Note how an attempt at a primary has ended."""
+    def note_straying(self, script: int) -> None:
+        """Send a script directly to the borrower for a while."""
         if len(self._scripts) >= _SCRIPTS_MAX:
             self._scripts.clear()
-        if has_strayed:
-            self._scripts[script] = self.router.turn.mono_s + _STRAYING_S
-        else:
-            self._scripts.setdefault(script, 0)
+        self._scripts[script] = self.router.turn.mono_s + _STRAYING_S
+
+    def next_attempt(self) -> bytes:
+        """Return a name that no other attempt in the cluster has, even of an earlier run of this node."""
+        self._attempts += 1
+        return b"%x.%x.%x" % (self.roster.node.id, self.router.turn.now_ms, self._attempts)
 
     def _start(self, joint: Joint, caller: Caller) -> bytes | None:
         """Start a request, if necessary when the caller's earlier ones are answered."""
         if (full := over_limit(self.load, caller)) is not None:
             return full
-        lanes = None if isinstance(caller, Request) else caller.lanes
-        if joint.is_apart and lanes is not None and lanes.are_busy:
-            joint.waiter = caller.stall()
-            lanes.when_idle += (joint.start,)
-            return None
-        joint.start()
+        joints = joint.client.joints
+        last = joints[-1] if joints else None
+        joints.append(joint)
+        if joint.script and (last is None or (last.attempt and last.route is joint.route)):
+            joint.start(b"" if last is None else last.attempt)
+        else:
+            joint.start_in_turn()
         if joint.reply is None:
-            joint.waiter = (
-                caller.stall() if joint.is_apart or not joint.script else caller.wait(joint.reading)
-            )
+            is_followed = joint.attempt and not joint.is_blocking
+            joint.waiter = caller.wait(joint.reading) if is_followed else caller.stall()
         return joint.reply

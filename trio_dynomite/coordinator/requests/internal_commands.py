@@ -31,9 +31,12 @@ _decode = msgspec.msgpack.Decoder().decode
 STRAYED, BLOCKED_BY_LOAN, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\n"
 """Replies to TRY, which no script can give: it has used a key of another slot, has used one on loan, or has
 listed a slot with loans."""
+BEHIND = b"!behind\r\n"
+"""The reply to TRY if the attempt that it follows has not succeeded on this node."""
 LISTS = b"!lists "
 """Begins the reply to TRY for a script without declared keys that lists a hash tag. The tag follows."""
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
+_PASSED_MAX = 10_000
 
 
 @define(eq=False)
@@ -102,12 +105,8 @@ def _names_within(args: list[bytes]) -> list[bytes]:
 
 
 def inner_of(args: list[bytes]) -> tuple[Row, list[bytes]]:
-    """Return the request within SPAN or TRY."""
+    """Return the request after the first word."""
     return INTERNAL.get(args[1]) or lookup(args[1:]), args[1:]
-
-
-def _inner_keys(args: list[bytes]) -> list[bytes]:
-    return _keys_within([b"", *args])
 
 
 def script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
@@ -125,19 +124,26 @@ def script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
 
 def _try(ks: Any, args: list[bytes]) -> bytes:
     """Run a request with scripts, or nothing of it."""
-    ks.reach = reach = Reach(set(_inner_keys(args)))
-    last, undo = ks.clock.last, Undo(ks) if INTERNAL.get(args[1]) is TRANSACTION else None
+    name, _, earlier = args[1].partition(b" ")
+    if earlier and earlier not in ks.passed:
+        return BEHIND
+    ks.reach = reach = Reach(set(_keys_within(args)))
+    last, undo = ks.clock.last, Undo(ks) if INTERNAL.get(args[2]) is TRANSACTION else None
     try:
         if undo is not None:  # a single script has its own
             undo.keep(reach.keys)
-        reply = _run(ks, args[1:])
+        reply = _run(ks, args[2:])
     finally:
         ks.reach = None
         if undo is not None:
             (undo.roll_back if reach.failure else undo.commit)()
     if reach.failure:
         ks.clock.last = last  # else the client's node would wait for effects with these timestamps
-    return reach.failure or reply
+        return reach.failure
+    if len(ks.passed) >= _PASSED_MAX:
+        ks.passed.clear()
+    ks.passed.add(name)
+    return reply
 
 
 def near(key: bytes, args: list[bytes]) -> list[bytes]:
@@ -212,9 +218,10 @@ COMPARE = _row("\0compare", "readonly", _probe, first=1, last=-1, spread=Spread.
 """Like PROBE, for keys of any routes."""
 SPAN = _row("\0span", "write", None)
 """Arguments: a request for the borrower."""
-TRY = _row("\0try", "write", _try, keys_of=_inner_keys)
-TRY_READING = _row("\0try_ro", "readonly", _try, keys_of=_inner_keys)
-"""Arguments: a request with scripts, which the borrower runs if they stray from its declared keys."""
+TRY = _row("\0try", "write", _try, keys_of=_keys_within)
+TRY_READING = _row("\0try_ro", "readonly", _try, keys_of=_keys_within)
+"""Arguments: the name of this attempt, and after a space that of one which it follows; then a request with
+scripts, which the borrower runs if they stray from its declared keys."""
 NEAR = _row("\0near", "write", lambda ks, args: _run(ks, args[2:]), first=1, last=1)
 """Arguments: a key, then a request without keys that must run at its primary."""
 AWAIT = _row("\0await", "write", _await, first=1, last=1)

@@ -11,7 +11,7 @@ from bisect import insort
 from collections import deque
 from collections.abc import Callable
 from math import inf
-from typing import TYPE_CHECKING, Protocol
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define, field
 
@@ -161,7 +161,7 @@ class Lane:
 class Lanes(dict["Route", Lane]):
     """All lanes of one client. It has none until a request must go to another node."""
 
-    __slots__ = ("count", "former", "is_remote", "is_watching", "stays", "until_ms", "when_idle")
+    __slots__ = ("count", "former", "is_remote", "is_watching", "joints", "stays", "until_ms", "when_idle")
 
     def __init__(self, *, is_remote: bool = False) -> None:
         self.is_remote = is_remote
@@ -174,6 +174,8 @@ class Lanes(dict["Route", Lane]):
         """Lanes of a former ring, whose requests go first."""
         self.is_watching = False
         """Whether it watches keys (WATCH): its reads must be as current as their versions."""
+        self.joints: list[Any] = []
+        """Its unanswered requests that may use any key, in order (`loans/spanning.py`)."""
         self.until_ms = inf
         """Its next writes must start before this time (`Turn.steady_ms`)."""
         self.when_idle: tuple[Callable[[], None], ...] = ()
