@@ -1,6 +1,7 @@
 """Requests on keys of several primaries behave as on one server, together with all other features."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 import pytest
@@ -261,6 +262,21 @@ def test_pipeline_waits_behind_its_write_to_a_lent_key(prepare: Callable[[Simula
 
     assert len(seen) > 10
     assert all([int(x or 0) >= int(y or 0) for (x, y), *_ in seen])
+
+
+def test_scripts_that_wait_for_a_hot_key_borrow_their_new_keys_together() -> None:
+    cluster, took_s = started(), []
+    add = "local id = redis.call('INCR', KEYS[1]) redis.call('RPUSH', KEYS[2], id)"
+    script = ["EVAL", f"{add} return {{id, redis.call('INCR', 'job' .. id)}}", "2", "$a", "$b"]
+    clients, timeline = [cluster.client() for _ in range(30)], cluster.simulation.timeline
+    clients[0](script)
+    for some in (clients[:1], clients):
+        start_s, replies = timeline.now_s, [client.send(script) for client in some]
+        cluster.run_until(partial(all, replies))
+        took_s.append(timeline.now_s - start_s)
+    assert sorted(replies) == [[[number, 1]] for number in range(3, 33)]
+    assert clients[0]("LRANGE $b 0 -1") == [b"%d" % number for number in range(1, 33)]
+    assert took_s[1] < 4 * took_s[0]
 
 
 def test_long_pipeline_on_hot_keys_needs_few_recalls() -> None:

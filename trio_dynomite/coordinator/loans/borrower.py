@@ -1,7 +1,8 @@
 """The borrower: run the requests on keys of several primaries, on copies of these keys.
 
 A request waits only for its loans, and for earlier requests that share a key. So none starves, and all that
-wait for a hot key run in one turn, with one commit. A recall queues like a request.
+wait for a hot key run in one turn, with one commit. A recall queues like a request. If a script finds
+keys that are not borrowed, the requests behind it are tried as well, so that one round borrows for all.
 
 Replies leave after the commit. The effects follow in waves, or immediately if somebody waits for them. A key
 is returned when no request has used it for a moment.
@@ -9,8 +10,10 @@ is returned when no request has used it for a moment.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Iterable
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -43,6 +46,10 @@ if TYPE_CHECKING:
 NOT_BORROWED = nothing_done("the keys could not be borrowed from their primaries in time")
 _RECALL_S = 0.1
 """A recall waits this long for earlier requests. Their other keys may have no primary."""
+_AHEAD = 200
+"""This many requests behind a trial are looked at."""
+_FORESEEN_MAX = 2
+"""How often a request is tried before its turn. Its keys may depend on values that are not borrowed yet."""
 
 
 @define(eq=False)
@@ -55,6 +62,8 @@ class Job(Request):
     post: Post = field(kw_only=True)
     draw: Draw | None = None
     trials: int = 0
+    foreseen: int = 0
+    """Its trials behind those of earlier requests."""
 
     def expire(self) -> None:
         """Answer with an error: it has not run.
@@ -197,13 +206,15 @@ class Borrower:
 
     def _serve(self, ledger: Ledger) -> None:
         """Run what can run, in order, then commit it and call the lenders."""
-        queue, self._queue = self._queue, []
+        queue, self._queue = deque(self._queue), []
         behind: set[bytes] = set()
         done: list[tuple[Waiter, Level, Run]] = []
-        for one in filter(self._still_waits, queue):
+        while queue:
+            if not self._still_waits(one := queue.popleft()):
+                continue
             is_first = behind.isdisjoint(one.keys)
             if isinstance(one, Job):
-                is_over = is_first and self._run(ledger, one, done)
+                is_over = is_first and self._run(ledger, one, queue, done)
             else:
                 is_due = is_first or self.router.turn.mono_s - one.since_s > _RECALL_S
                 is_over = is_due and ledger.give_back(one.keys, one.answer)
@@ -214,7 +225,9 @@ class Borrower:
             ledger.commit(partial(self._committed, done))
         ledger.call_lenders(self._numbers, behind)
 
-    def _run(self, ledger: Ledger, job: Job, done: list[tuple[Waiter, Level, Run]]) -> bool:
+    def _run(
+        self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Level, Run]]
+    ) -> bool:
         """Run a request if it has its keys. Return whether it is over."""
         route = ledger.journal.route
         if route.write_shortfall[job.write_level] is not None or not ledger.has(job.keys, job.number):
@@ -236,7 +249,10 @@ class Borrower:
             if run.keys.keys() <= job.keys.keys():
                 return True
             job.keys |= run.keys
-            return ledger.has(job.keys, job.number)
+            if ledger.has(job.keys, job.number):
+                return True
+            self._look_ahead(ledger, job, later)
+            return False
 
         eviction.lenders_are_full = is_full
         run = ledger.copies.run(row, args, job.resp, job.draw, are_lent)
@@ -248,6 +264,22 @@ class Borrower:
         done.append((job.wait(), job.write_level, run))
         job.args = []  # its deadline keeps this object for a while
         return True
+
+    def _look_ahead(self, ledger: Ledger, tried: Job, later: Iterable[Job | Recalled]) -> None:
+        """Borrow what the requests that wait for a trial will probably need, such as a queue's next jobs.
+
+        A wrong guess costs a loan or another trial: each request runs only on keys that are borrowed."""
+        keys = set(tried.keys)
+        for job in islice(later, _AHEAD):
+            if isinstance(job, Recalled) or not job.is_waiting or keys.isdisjoint(job.keys):
+                continue
+            if job.foreseen == _FORESEEN_MAX:
+                return
+            job.foreseen += 1
+            self.load.counters.trials += 1
+            job.keys |= ledger.copies.foresee(*inner_of(job.args), job.resp)
+            ledger.has(job.keys, job.number)
+            keys.update(job.keys)
 
     def _tried(self, job: Job) -> None:
         """Count a trial. If a script finds other keys again, time and chance stand still for it."""

@@ -191,7 +191,9 @@ class Copies:
     def run(
         self, row: Row, args: list[bytes], resp: int, draw: Draw | None, are_lent: Callable[[Run], bool]
     ) -> Run | None:
-        """Run a request. If `are_lent` says that it lacked keys, undo it and return None."""
+        """Run a request. If `are_lent` says that it lacked keys, undo it and return None.
+
+        Before it says so, `are_lent` may call `foresee`."""
         keyspace, own = self._executor.keyspace, self.own.keyspace
         keyspace.scripts, keyspace.string_max, keyspace.on_event = own.scripts, own.string_max, own.on_event
         keyspace.wants_events, keyspace.event_classes = own.wants_events, own.event_classes
@@ -215,6 +217,15 @@ class Copies:
         if self.inherited:
             self._replace_patches(run)
         return run
+
+    def foresee(self, row: Row, args: list[bytes], resp: int) -> dict[bytes, None]:
+        """Return the keys that a request uses after the trial that is under way. It is undone with that."""
+        keyspace = self._keyspace
+        self._executor.run = run = Run()
+        keyspace.undo.keep(row.keys(args))
+        self._executor.execute(row, args, resp, self.route)
+        keyspace.hits = keyspace.misses = 0
+        return run.keys
 
     def _expired(self, run: Run, name: str, key: bytes) -> None:
         """Report the expiry of a key that a request overwrites. Its lender reports any other."""
