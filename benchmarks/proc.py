@@ -47,6 +47,31 @@ def resident_bytes(pid: int) -> int:
     return parse_kilobytes(Path(f"/proc/{pid}/status").read_text(), "VmRSS")
 
 
+def peak_bytes(pid: int) -> int:
+    """The most resident memory that process `pid` has had."""
+    return parse_kilobytes(Path(f"/proc/{pid}/status").read_text(), "VmHWM")
+
+
+def queued_s(pid: int | str) -> float:
+    """How long the main thread of a process has waited for a processor."""
+    return int(Path(f"/proc/{pid}/schedstat").read_text().split()[1]) / 1e9
+
+
+def read_bytes(pid: int) -> int:
+    """The bytes that process `pid` has read, also from the cache of the operating system."""
+    return _io(pid, "rchar:")
+
+
+def written_bytes(pid: int) -> int:
+    """The bytes that process `pid` has written to files on a disk."""
+    return _io(pid, "write_bytes:")
+
+
+def _io(pid: int, name: str) -> int:
+    words = Path(f"/proc/{pid}/io").read_text().split()
+    return int(words[words.index(name) + 1])
+
+
 def parse_cpu_model(cpuinfo: str) -> str:
     """The name of the first processor in `/proc/cpuinfo`, or an empty string."""
     for line in cpuinfo.splitlines():

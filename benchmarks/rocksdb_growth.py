@@ -1,35 +1,32 @@
-"""Measure the memory of a RocksDB store while it grows to several times its cache, and its next start.
+"""Load a node on RocksDB with many times more keys than its cache holds, and measure what might grow.
 
-    python -m benchmarks.rocksdb_growth --keys 10000000 --cache 64
+    python -m benchmarks.rocksdb_growth --keys 100000000 --cache 64
 
-The store runs in this process, without a node. The memory is that of the process. It should stay constant
-once the cache is full, whatever the number of keys.
+After each tenth of the keys: the node's memory, its files, its CPU time for a write and for a read, and its
+longest pause. Then its CPU time while idle, its next start, and the sync of an empty replica. A hundred
+million keys need about 30 GB of disk.
 """
 
 import argparse
-import os
-import shutil
 import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random
 
-from benchmarks.proc import cpu_s, resident_bytes
-from trio_dynomite.data.stamp import TICK
-from trio_dynomite.storage.rocksdb.figures import counters
-from trio_dynomite.storage.rocksdb.opening import Tuning
-from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
-from trio_dynomite.topology.partitioner import redis_slot
+from benchmarks.proc import cpu_s, peak_bytes, queued_s, read_bytes, resident_bytes
+from benchmarks.rocksdb_bytes import MIB, batches, disk_bytes, key_of, sections, wait_quiet
+from benchmarks.wire import Client
+from trio_dynomite.testing.local import LocalCluster, LocalNode
 
-_A_TURN = 100
 _STEPS = 10
 _READS = 20_000
-_MIB = 1 << 20
+_IDLE_S = 10
+_PATIENCE_S = 24 * 3600.0
 
 
 def main() -> None:
-    """Load the keys, and open the store again."""
+    """Print the report line by line."""
     parser = argparse.ArgumentParser(
         description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -37,72 +34,93 @@ def main() -> None:
     parser.add_argument("--value", type=int, default=100, help="bytes of a value, which cannot be compressed")
     parser.add_argument("--cache", type=int, default=64, help="MiB")
     parser.add_argument("--expiring", type=int, default=10, help="one key in this number expires")
-    parser.add_argument(
-        "--folder", type=Path, default=None, help="directory for the data; default: a temporary one"
-    )
+    parser.add_argument("--no-sync", action="store_true", help="leave out the empty replica")
+    parser.add_argument("--folder", type=Path, help="directory for the data; default: a temporary one")
     options = parser.parse_args()
-    folder = Path(tempfile.mkdtemp(dir=options.folder))
-    try:
-        for line in growth(folder, options):
+    with tempfile.TemporaryDirectory(dir=options.folder) as folder:
+        for line in report(Path(folder), options):
             print(line, flush=True)
-    finally:
-        shutil.rmtree(folder)
 
 
-def growth(folder: Path, options: argparse.Namespace) -> Iterator[str]:
+def report(folder: Path, options: argparse.Namespace) -> Iterator[str]:
     """The lines of the report."""
-    cache = options.cache * _MIB
-    tuning = Tuning(cache=cache, write_buffer=cache // 8, write_buffers=4)
-    store = open_store(str(folder), redis_slot, "benchmark", tuning=tuning)
     yield f"{options.keys} keys, values of {options.value} bytes, a cache of {options.cache} MiB"
-    yield "    keys       RSS MiB   disk MiB   CPU µs/key   read µs"
-    rng, step = Random(1), options.keys // _STEPS
-    for first in range(0, step * _STEPS, step):
-        began_s = cpu_s(os.getpid())
-        load(store, range(first, first + step), options, rng)
-        each_us = (cpu_s(os.getpid()) - began_s) / step * 1e6
-        read_us = reads(store, first + step, rng)
-        figures = (resident_bytes(os.getpid()) / _MIB, disk_bytes(folder) / _MIB)
-        yield f"{first + step:>10} {figures[0]:>10.0f} {figures[1]:>10.0f} {each_us:>10.1f} {read_us:>10.1f}"
-    store.close()
-    yield start(folder, tuning, step * _STEPS)
+    settings, keys = sections(folder, options.cache), options.keys // _STEPS * _STEPS
+    with LocalCluster({"dc1": [1]}, settings) as cluster:
+        (node,) = cluster
+        yield "      keys  RSS MiB  disk MiB  CPU µs/SET  CPU µs/GET  longest pause ms"
+        for first in range(0, keys, keys // _STEPS):
+            yield step(node, folder, range(first, first + keys // _STEPS), options)
+        yield f"writes have stalled for {int(node.info()['rocksdb_stall_us']) / 1000:.0f} ms"
+        yield idle(node)
+        node.stop(timeout_s=_PATIENCE_S)
+        yield f"start: {started(node, keys)}"
+        node.kill()
+        yield f"start after a kill: {started(node, keys)}"
+    if not options.no_sync:
+        yield from synced(LocalCluster({"dc1": [1, 1]}, settings), keys)
 
 
-def load(store: RocksStore, numbers: range, options: argparse.Namespace, rng: Random) -> None:
-    """Write keys, a hundred in each turn."""
-    for number in numbers:
-        key, expires_ms = b"key:%d" % number, 0 if number % options.expiring else 4_000_000_000_000 + number
-        store.put(redis_slot(key), key, (number + 1) * TICK, rng.randbytes(options.value), expires_ms)
-        if number % _A_TURN == 0:
-            store.commit()
-    store.commit()
+def step(node: LocalNode, folder: Path, numbers: range, options: argparse.Namespace) -> str:
+    """Write some more keys, and read random ones. Compactions count for the writes."""
+    rng = Random(numbers.start)
+    later = [b"EX", b"1000000"]
+    writes = (
+        [b"SET", key_of(number), rng.randbytes(options.value), *([] if number % options.expiring else later)]
+        for number in numbers
+    )
+    began_s = cpu_s(node.pid)
+    pause_s = longest_pause_s(node, writes)
+    wait_quiet(node.pid)
+    written_s = cpu_s(node.pid)
+    longest_pause_s(node, ([b"GET", key_of(rng.randrange(numbers.stop))] for _ in range(_READS)))
+    write_us, read_us = (written_s - began_s) / len(numbers) * 1e6, (cpu_s(node.pid) - written_s) / _READS * 1e6
+    sizes = f"{resident_bytes(node.pid) / MIB:8.0f} {disk_bytes(folder) / MIB:9.0f}"
+    return f"{numbers.stop:10} {sizes} {write_us:11.1f} {read_us:11.1f} {pause_s * 1000:17.0f}"
 
 
-def reads(store: RocksStore, keys: int, rng: Random) -> float:
-    """Microseconds per read of a random key."""
+def longest_pause_s(node: LocalNode, commands: Iterator[list[bytes]]) -> float:
+    """Send commands in batches. Return the longest time for a batch, without the time in which the node's
+    main thread or this process has waited for a processor."""
+    longest_s = 0.0
+    with Client(node.port, timeout_s=_PATIENCE_S) as client:
+        for request, count in batches(commands):
+            queued = queued_s(node.pid) + queued_s("self")
+            began_s = time.perf_counter()
+            client.call_all(request, count)
+            took_s = time.perf_counter() - began_s
+            longest_s = max(longest_s, took_s - (queued_s(node.pid) + queued_s("self") - queued))
+    return longest_s
+
+
+def idle(node: LocalNode) -> str:
+    """What a node does without clients."""
+    began_s, before = cpu_s(node.pid), read_bytes(node.pid)
+    time.sleep(_IDLE_S)
+    share, rate = (cpu_s(node.pid) - began_s) / _IDLE_S, (read_bytes(node.pid) - before) / _IDLE_S
+    return f"idle: {share:.1%} of a core, {rate / 1024:.0f} KiB read a second"
+
+
+def started(node: LocalNode, keys: int) -> str:
+    """Start a node, and describe what it took until it served all keys."""
     began_s = time.perf_counter()
-    for _ in range(_READS):
-        key = b"key:%d" % rng.randrange(keys)
-        assert store.get(redis_slot(key), key)[1] is not None
-        store.commit()
-    return (time.perf_counter() - began_s) / _READS * 1e6
+    node.start()
+    node.wait_ready(_PATIENCE_S)
+    took = f"{time.perf_counter() - began_s:.1f} s, {cpu_s(node.pid):.1f} s of CPU"
+    assert node.command("DBSIZE") == keys
+    return took
 
 
-def start(folder: Path, tuning: Tuning, keys: int) -> str:
-    """Open a store with `keys` keys, and measure it."""
-    began_s = time.perf_counter()
-    store = open_store(str(folder), redis_slot, "benchmark", tuning=tuning)
-    took_s = time.perf_counter() - began_s
-    read = counters(store.disk)
-    looked = read["rocksdb.number.db.next"] + read["rocksdb.number.keys.read"]
-    assert store.key_count(0, 16383) == keys
-    store.close()
-    return f"opened again in {took_s:.2f} s, {looked} keys read"
-
-
-def disk_bytes(folder: Path) -> int:
-    """The size of the files."""
-    return sum([file.stat().st_size for file in folder.iterdir() if file.is_file()])
+def synced(cluster: LocalCluster, keys: int) -> Iterator[str]:
+    """Add an empty node in another rack."""
+    full, empty = cluster
+    try:
+        full.start()
+        yield f"sync of an empty replica: {started(empty, keys)}"
+        yield f"  the full node: {cpu_s(full.pid):.1f} s of CPU"
+        yield f"  most memory: {peak_bytes(empty.pid) / MIB:.0f} and {peak_bytes(full.pid) / MIB:.0f} MiB"
+    finally:
+        cluster.end()
 
 
 if __name__ == "__main__":
