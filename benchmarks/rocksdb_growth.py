@@ -74,7 +74,10 @@ def step(node: LocalNode, folder: Path, numbers: range, options: argparse.Namesp
     wait_quiet(node.pid)
     written_s = cpu_s(node.pid)
     longest_pause_s(node, ([b"GET", key_of(rng.randrange(numbers.stop))] for _ in range(_READS)))
-    write_us, read_us = (written_s - began_s) / len(numbers) * 1e6, (cpu_s(node.pid) - written_s) / _READS * 1e6
+    write_us, read_us = (
+        (written_s - began_s) / len(numbers) * 1e6,
+        (cpu_s(node.pid) - written_s) / _READS * 1e6,
+    )
     sizes = f"{resident_bytes(node.pid) / MIB:8.0f} {disk_bytes(folder) / MIB:9.0f}"
     return f"{numbers.stop:10} {sizes} {write_us:11.1f} {read_us:11.1f} {pause_s * 1000:17.0f}"
 

@@ -95,7 +95,7 @@ def test_a_digest_that_drifted_is_found_and_mended() -> None:
     slot = store.slot_of(KEYS[0])
     right = store.sums[slot]
     store.sums[slot] += 1
-    node.engine.repair._first_slot = slot - 1
+    node.engine.repair.verifier.slot = slot - 1
     simulation.run_for(5.0)
     assert store.sums[slot] == right
     assert node.engine.repair.drifted == 1

@@ -71,13 +71,18 @@ class Listing(Dates):
         """Return the slots that have records."""
         return [slot for slot in slots if len(self.records[slot])]
 
+    def walk(self, slot: int) -> Iterable[tuple[bytes, Record]]:
+        """Return a slot's records, for a caller that writes none meanwhile. Few of them are in memory at a
+        time, if they are on disk."""
+        return self.records[slot].items()
+
     def scan(self, slot: int) -> Iterator[tuple[bytes, Record]]:
         """Iterate over a copy of a slot's records."""
-        return iter([*self.records[slot].items()])
+        return iter([*self.walk(slot)])
 
     def living(self, slot: int, now_ms: int) -> Iterator[tuple[bytes, str]]:
         """Iterate over a slot's live keys and their types."""
-        return ((key, kind_of(record)) for key, record in self.scan(slot) if is_live(record, now_ms))
+        return iter([(key, kind_of(record)) for key, record in self.walk(slot) if is_live(record, now_ms)])
 
     def living_in(self, database: int, slot: int, now_ms: int) -> Iterator[tuple[bytes, str]]:
         """Iterate over a slot's live keys in one database, and their types."""

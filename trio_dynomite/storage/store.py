@@ -493,9 +493,11 @@ class Store(Listing):
 
     def counted(self, slot: int) -> tuple[int, int]:
         """Compute a slot's digest sum and number of records without a value."""
-        records = list(self.records[slot].items())
-        dead = sum(record[VALUE] is None for _, record in records)
-        return sum(hash_of(key) * digest(record) for key, record in records), dead
+        total = dead = 0
+        for key, record in self.records[slot].items():
+            total += hash_of(key) * digest(record)
+            dead += record[VALUE] is None
+        return total, dead
 
     def set_counted(self, slot: int, counted: tuple[int, int]) -> None:
         """Set the result of `counted`."""
@@ -517,4 +519,4 @@ class Store(Listing):
 
     def digests(self, slot: int) -> Iterator[tuple[bytes, int]]:
         """Iterate over a slot's keys and the digests of their records."""
-        return ((key, digest(record)) for key, record in self.scan(slot))
+        return iter([(key, digest(record)) for key, record in self.walk(slot)])

@@ -29,6 +29,7 @@ from trio_dynomite.storage.store import Store
 
 _LARGE = 1000
 """Collections with more elements are processed in several steps."""
+_RECORDS_A_TOMBSTONE = 20
 
 
 def has_garbage(store: Store, slot: int) -> bool:
@@ -40,6 +41,22 @@ def slots_with_garbage(store: Store) -> set[int]:
     """Return the slots that may have tombstones."""
     dead = store.dead[:]
     return set(compress(range(len(dead)), dead)) | store.with_dead_cells
+
+
+def worth_reading(store: Store, slots: set[int], records_max: int) -> set[int]:
+    """Return those of some slots on disk whose tombstones should be collected now.
+
+    Finding them reads the whole slot. Slots with few tombstones take turns, up to about `records_max`
+    records; otherwise a few deletions would make each round read the whole disk."""
+    chosen = set()
+    for slot in sorted(slots, key=store.cutoffs.__getitem__):
+        size = len(store.records[slot])
+        if size <= _RECORDS_A_TOMBSTONE * max(1, store.dead[slot]):
+            chosen.add(slot)
+        elif records_max >= 0:
+            chosen.add(slot)
+            records_max -= size
+    return chosen
 
 
 @frozen
@@ -64,7 +81,7 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page]]
         return 0, []
     store.with_dead_cells.discard(slot)
     gone, pages = 0, []
-    for key, record in store.scan(slot):
+    for key, record in [one for one in store.walk(slot) if _may_be_garbage(one[1], cutoff)]:
         if record[VALUE] is not None and 0 < record[EXPIRES] <= milliseconds(cutoff):
             expire_key(store, key, milliseconds(cutoff))  # other replicas collect what is left of it
             record = store.records[slot][key]
@@ -74,6 +91,13 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page]]
         else:
             gone += _collect(store, slot, key, record, cutoff)
     return gone, pages
+
+
+def _may_be_garbage(record: Record, cutoff: int) -> bool:
+    """Whether the record has expired by `cutoff`, or is or has a tombstone."""
+    if record[VALUE] is None or 0 < record[EXPIRES] <= milliseconds(cutoff):
+        return True
+    return isinstance(record[COUNTS], Cells) and record[COUNTS].dead > 0
 
 
 def purge(store: Store, page: Page, limit: int) -> tuple[int, Page | None]:

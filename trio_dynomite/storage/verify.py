@@ -4,28 +4,71 @@ One slot at a time is recomputed, and corrected if it differs. Otherwise replica
 by key forever. A difference means a bug or faulty memory.
 """
 
+from collections.abc import Callable
+
+from attrs import define, field
+
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import SUM_MASK
-from trio_dynomite.data.record import COUNTS, Record
+from trio_dynomite.data.record import COUNTS, VALUE, digest
+from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.store import Store
 
-_ELEMENTS_MAX = 1000
+_RECORDS_MAX, _ELEMENTS_MAX = 20_000, 1000
+"""Larger slots and collections are not checked, because that would pause the node."""
 _RECORDS_A_SEEK = 10
 """Finding a slot on disk costs as much as reading this many records."""
+_RECORDS_A_SECOND = 1000
+"""The records and elements that are read from a disk, on average."""
 
 
-def verify(store: Store, slot: int) -> bool:
+@define(eq=False)
+class Verifier:
+    """Checks the slots of one store in turn. On disk, only those that have changed since their last check:
+    RocksDB has checksums for the others."""
+
+    store: Store
+    slot: int = 0
+    """The next slot."""
+    _next_s: float = 0.0
+    _checked: dict[int, int] = field(factory=dict)
+    """For slots on disk, the sum at their last check."""
+
+    def step(self, now_s: float) -> int | None:
+        """Check the next slot, if that is due. Return its number if it had to be corrected."""
+        store, slot = self.store, self.slot
+        if store.capabilities.is_remote or now_s < self._next_s:
+            return None  # a remote store would have to load everything again and again
+        self.slot = (slot + 1) % len(store.sums)
+        if not 0 < len(store.records[slot]) <= _RECORDS_MAX or self._checked.get(slot) == store.sums[slot]:
+            return None
+        read: list[int] = []
+        is_right = verify(store, slot, read.append)
+        if store.capabilities.is_on_disk:
+            self._checked[slot], self._next_s = store.sums[slot], now_s + sum(read) / _RECORDS_A_SECOND
+        return None if is_right else slot
+
+
+def verify(store: Store, slot: int, on_read: Callable[[int], None] = lambda count: None) -> bool:
     """Recompute a slot's digest sum. Return whether it was right, and correct it if not.
 
-    The sums of large collections are not checked."""
-    records = store.records[slot]
-    wrong = [(key, record) for key, record in records.items() if not _is_sound(record)]
+    `on_read` is called with the number of records and elements that were read."""
+    wrong, total, dead, read = [], 0, 0, 0
+    for key, record in store.walk(slot):
+        body = record[COUNTS]
+        if isinstance(body, Cells) and len(body.cells) <= _ELEMENTS_MAX:
+            read += len(body.cells)
+            if not body.verify():
+                wrong.append((key, record))
+        total += hash_of(key) * digest(record)
+        dead += record[VALUE] is None
+        read += 1
     for key, record in wrong:
-        records[key] = record  # with the sum that is right now
-    counted = total, dead = store.counted(slot)
+        store.records[slot][key] = record  # with the sum that is right now
     is_right = (total - store.sums[slot]) & SUM_MASK == 0 and dead == store.dead[slot]
     if not is_right:
-        store.set_counted(slot, counted)
+        store.set_counted(slot, (total, dead))
+    on_read(read)
     return is_right and not wrong
 
 
@@ -35,9 +78,3 @@ def complete_sums(store: Store, records_max: int) -> None:
         slot = store.short_sums.pop()
         store.set_counted(slot, store.counted(slot))
         records_max -= len(store.records[slot]) + _RECORDS_A_SEEK
-
-
-def _is_sound(record: Record) -> bool:
-    """Whether the digest sum of a small collection is right; it is corrected if not."""
-    body = record[COUNTS]
-    return not isinstance(body, Cells) or len(body.cells) > _ELEMENTS_MAX or body.verify()

@@ -140,7 +140,7 @@ class SyncPage:
 
     def _unknown(self, slot: int, known: KnownKeys) -> Iterator[tuple[bytes, Record]]:
         differing, tokens = set(known.differing), set(_split(known.tokens))
-        for key, record in self.store.scan(slot):
+        for key, record in self.store.walk(slot):
             hashed = hash_of(key)
             if hashed % known.groups in differing and packed_digest(hashed * digest(record)) not in tokens:
                 yield key, record

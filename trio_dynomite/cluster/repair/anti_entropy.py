@@ -36,7 +36,7 @@ from trio_dynomite.protocol.calls import (
 from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
-from trio_dynomite.storage.verify import complete_sums, verify
+from trio_dynomite.storage.verify import Verifier, complete_sums
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -80,8 +80,7 @@ class AntiEntropy:
     _asked_s: dict[str, float] = field(factory=dict)
     urgent: dict[str, Wanted] = field(factory=dict)
     """For each peer, the comparison that goes before all others."""
-    _first_slot: int = 0
-    """The next slot to verify."""
+    verifier: Verifier = field(init=False)
     drifted: int = 0
     """Slots whose digest did not match their records: a bug, or faulty memory."""
     branches: Branches = field(init=False)
@@ -90,6 +89,7 @@ class AntiEntropy:
 
     def __attrs_post_init__(self) -> None:
         self.branches = Branches(self.roster.store)
+        self.verifier = Verifier(self.roster.store)
         self.tombstones = TombstoneCollection(self.roster)
         self.handoff = Handoff(self)
         self.roster.compare, self.roster.raise_cutoff = self.hurry, self.tombstones.adopt
@@ -283,12 +283,8 @@ class AntiEntropy:
 
     def _verify(self) -> None:
         """Recompute one slot's digest from its records, and correct it if it differs."""
-        store = self.roster.store
-        if store.capabilities.is_remote:
-            return  # it would have to load everything again and again
-        slot = self._first_slot
-        self._first_slot = (slot + 1) % len(store.sums)
-        if len(store.records[slot]) and not verify(store, slot):
+        slot = self.verifier.step(self.roster.turn.mono_s)
+        if slot is not None:
             self.drifted += 1
             self.roster.log(
                 "digest.drifted", slot=slot, told="a bug or faulty memory; the digest was corrected"

@@ -91,6 +91,9 @@ _SLOTS_A_PAGE, _KEYS_A_PAGE = 512, 2000
 """The most slots, and about the most keys, in one message."""
 _KEY_BYTES = 18
 """Bytes of a key's hash and digest in a frame."""
+_KEY_ON_DISK_BYTES = 400
+"""What a key counts that was read from a disk. Under many writes, some slots differ at every comparison, and
+reading their keys must not take all of the node's time."""
 
 
 @define(eq=False)
@@ -210,7 +213,7 @@ class Comparison:
             size += len(known) // 2
             if size > _KEYS_A_PAGE:
                 break
-        self._pace(size * _KEY_BYTES)
+        self._pace(size * (_KEY_ON_DISK_BYTES if store.capabilities.is_on_disk else _KEY_BYTES))
         self._ask(form(page), self._keys)
 
     def _keys(self, answer: list[SlotDifference]) -> None:
@@ -261,7 +264,7 @@ class Comparison:
     def _send_records(self, slot: int, wanted: set[int]) -> None:
         """Send the peer the records that it lacks, as hints."""
         roster = self.whole.roster
-        for key, record in roster.store.scan(slot):
+        for key, record in roster.store.walk(slot):
             if hash_of(key) in wanted:
                 self.peer.hints.add_whole(key)
                 self.records += 1

@@ -123,7 +123,7 @@ class Handoff:
             if not self.roster.store.when_open(self._leaving[-1:], self._forget):
                 break
             slot = self._leaving.pop()
-            for key in [key for key, _ in store.scan(slot)]:
+            for key in [key for key, _ in store.walk(slot)]:
                 store.forget(slot, key)
                 gone += 1
         self.handed_over += gone

@@ -27,7 +27,14 @@ from attrs import define, field
 from trio_dynomite.data.stamp import cutoff_at, is_partial, pack, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import RaiseCutoff
-from trio_dynomite.storage.tombstones import Page, has_garbage, purge, raise_cutoff, slots_with_garbage
+from trio_dynomite.storage.tombstones import (
+    Page,
+    has_garbage,
+    purge,
+    raise_cutoff,
+    slots_with_garbage,
+    worth_reading,
+)
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
@@ -37,6 +44,8 @@ if TYPE_CHECKING:
 
 RECORDS_A_TURN, _CELLS_A_TURN = 20_000, 10_000
 """The most records and elements that are checked in one turn."""
+_READ_A_TURN, _READ_A_SECOND = 4000, 2000
+"""On disk: the records that one turn reads, and how many may be read on average for sparse tombstones."""
 _SPACING, _PAUSE = 0.5, 0.25
 """Parts of `grace_s`: how much a slot's cutoff rises at least, and the time between two rounds."""
 
@@ -193,6 +202,8 @@ class TombstoneCollection:
                 absent.append(peer.name)
                 garbage -= common
         self._log_held(absent)
+        if store.capabilities.is_on_disk:
+            garbage = worth_reading(store, garbage, int(self.pause_s * _READ_A_SECOND))
         return Round(cutoff, garbage, participants, roster.turn.mono_s) if garbage else None
 
     def _log_held(self, absent: list[str]) -> None:
@@ -279,7 +290,8 @@ class TombstoneCollection:
         found: list[tuple[int, int]] = []
         looked, records = 0, self.roster.store.records
         most = self.roster.store.slots_at_once(len(self._slots))
-        while self._slots and looked < RECORDS_A_TURN and len(found) < most:
+        records_max = _READ_A_TURN if self.roster.store.capabilities.is_on_disk else RECORDS_A_TURN
+        while self._slots and looked < records_max and len(found) < most:
             slot, cutoff = self._slots.popleft()
             looked += len(records[slot]) + 1
             found.append((slot, cutoff))

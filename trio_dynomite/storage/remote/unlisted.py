@@ -144,6 +144,6 @@ class UnlistedStore(RemoteStore):
         """Return 0: the number is unknown."""
         return 0
 
-    def scan(self, slot: int) -> Iterator[tuple[bytes, Record]]:
+    def walk(self, slot: int) -> Iterator[tuple[bytes, Record]]:
         """Return nothing."""
         return iter(())

@@ -27,7 +27,7 @@ _UNKNOWN = b"?"
 """Marks a key without pending changes; compared by identity."""
 _FEW = 64
 """With at most this many pending keys, a walk checks all of them."""
-_CHUNK_MAX = 2048
+_CHUNK_MAX, _CHUNK_BYTES = 2048, 4 << 20
 _RANGE_FROM = 1024
 """From this many keys on, a range is deleted as a range."""
 _HOLLOW_FROM = 50_000
@@ -241,7 +241,8 @@ class Area:
                 upper = pairs[-1][0]
             else:
                 lower = pairs[-1][0] + b"\0"
-            limit = min(limit * 4, _CHUNK_MAX)
+            size = sum([len(value) for _, value in pairs])
+            limit = min(limit * 4, _CHUNK_MAX, 1 + len(pairs) * _CHUNK_BYTES // (size + 1))
 
     def _chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
         """Return some pairs from one end of a range; an empty list if there are none."""

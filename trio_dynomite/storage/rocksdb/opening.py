@@ -2,11 +2,14 @@
 
 One cache holds data blocks, indexes and filters, and write buffers are charged to it. The memory of a
 database is therefore limited, whatever its size. Only open files need some kilobytes each on top
-(`open_files`).
+(`open_files`). Indexes and filters are cut into blocks: those of a large database do not fit into the cache,
+and a whole one would be read for each key.
 """
 
 from attrs import frozen
 from rocksdict import (
+    AccessType,
+    BlockBasedIndexType,
     BlockBasedOptions,
     Cache,
     DBCompressionType,
@@ -21,6 +24,8 @@ _COMPRESSIONS = {"none": DBCompressionType.none, "lz4": DBCompressionType.lz4, "
 _BLOCK_BYTES = 8 << 10
 _BUFFER_FILTER = 0.02
 """The part of a write buffer for a filter that saves searches in it."""
+_FLUSHES_A_COMPACTION = 8
+"""Each compaction of new tables writes the whole next level again. RocksDB's default is 4."""
 _INFO_LOG_BYTES = 4 << 20
 _DELETES_WINDOW, _DELETES_TRIGGER = 1024, 512
 """If this many of this many successive keys are deletions, a table is compacted soon. Queues cause that."""
@@ -52,7 +57,7 @@ class Opened:
     cache: Cache
 
 
-def open_database(path: str, tuning: Tuning) -> Opened:
+def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> Opened:
     """Open the RocksDB in the directory `path`, or make it. Raises Exception if that fails."""
     cache = Cache.new_hyper_clock_cache(tuning.cache, 0)
     options = Options(raw_mode=True)
@@ -64,11 +69,13 @@ def open_database(path: str, tuning: Tuning) -> Opened:
     options.set_max_open_files(tuning.open_files)
     options.set_max_background_jobs(tuning.background_jobs)
     options.set_max_bytes_for_level_base(tuning.level_base)
+    options.set_level_zero_file_num_compaction_trigger(_FLUSHES_A_COMPACTION)
     options.set_level_compaction_dynamic_level_bytes(True)
     options.add_compact_on_deletion_collector_factory(_DELETES_WINDOW, _DELETES_TRIGGER, 0.0)
     options.set_keep_log_file_num(2)
     options.set_max_log_file_size(_INFO_LOG_BYTES)
-    return Opened(Rdict(path, options), options, cache)
+    access = AccessType.read_only(False) if is_read_only else AccessType.read_write()
+    return Opened(Rdict(path, options, access_type=access), options, cache)
 
 
 def _blocks(tuning: Tuning, cache: Cache) -> BlockBasedOptions:
@@ -77,6 +84,9 @@ def _blocks(tuning: Tuning, cache: Cache) -> BlockBasedOptions:
     blocks.set_block_size(_BLOCK_BYTES)
     blocks.set_format_version(5)
     blocks.set_cache_index_and_filter_blocks(True)
+    blocks.set_index_type(BlockBasedIndexType.two_level_index_search())
+    blocks.set_partition_filters(True)
+    blocks.set_pin_top_level_index_and_filter(True)
     blocks.set_pin_l0_filter_and_index_blocks_in_cache(True)
     if tuning.bloom_bits:
         blocks.set_bloom_filter(tuning.bloom_bits, False)

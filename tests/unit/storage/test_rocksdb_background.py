@@ -1,0 +1,72 @@
+"""Work in the background reads a disk at a limited rate, and holds little of a slot in memory."""
+
+import tracemalloc
+from collections.abc import Callable
+
+import pytest
+
+from tests.engines import rocks_store
+from tests.rocks import counted
+from trio_dynomite.data.stamp import TICK
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.rocksdb.store import RocksStore
+from trio_dynomite.storage.tombstones import raise_cutoff, slots_with_garbage, worth_reading
+from trio_dynomite.storage.verify import Verifier
+
+
+def filled(slots: int, keys: int, value: bytes = b"v") -> RocksStore:
+    """A store with `keys` keys in each of its first slots, of which one is deleted."""
+    store = rocks_store(lambda key: int(key) % slots)
+    for number in range(slots * keys):
+        store.put(number % slots, b"%d" % number, TICK, value if number >= slots else None, 0)
+        if number % 100 == 0:
+            store.commit()
+    store.commit()
+    return store
+
+
+def test_the_verifier_reads_a_thousand_records_a_second_and_again_only_after_a_write() -> None:
+    store = filled(4, 500)
+    verifier = Verifier(store)
+
+    def slots_read(times_s: list[float]) -> int:
+        before = counted(store)
+        assert {verifier.step(now_s) for now_s in times_s} == {None}
+        return (counted(store) - before) // 500
+
+    assert slots_read([tick / 20 for tick in range(20)]) == 2
+    assert slots_read([1.0 + second for second in range(2 * SLOTS)]) == 2
+    store.put(3, b"3", 2 * TICK, b"v", 0)
+    assert slots_read([10.0**5 + second for second in range(2 * SLOTS)]) == 1
+
+
+def test_slots_with_few_tombstones_take_turns() -> None:
+    store = filled(5, 100)
+    for number in range(4, 100, 5):
+        store.put(4, b"%d" % number, TICK + 1, None, 0)
+    rounds = []
+    for cutoff in range(2 * TICK, 5 * TICK, TICK):
+        rounds.append(worth_reading(store, slots_with_garbage(store), 150))
+        for slot in rounds[-1]:
+            raise_cutoff(store, slot, cutoff)
+        store.put(0, b"0", cutoff + 1, None, 0)
+    assert rounds == [{0, 1, 4}, {2, 3}, {0}]
+
+
+READERS: dict[str, Callable[[RocksStore], object]] = {
+    "digests": lambda store: list(store.digests(0)),
+    "names": lambda store: list(store.living(0, 0)),
+    "verifier": lambda store: Verifier(store).step(0.0),
+    "tombstones": lambda store: raise_cutoff(store, 0, 2 * TICK),
+}
+
+
+@pytest.mark.parametrize("name", READERS)
+def test_the_values_of_a_slot_are_not_in_memory_together(name: str) -> None:
+    store = filled(1, 1000, bytes(30_000))
+    tracemalloc.start()
+    try:
+        READERS[name](store)
+        assert tracemalloc.get_traced_memory()[1] < 12 << 20
+    finally:
+        tracemalloc.stop()
