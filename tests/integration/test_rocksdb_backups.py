@@ -11,6 +11,7 @@ import pytest
 
 from tests.integration.cluster import HASTY, QUORUM, Writers, client, stat, wait_missed
 from tests.integration.conftest import MakeCluster
+from tests.integration.released_data import READS, WRITES
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
@@ -111,6 +112,36 @@ def test_the_newest_few_backups_stay_and_each_is_whole(make_cluster: MakeCluster
     node.start()
     node.wait_ready()
     assert node.command("GET", "number") == b"2"
+
+
+def imported(source: Path, node: LocalNode) -> subprocess.CompletedProcess[str]:
+    command = [sys.executable, "-m", "trio_dynomite", "import", str(source), f"{node.host}:{node.port}"]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def test_scheduled_backups_are_imported_into_a_cluster_of_another_size(
+    make_cluster: MakeCluster, tmp_path: Path
+) -> None:
+    settings = sections(tmp_path)
+    settings["rocksdb"]["backup_every"] = "1s"
+    old = make_cluster({"dc1": [2]}, settings)
+    first = old["node1"]
+    for request in WRITES:
+        first.command(*request)
+    first.command(
+        "FUNCTION", "LOAD", "#!lua name=lib\nredis.register_function('one', function() return 1 end)"
+    )
+    written_s = first.command("TIME")[0]
+    wait_until(lambda: all(node.command("LASTSAVE") > int(written_s) for node in old), "both have a backup")
+    for node in old:
+        node.stop()
+
+    (new,) = make_cluster({"dc1": [1]})
+    assert "no backup has slot" in imported(tmp_path / "backups" / "node1", new).stderr
+    done = imported(tmp_path / "backups", new)
+    assert done.returncode == 0, done
+    for request, expected in [*READS, (["FCALL", "one", 0], 1)]:
+        assert new.command(*request) == expected, request
 
 
 def test_what_cannot_be_backed_up_is_told(make_cluster: MakeCluster, tmp_path: Path) -> None:

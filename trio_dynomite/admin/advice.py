@@ -191,7 +191,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "backup_old": Advice(
             WARNING,
             "{name} has made no backup for {span}",
-            "That is longer than rocksdb.backup_max_age.",
+            "That is longer than rocksdb.backup_max_age, or twice rocksdb.backup_every.",
             "See why backups no longer run, and make one:",
             "trio-dynomite backup --node {name}",
         ),

@@ -30,6 +30,8 @@ class RocksDB:
     """Collections up to this size are one value, which each write replaces."""
     backup_path: kinds.Folder = "backups"
     """The directory of backups, with a subdirectory for each node."""
+    backup_every: kinds.SecondsOrZero = 0.0
+    """Time between two backups that nobody asked for; 0: there are none."""
     backups: kinds.Count = 2
     """Number of backups to keep per node."""
     backup_max_age: kinds.SecondsOrZero = 8 * 86400.0

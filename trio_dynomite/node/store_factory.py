@@ -6,6 +6,7 @@ be installed elsewhere.
 
 from __future__ import annotations
 
+import math
 import shutil
 from collections.abc import Callable
 from pathlib import Path
@@ -207,7 +208,14 @@ def make_disk_tasks(
 
     store = engine.store
     assert isinstance(store, RocksStore)
-    folder = backups_of(settings, engine.node.name)
-    kept, max_age_s = settings.rocksdb.backups, settings.rocksdb.backup_max_age
-    backups = Backups(store=store, folder=folder, kept=kept, max_age_s=max_age_s, turn=turn, log=log_event)
+    backups = Backups(
+        store=store,
+        folder=backups_of(settings, engine.node.name),
+        kept=settings.rocksdb.backups,
+        every_s=settings.rocksdb.backup_every or math.inf,
+        max_age_s=settings.rocksdb.backup_max_age,
+        is_complete=lambda: engine.roster.has_served and engine.roster.own.has_all_data,
+        turn=turn,
+        log=log_event,
+    )
     return Syncing(store, turn), Tidying(store.disk), backups

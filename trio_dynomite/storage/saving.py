@@ -15,6 +15,7 @@ from attrs import define, field
 
 OnSaved = Callable[[str | None], None]
 """Called at the end of a save with the error, or None."""
+_PATIENCE_S = 60.0
 
 
 @define(eq=False, kw_only=True)
@@ -42,7 +43,7 @@ class Saver:
     """The error of the last one."""
     slice_ms_max: float = 0.0
     """The longest time for which a copy blocked the node."""
-    _wanted: trio.Event = field(factory=trio.Event)
+    _waiting: trio.CancelScope = field(factory=trio.CancelScope)
     _callbacks: list[OnSaved] = field(factory=list)
 
     async def make(self, time_ms: int) -> dict[str, Any]:
@@ -51,7 +52,12 @@ class Saver:
 
     def is_overdue(self, now_ms: int, started_ms: int) -> bool:
         """Whether the newest copy is much older than it should be, on a node that started then."""
-        raise NotImplementedError
+        waited_s = (now_ms - max(self.saved_ms, started_ms)) / 1000
+        return waited_s > 2 * (self.every_s + max(self.took_s, 0.0)) + _PATIENCE_S
+
+    async def wait_due(self) -> None:
+        """Wait until the next copy is due."""
+        await trio.sleep(self.every_s)
 
     def damaged(self) -> str:
         """Return the path of a copy that could not be read at a start; "" if there is none."""
@@ -60,15 +66,15 @@ class Saver:
     async def run(self) -> None:
         """Make copies when they are due or requested, until cancelled."""
         while True:
-            with trio.move_on_after(self.every_s):
-                await self._wanted.wait()
-            self._wanted = trio.Event()
+            with trio.CancelScope() as self._waiting:
+                if not self._callbacks:
+                    await self.wait_due()
             await self.take()
 
     def want(self, on_saved: OnSaved = lambda failure: None) -> None:
         """Request a copy."""
         self._callbacks.append(on_saved)
-        self._wanted.set()
+        self._waiting.cancel()
 
     async def take(self) -> None:
         """Make a copy now, and notify whoever requested one."""

@@ -34,7 +34,6 @@ from trio_dynomite.storage.store import Store
 
 MEMBERS = "members"
 DAMAGED = "snapshot.damaged"
-_PATIENCE_S = 60.0
 _SLICE_S, _SLICE_BYTES = 0.002, 4 << 20
 _LAST_SLICE_S = 0.1
 """For the last snapshot, when no client is served any more."""
@@ -60,11 +59,6 @@ class Snapshotter(Saver):
         path = self.folder / SNAPSHOT
         if path.exists():
             self.saved_ms = int(path.stat().st_mtime * 1000)
-
-    def is_overdue(self, now_ms: int, started_ms: int) -> bool:
-        """Whether two snapshots should have been made since the newest, or since the start."""
-        waited_s = (now_ms - max(self.saved_ms, started_ms)) / 1000
-        return waited_s > 2 * (self.every_s + max(self.took_s, 0.0)) + _PATIENCE_S
 
     def damaged(self) -> str:
         """As in `Saver`. Only a start makes that file, so the disk is not asked once it is gone."""

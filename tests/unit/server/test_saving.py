@@ -49,7 +49,7 @@ async def test_save_is_answered_when_the_file_is_there(subject: Subject, client:
 
 def test_bgsave_is_answered_at_once(subject: Subject, client: Client) -> None:
     assert client("BGSAVE") == b"Background saving started"
-    assert snapshots(subject)._wanted.is_set()
+    assert snapshots(subject)._waiting.cancel_called
     snapshots(subject).is_running = True
     assert client.error("BGSAVE") == client.error("SAVE") == "ERR Background save already in progress"
     assert client("BGSAVE", "SCHEDULE") == b"Background saving scheduled"

@@ -52,3 +52,15 @@ def test_backup_is_overdue_only_if_there_is_an_old_one(tmp_path: Path) -> None:
     backups.max_age_s = 0
     assert not backups.is_overdue(60_000, 0)
     store.close()
+
+
+def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path: Path) -> None:
+    store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
+    backups = Backups(store=store, folder=tmp_path / "none", kept=2, every_s=100, turn=print, log=print)
+    assert backups.is_due(150_000)
+    assert [backups.is_overdue(now_ms, 0) for now_ms in (260_000, 260_001)] == [False, True]
+    backups.saved_ms = 150_000
+    assert [backups.is_due(now_ms) for now_ms in (199_999, 200_000)] == [False, True]
+    backups.is_complete = lambda: False
+    assert not backups.is_due(200_000)
+    store.close()

@@ -1,6 +1,7 @@
 """Migration: of data into a cluster (`trio-dynomite import`) and out of it (`export`), and `convert`.
 
 Every source returns the items of `entries.py`: keys with their values, in the format of DUMP. `rdb_file.py`
-and `aof_file.py` read files without I/O. `server.py`, `scan.py` and `replica.py` read from running servers.
-`target.py` writes to a cluster, and `comparison.py` checks the result. `following.py` applies later changes.
+and `aof_file.py` read files without I/O, and `backups.py` those of a cluster. `server.py`, `scan.py` and
+`replica.py` read from running servers. `target.py` writes to a cluster, and `comparison.py` checks the
+result. `following.py` applies later changes.
 """

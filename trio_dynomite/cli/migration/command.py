@@ -15,6 +15,7 @@ from attrs import asdict, define, evolve, field
 
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.arguments import file_of, ignored_in, source_options, target_options
+from trio_dynomite.cli.migration.backups import backups_at, merged
 from trio_dynomite.cli.migration.comparison import Sample
 from trio_dynomite.cli.migration.copying import Copy, in_pieces
 from trio_dynomite.cli.migration.files import mapped, opened
@@ -132,7 +133,12 @@ class _Import:
         self._print(await copy.compare(None if source.is_storage else source.databases, source.read))
 
     async def _from_file(self, copy: Copy, path: Path) -> None:
-        with opened(path, now_ms(), may_be_cut=self.options.cut) as items:
+        backups, may_be_cut = backups_at(path), self.options.cut
+        with (
+            merged(backups, now_ms(), self.print_error)
+            if backups
+            else opened(path, now_ms(), may_be_cut=may_be_cut)
+        ) as items:
             await copy.target.inspect()
             await copy.run(in_pieces(items))
         self._print(await copy.compare(None, None))

@@ -14,8 +14,13 @@ afterwards.
 from __future__ import annotations
 
 import errno
+import math
 import os
 import shutil
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, ClassVar
@@ -26,13 +31,21 @@ from rocksdict import Checkpoint
 
 from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.storage.last_run import BEHIND, write_last_run
-from trio_dynomite.storage.rocksdb.store import RocksStore
+from trio_dynomite.storage.rocksdb.disk import Disk
+from trio_dynomite.storage.rocksdb.opening import Tuning, open_database
+from trio_dynomite.storage.rocksdb.store import FORMAT, ORIGIN, RocksStore
 from trio_dynomite.storage.saving import Saver
+from trio_dynomite.topology import partitioner
 
 _UNFINISHED = ".tmp"
 """RocksDB's ending for an incomplete checkpoint."""
 _BESIDE = ".checkpoint"
 """The suffix of the directory beside the database."""
+_LOOK_S, _AGAIN_S = 1.0, 300.0
+"""How often the schedule is checked, and the most time between a failure and the next attempt."""
+_FOR_READING = Tuning(cache=16 << 20, write_buffer=1 << 20, open_files=64)
+_OLDEST_READ = 3
+"""Older formats need an upgrade, which writes."""
 
 
 def backups_in(folder: Path) -> list[Path]:
@@ -40,6 +53,25 @@ def backups_in(folder: Path) -> list[Path]:
     if not folder.is_dir():
         return []
     return sorted([path for path in folder.iterdir() if path.is_dir() and path.suffix != _UNFINISHED])
+
+
+@contextmanager
+def open_backup(path: Path) -> Iterator[tuple[RocksStore, str]]:
+    """Open a backup for reading, with the fingerprint of its partitioner. Raises Exception if that fails."""
+    with tempfile.TemporaryDirectory() as links:  # rocksdict writes a file of its own, even for reading
+        for file in path.iterdir():
+            if file.suffix != ".json":
+                Path(links, file.name).symlink_to(file.absolute())
+        disk = Disk(open_database(links, _FOR_READING, is_read_only=True), _FOR_READING)
+        try:
+            number, _, fingerprint = (disk.area(ORIGIN).get(ORIGIN) or b"0").decode().partition(" ")
+            if not _OLDEST_READ <= int(number) <= FORMAT:
+                raise ValueError(f"its format is {number}, and this version reads {_OLDEST_READ} to {FORMAT}")
+            slot_of = partitioner.make(*fingerprint.split("/", 1)).slot
+            yield RocksStore(slot_of, disk=disk, room=lambda: 0, reserve=0), fingerprint
+        finally:
+            with suppress(Exception):  # it tries to write
+                disk.database.close()
 
 
 @define(eq=False, kw_only=True)
@@ -53,14 +85,34 @@ class Backups(Saver):
     kept: int
     max_age_s: float = 0.0
     """0: no backup is too old."""
+    is_complete: Callable[[], bool] = lambda: True
+    """Whether the node has all its data. Until then, its backups must not replace better ones."""
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
             self.saved_ms = int(path.stat().st_mtime * 1000)
 
     def is_overdue(self, now_ms: int, started_ms: int) -> bool:
-        """Whether the newest backup is too old. Without any, the operator does not use backups."""
-        return self.saved_ms > 0 and 0 < self.max_age_s < (now_ms - self.saved_ms) / 1000
+        """As in `Saver`. Without a backup or a schedule, the operator does not use backups."""
+        is_old = self.saved_ms > 0 and 0 < self.max_age_s < (now_ms - self.saved_ms) / 1000
+        return is_old or super().is_overdue(now_ms, started_ms)
+
+    def is_due(self, now_ms: int) -> bool:
+        """Whether an interval has begun since the newest backup.
+
+        Intervals count from 1970, so all nodes make their backups together, and restarts delay none."""
+        if self.failure is not None and time.monotonic() < self.began_s + min(self.every_s, _AGAIN_S):
+            return False
+        every_ms = self.every_s * 1000
+        return now_ms // every_ms != self.saved_ms // every_ms and self.is_complete()
+
+    async def wait_due(self) -> None:
+        """As in `Saver`."""
+        if math.isinf(self.every_s):
+            await trio.sleep_forever()
+        await trio.sleep(_LOOK_S)
+        while not self.is_due(time.time_ns() // 1_000_000):
+            await trio.sleep(_LOOK_S)
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a checkpoint in a thread."""

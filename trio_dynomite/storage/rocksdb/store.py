@@ -39,7 +39,7 @@ from trio_dynomite.storage.rocksdb.shelf import bodies_of
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
 
-_FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, _ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
+_FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
 _LIBRARIES, _UNSETTLED, _HIDDEN = b"L", b"U", b"H"
 FORMAT = 4
 _LOOK_EVERY_S = 0.5
@@ -322,8 +322,8 @@ def _claim(disk: Disk, path: str, partitioner: str) -> None:
 
     The third format lacks only packed bodies. Its number changes, so that older versions refuse the data."""
     first, second, third, mine = (f"{number} {partitioner}".encode() for number in (1, 2, 3, FORMAT))
-    origin = disk.area(_ORIGIN)
-    theirs = origin.get(_ORIGIN)
+    origin = disk.area(ORIGIN)
+    theirs = origin.get(ORIGIN)
     if theirs not in (None, first, second, third, mine):
         disk.close()
         problem = f"holds data of format and partitioner {theirs!r}, not {mine!r}"
@@ -333,5 +333,5 @@ def _claim(disk: Disk, path: str, partitioner: str) -> None:
     if theirs == second:
         upgrade_second(disk)
     if theirs != mine:
-        origin.put(_ORIGIN, mine)
+        origin.put(ORIGIN, mine)
         disk.commit()

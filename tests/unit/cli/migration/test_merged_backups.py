@@ -1,0 +1,76 @@
+"""Backups of several nodes are merged as replicas are, and stay as they were."""
+
+from collections.abc import Callable
+from pathlib import Path
+
+import msgspec
+import pytest
+
+from tests.integration.released_data import unpack
+from tests.rocks import keyspace
+from tests.writes import NOW
+from trio_dynomite.cli.migration.backups import backups_at, merged
+from trio_dynomite.cli.migration.entries import Entry
+from trio_dynomite.commands.dump.dump import decode
+from trio_dynomite.errors import MigrationError
+from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.rocksdb.store import open_store
+from trio_dynomite.storage.tombstones import raise_cutoff
+from trio_dynomite.topology.partitioner import redis_slot
+
+
+def back_up(path: Path, *acts: Callable[[StoreKeyspace], object]) -> None:
+    path.mkdir(parents=True)
+    store = open_store(str(path), redis_slot, "slots/{}")
+    ks = keyspace(store)
+    for act in acts:
+        act(ks)
+        ks.clock.advance(ks.now_ms + 1000)
+    store.close()
+
+
+def read(path: Path, now_ms: int = NOW) -> dict[tuple[int, bytes], object]:
+    with merged(backups_at(path), now_ms, lambda text: None) as items:
+        return {(one.database, one.key): decode(one.payload)[1] for one in items if isinstance(one, Entry)}
+
+
+def early(ks: StoreKeyspace) -> None:
+    for key in (b"stays", b"changed", b"deleted", b"collected", b"flushed", b"\xff{db3}other"):
+        ks.put(key, b"old")
+    ks.set_at(b"{collected}set").add([b"a", b"b"])
+
+
+def late(ks: StoreKeyspace) -> None:
+    ks.put(b"changed", b"new")
+    ks.delete(b"deleted")
+    ks.delete(b"collected")
+    ks.set_at(b"{collected}set").remove([b"a"])
+    ks.flush(redis_slot(b"flushed"), redis_slot(b"flushed"))
+    raise_cutoff(ks.store, redis_slot(b"collected"), ks.clock.next())
+
+
+@pytest.mark.parametrize(("behind", "ahead"), [("node1", "node2"), ("node2", "node1")])
+def test_an_older_backup_brings_no_deleted_key_back(tmp_path: Path, behind: str, ahead: str) -> None:
+    back_up(tmp_path / behind / "20260101T000000.000Z", lambda ks: ks.put(b"of an earlier backup", b""))
+    back_up(tmp_path / behind / "20260102T000000.000Z", early, lambda ks: ks.put(b"only here", b"v"))
+    back_up(tmp_path / ahead / "20260103T000000.000Z", early, late)
+    (tmp_path / ahead / "20260104T000000.000Z.tmp").mkdir()
+    files = {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")}
+
+    strings = {(0, b"stays"): b"old", (0, b"changed"): b"new", (0, b"only here"): b"v", (3, b"other"): b"old"}
+    assert read(tmp_path) == {**strings, (0, b"{collected}set"): [b"b"]}
+    assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == files
+
+
+def test_data_of_the_released_version_is_read(tmp_path: Path) -> None:
+    unpack("rocksdb", tmp_path)
+    found = read(tmp_path, now_ms=1)
+    assert (len(found), found[0, b"list"]) == (9, [b"b", b"c"])
+
+
+def test_backups_of_two_clusters_are_refused(tmp_path: Path) -> None:
+    for founder in (1, 2):
+        identity = msgspec.msgpack.encode({"founders": [founder]})
+        back_up(tmp_path / f"node{founder}", lambda ks, identity=identity: ks.store.keep_identity(identity))
+    with pytest.raises(MigrationError, match="different clusters"):
+        read(tmp_path)

@@ -1,0 +1,141 @@
+"""Read the backups of a cluster's RocksDB nodes as keys with their values.
+
+The backups are merged as replicas are, one slot at a time. So the newest version of each key is copied, and
+a key that one of them knows to be deleted is not.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from pathlib import Path
+from random import Random
+from typing import Any
+
+import msgspec
+from attrs import frozen
+
+from trio_dynomite.cli.migration.entries import Entry, Item, Library
+from trio_dynomite.commands.dump.dump import payload_of
+from trio_dynomite.commands.scripting.shared import LIBRARY, Shared
+from trio_dynomite.data.databases import is_hidden, split
+from trio_dynomite.data.effect import pack_record, unpack_record
+from trio_dynomite.data.stamp import HybridClock, unpack
+from trio_dynomite.errors import MigrationError
+from trio_dynomite.membership.member import decode_member
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.store import Store
+from trio_dynomite.topology import partitioner
+from trio_dynomite.topology.view import View
+
+_DEPTH = 2
+"""`rocksdb.backup_path` has a directory for each node, and that has one for each backup."""
+
+
+@frozen
+class _Backup:
+    path: Path
+    store: Store
+    fingerprint: str
+    identity: dict[str, Any]
+    """As `cluster/peers/identity.py` stores it."""
+    slots: set[int] | None
+    """The slots that it has completely; None: an older version has made it, which stored no ring."""
+
+    def has(self, slot: int) -> bool:
+        return self.slots is None or slot in self.slots
+
+
+def backups_at(path: Path, depth: int = _DEPTH) -> list[Path]:
+    """The backup at `path`, or the newest one of each node below it."""
+    if os.path.isfile(path / "CURRENT"):  # no error in a directory of another user
+        return [path]
+    inner = sorted(path.glob("*")) if depth and os.path.isdir(path) else []
+    if dated := [one for one in inner if one.match("[0-9]*T*Z") and one.is_dir()]:
+        inner = dated[-1:]
+    return [found for one in inner if one.suffix != ".tmp" for found in backups_at(one, depth - 1)]
+
+
+@contextmanager
+def merged(paths: list[Path], now_ms: int, warn: Callable[[str], object]) -> Iterator[Iterator[Item]]:
+    """The items of some backups, which are not changed. Raises MigrationError if they are not those of one
+    whole cluster."""
+    with ExitStack() as stack:
+        backups = [_opened(path, stack) for path in paths]
+        _check(backups, warn)
+        yield _items(backups, now_ms)
+
+
+def _opened(path: Path, stack: ExitStack) -> _Backup:
+    try:
+        from trio_dynomite.storage.rocksdb.backups import open_backup
+
+        store, fingerprint = stack.enter_context(open_backup(path))
+    except Exception as why:  # RocksDB's errors have no type of their own
+        raise MigrationError(f"the backup {path} cannot be read: {why}") from None
+    identity = msgspec.msgpack.decode(store.identity) if store.identity else {}
+    holdings = identity.get("holdings")
+    return _Backup(
+        path, store, fingerprint, identity, None if holdings is None else _held(holdings, fingerprint)
+    )
+
+
+def _held(holdings: dict[str, Any], fingerprint: str) -> set[int]:
+    """The slots of stored holdings (`cluster/peers/holdings.py`)."""
+    if "ring" not in holdings:
+        return set()
+    ring = partitioner.make(*fingerprint.split("/", 1))
+    view = View.of([decode_member(packed).node for packed in holdings["ring"]], ring)
+    parts = [part for part in view.ranges if holdings["owner"] in part.placement.all]
+    slot_of = ring.slot_of_position
+    return {slot for part in parts for slot in range(slot_of(part.first), slot_of(part.last) + 1)}
+
+
+def _check(backups: list[_Backup], warn: Callable[[str], object]) -> None:
+    first = backups[0]
+    for other in backups:
+        founders = [set(one.identity.get("founders", ())) for one in (first, other)]
+        if other.fingerprint != first.fingerprint or (all(founders) and founders[0].isdisjoint(founders[1])):
+            raise MigrationError(f"{first.path} and {other.path} are backups of different clusters")
+        if other.slots is None:
+            warn(f"{other.path} does not say which slots it has: make sure that a whole rack is there")
+    if missing := [slot for slot in range(SLOTS) if not any(one.has(slot) for one in backups)]:
+        raise MigrationError(
+            f"no backup has slot {missing[0]}, or {len(missing) - 1} others: name a directory with the"
+            " backups of all nodes, or at least of one rack"
+        )
+
+
+def _items(backups: list[_Backup], now_ms: int) -> Iterator[Item]:
+    shared = Shared()
+    for stored in filter(None, [one.store.libraries for one in backups]):
+        shared.merge({name: (unpack(stamp), code) for name, stamp, code in msgspec.msgpack.decode(stored)})
+    yield from [
+        Library(code) for name, (_, code) in shared.entries.items() if code and name.startswith(LIBRARY)
+    ]
+    store, clock = MemoryStore(backups[0].store.slot_of), HybridClock(1)
+    clock.advance(now_ms)
+    keyspace = StoreKeyspace(store, clock, origin=clock.next(), effects=None, rng=Random())
+    for slot in range(SLOTS):
+        _merge(backups, slot, store)
+        for name in list(store.records[slot]):
+            if (payload := payload_of(keyspace, name)) is not None:
+                yield Entry(*split(name), payload, keyspace.expires_ms(name))
+            store.forget(slot, name)
+
+
+def _merge(backups: list[_Backup], slot: int, store: Store) -> None:
+    """Merge a slot. The highest cutoff comes first, because it shows which older records were deleted."""
+    sources = sorted(backups, key=lambda one: (one.has(slot), one.store.cutoffs[slot]), reverse=True)
+    store.flush(slot, slot, max([one.store.floors[slot] for one in sources]))
+    store.set_cutoff(slot, sources[0].store.cutoffs[slot])
+    for source in [one.store for one in sources if len(one.store.records[slot])]:
+        try:
+            for name, record in source.walk(slot):
+                if not is_hidden(name):
+                    store.merge(slot, name, unpack_record(pack_record(record)), source.cutoffs[slot])
+        except Exception as why:  # as above
+            raise MigrationError(f"a backup is damaged in slot {slot}: {why}") from why
