@@ -2,6 +2,8 @@
 
 from attrs import frozen
 
+from trio_dynomite.wording import counted
+
 
 class DynomiteError(Exception):
     """The root of all errors of this package."""
@@ -25,7 +27,7 @@ class ConfigError(DynomiteError):
         self.source = source
         self.problems = problems
         lines = "\n".join(f"  {problem}" for problem in problems)
-        super().__init__(f"{source}: {len(problems)} mistake(s)\n{lines}")
+        super().__init__(f"{source}: {counted(len(problems), 'mistake')}\n{lines}")
 
 
 class NoRoomError(DynomiteError):

@@ -79,7 +79,7 @@ ENGINES: Mapping[str, Capabilities] = {
 """The engines by the names that they have in settings."""
 
 PASSTHROUGH = Capabilities(is_remote=True, can_list=False, has_stamps=False)
-"""Of a Redis without stamps (`redis.stamps = false`)."""
+"""Of a Redis without timestamps (`redis.stamps = false`)."""
 
 
 def node_id(name: str) -> int:

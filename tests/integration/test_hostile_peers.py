@@ -181,11 +181,11 @@ def test_a_wrong_secret_is_named_once_however_often_it_comes(guarded: LocalClust
     with unharmed(guarded):
         for _ in range(MANY):
             with closing(call(node)) as wire:
-                with pytest.raises(ProofError, match="another one"):
+                with pytest.raises(ProofError, match="a different peers"):
                     prove(wire, OTHER)
                 assert heard(wire) == b""
     (line,) = refusals(node, seen)
-    assert 'address=127.0.0.1 reason="its peers.secret is another one"' in line
+    assert 'address=127.0.0.1 reason="it has a different peers.secret"' in line
 
 
 def test_a_recorded_proof_proves_nothing(guarded: LocalCluster) -> None:

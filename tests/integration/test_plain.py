@@ -1,4 +1,4 @@
-"""A cluster without stamps: what passes through, what is refused, and what is lost, as the docs promise."""
+"""A plain cache: what passes through, what is refused, and what is lost, as the docs promise."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -122,12 +122,12 @@ def test_both_protocols_and_a_pipeline(whole: LocalCluster, path: Path) -> None:
 def test_what_is_refused_is_refused_in_words(whole: LocalCluster, path: Path) -> None:
     node = whole["node1"]
     for request, refusal in {
-        ("MULTI",): "MULTI is not for a cluster without stamps",
-        ("WATCH", "k"): "WATCH is not for a cluster without stamps",
-        ("EVAL", "return 1", "0"): "scripts are not for a cluster without stamps",
+        ("MULTI",): "MULTI is not for a cluster without timestamps",
+        ("WATCH", "k"): "WATCH is not for a cluster without timestamps",
+        ("EVAL", "return 1", "0"): "scripts are not for a cluster without timestamps",
         ("BLPOP", "l", "1"): "commands that wait for a key",
         ("XREAD", "BLOCK", "0", "STREAMS", "x", "$"): "commands that wait for a key",
-        ("CLIENT", "TRACKING", "ON"): "CLIENT TRACKING is not for a cluster without stamps",
+        ("CLIENT", "TRACKING", "ON"): "CLIENT TRACKING is not for a cluster without timestamps",
         ("KEYS", "*"): "cannot list its keys",
         ("DBSIZE",): "cannot list its keys",
         ("RENAME", "a", "b"): "CROSSSLOT",
@@ -136,11 +136,11 @@ def test_what_is_refused_is_refused_in_words(whole: LocalCluster, path: Path) ->
         assert refusal in str(node.command(*request)), request
     with client(node, "DC_QUORUM") as connected:
         assert connected.set("k", "v")
-        with pytest.raises(redis.ResponseError, match="needs stamps"):
+        with pytest.raises(redis.ResponseError, match="needs timestamps"):
             connected.get("k")
     with (
         client(node, "DC_SAFE_QUORUM") as connected,
-        pytest.raises(redis.ResponseError, match="needs stamps"),
+        pytest.raises(redis.ResponseError, match="needs timestamps"),
     ):
         connected.set(key_led_by(whole, node), "v")
 

@@ -5,6 +5,7 @@ import pytest
 from tests.tidy.source import Module, modules
 
 LAYERS: tuple[tuple[frozenset[str], ...], ...] = (
+    (frozenset({"wording"}),),
     (frozenset({"errors"}), frozenset({"model"}), frozenset({"turn"})),
     (frozenset({"data"}), frozenset({"membership"})),
     (frozenset({"protocol"}),),

@@ -9,6 +9,7 @@ import ast
 from tests.tidy.source import Module, modules
 
 PURE_PARTS = {
+    "wording",
     *("errors", "model", "turn", "data", "protocol", "topology", "config", "commands", "access"),
     *("native", "storage", "cluster", "coordinator", "membership"),
 }

@@ -8,6 +8,7 @@ from trio_dynomite.admin.endpoint import Endpoint
 from trio_dynomite.admin.permission import may_read
 from trio_dynomite.admin.replies import json_reply
 from trio_dynomite.model import NodeState
+from trio_dynomite.wording import counted
 
 if TYPE_CHECKING:
     from starlette.requests import Request
@@ -36,7 +37,7 @@ def why_not_ready(engine: Engine) -> str:
     if engine.roster.clocks.is_off:
         return "its clock differs from the others' by more than timeouts.max_clock_drift"
     left = sum([sync.slots_left for sync in engine.roster.syncs])
-    return f"syncing with other nodes: {left} slots left"
+    return f"syncing with other nodes: {counted(left, 'slot')} left"
 
 
 async def livez(site: Site, request: Request) -> Response:

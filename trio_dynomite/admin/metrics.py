@@ -38,7 +38,7 @@ _OWN = {
     "memory_bytes": "Memory of this node's process",
     "memory_limit_bytes": "Memory that keys may take; 0 for no limit",
     "clients": "Connected clients",
-    "turn_max_seconds": "Longest turn of the event loop in the last minute",
+    "turn_max_seconds": "Longest pause of the event loop in the last minute",
     "clock_ahead_seconds": "How far this node's clock is ahead of most others",
     "clock_is_off": "Whether this node's clock is off by more than timeouts.max_clock_drift",
 }

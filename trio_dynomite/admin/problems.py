@@ -131,7 +131,7 @@ def _needs(
     """How many requests fail, the level that is out of reach, and what it needs."""
     here = [node for node in nodes if node["datacenter"] == datacenter["name"]]
     failing = sum([node["failed_per_second"] or 0 for node in here])
-    rate = f"{_count(failing)} requests a second. " if failing else ""
+    rate = f"{_count(failing)} request{'' if failing == 1 else 's'} a second. " if failing else ""
     which = "read" if not all([part["is_readable"] for part in lost]) else "write"
     level, needed = datacenter[f"{which}_consistency"], datacenter[f"{which}_replicas_needed"]
     copies = max([len(part["replicas"]) for part in lost])

@@ -16,7 +16,7 @@ _STATES = {
     "WRITES_ONLY": "syncing",
     "RESUMING": "syncing",
     "JOINING": "joining",
-    "STANDBY": "stopping",
+    "STANDBY": "drained",
     "INIT": "starting",
 }
 
@@ -94,7 +94,7 @@ def reserve(document: Document) -> str:
     if not tight:
         spare = min(each["spare_replicas"] for each in datacenters)
         many = {1: "Any one node", 2: "Any two nodes"}.get(spare, f"Any {spare} nodes")
-        return f"{many} may fail, and this stays true."
+        return f"{many} may fail, and every key stays available."
     part = max(each["without_spare_ratio"] for each in tight)
     where = f" in {words.names([each['name'] for each in tight], 'or')}" if len(datacenters) > 1 else ""
     keys = "every key" if part == 1 else f"up to {words.share(part)} of the keys"

@@ -164,7 +164,7 @@ def unequal(document: Document, began: float, *, has_silent: bool = True) -> lis
 def _pairs(late: list[Pair]) -> str:
     pairs = sorted({" with ".join(sorted(pair)) for pair in late})
     more = len(pairs) - _PAIRS_SHOWN
-    return ", ".join(pairs[:_PAIRS_SHOWN]) + (f" and {more} more pairs" if more > 0 else "")
+    return ", ".join(pairs[:_PAIRS_SHOWN]) + (f" and {words.many(more, 'more pair')}" if more > 0 else "")
 
 
 def lines(document: Document, width: int, style: Style) -> list[str]:

@@ -12,6 +12,7 @@ from trio_dynomite.cli._lines import Cell, Column, item, paragraph, table
 from trio_dynomite.cli._problems import problems_and_jobs
 from trio_dynomite.cli._running import NO_ANSWER
 from trio_dynomite.cli._style import BUSY, DOWN, PAIR, SERVES, SIGN_COLOURS, Style
+from trio_dynomite.wording import counted
 
 SUMMARY = "show whether every key can be read and written, and any problems"
 
@@ -96,9 +97,11 @@ def calm(document: Document, width: int, style: Style) -> list[list[str]]:
     if slowest:
         rate = sum(node["requests_per_second"] or 0 for node in nodes)
         failing = sum(node["failed_per_second"] or 0 for node in nodes)
-        fail = f"{words.count(failing)} fail" if failing else "None fails"
+        fail = f"{words.count(failing)} fail{'s' if round(failing) == 1 else ''}" if failing else "None fails"
         took = words.short_time(slowest)
-        said.append((PAIR, f"{words.count(rate)} requests a second. {fail}. 99% take less than {took}."))
+        said.append(
+            (PAIR, f"{words.many(round(rate), 'request')} a second. {fail}. 99% take less than {took}.")
+        )
     return [item(mark, text, width, style) for mark, text in said]
 
 
@@ -112,8 +115,9 @@ def node_lines(document: Document, width: int, style: Style, *, has_all: bool) -
     table_lines = table(_COLUMNS, [_cells(node, document["time"]) for node in shown], width, style)
     if len(shown) == len(nodes):
         return table_lines
-    others = f"The other {len(nodes) - len(shown)}" if shown else f"All {len(nodes)}"
-    return [*(table_lines if shown else []), f"{others} nodes are serving: --all lists them."]
+    others = counted(len(nodes) - len(shown), "node is", "nodes are")
+    last = f"{'The other' if shown else 'All'} {others} serving: --all lists them."
+    return [*(table_lines if shown else []), last]
 
 
 def _cells(node: Document, now: float) -> list[Cell]:

@@ -25,7 +25,7 @@ if TYPE_CHECKING:
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
-_INTERNAL = replies.error("ERR internal error; the node's log tells more")
+_INTERNAL = replies.error("ERR internal error; see the node's log")
 
 
 @define(eq=False)

@@ -10,6 +10,7 @@ import re
 from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.wording import quoted_text
 
 LINE_MAX = 1 << 16
 """The maximum length of a line."""
@@ -99,7 +100,7 @@ def _end_of(data: bytes, start: int) -> int:
             at = line_end + _END
             continue
         if word not in _WORDS and not word.isdigit():
-            raise ProtocolError(f"the server sent a reply that begins with {word[:32]!r}")
+            raise ProtocolError(f"the server sent a reply that begins with {quoted_text(word[:32])}")
         return line_end + _END
     if len(data) - at > LINE_MAX:
         raise ProtocolError("the server sent a line without an end")
@@ -110,5 +111,5 @@ def _length(line: bytes) -> int:
     """Return the length of the value after a VA line."""
     words = line.split(b" ", 2)
     if len(words) < 2 or not words[1].isdigit() or len(words[1]) > 18:
-        raise ProtocolError(f"the server announced a value with {line[:64]!r}")
+        raise ProtocolError(f"the server announced a value with {quoted_text(line[:64])}")
     return int(words[1])

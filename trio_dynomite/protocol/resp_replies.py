@@ -12,6 +12,7 @@ import re
 from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.wording import quoted_text
 
 LINE_MAX = 1 << 20
 """The maximum length of a line."""
@@ -155,7 +156,7 @@ class ReplyScanner:
         mark = head[:1]
         times = _TIMES.get(mark)
         if times is None:
-            raise ProtocolError(f"the server sent a reply that begins with {head[:32]!r}")
+            raise ProtocolError(f"the server sent a reply that begins with {quoted_text(head[:32])}")
         elements = max(_number(head[1:]), 0) * times
         if mark == _ATTRIBUTE:  # the element to which the attribute belongs is still missing
             return elements
@@ -205,4 +206,4 @@ def _number(text: bytes) -> int:
         return int(text)
     if text == b"-1":
         return -1
-    raise ProtocolError(f"the server announced a length of {text[:32]!r}")
+    raise ProtocolError(f"the server announced a length of {quoted_text(text[:32])}")

@@ -54,4 +54,4 @@ def test_events_are_kept_though_only_warnings_are_written() -> None:
     finally:
         structlog.reset_defaults()
     assert not stream.getvalue()
-    assert events_of("n1", logs.recent())[-1].text == "n1 is stopping"
+    assert events_of("n1", logs.recent())[-1].text == "n1 is drained"

@@ -33,7 +33,7 @@ def test_all_is_well() -> None:
         shown(document())
         == """\
 shop: every key can be read and written.
-Any one node may fail, and this stays true.
+Any one node may fail, and every key stays available.
 
 ● All 3 nodes are serving. No repair is running, and no hints are waiting.
 ⇄ 5,883 requests a second. None fails. 99% take less than 1.9 ms.

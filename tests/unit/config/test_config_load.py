@@ -120,7 +120,7 @@ def test_the_error_reads_as_a_list(file: File) -> None:
         file.load(node("a", colour="red"))
 
     assert str(caught.value).splitlines() == [
-        f"{file.path}: 1 mistake(s)",
+        f"{file.path}: 1 mistake",
         "  nodes[0].colour: unknown setting; known here: name, datacenter, rack, tokens, host, client_port, "
         "peer_port, admin_port, memcached_port, shard_port, client_tls_port, memcached_tls_port, "
         "admin_tls_port, announce_host, announce_client_port, announce_peer_port, storage, storage_address",

@@ -36,7 +36,7 @@ def test_with_everybody_alive_every_level_is_reached(level: Level) -> None:
 @pytest.mark.parametrize(
     ("level", "alive", "reason"),
     [
-        (Level.DC_ONE, {"east": 0, "west": 5}, "DC_ONE needs 1 replicas in east, 0 alive"),
+        (Level.DC_ONE, {"east": 0, "west": 5}, "DC_ONE needs 1 replica in east, 0 alive"),
         (Level.DC_QUORUM, {"east": 1, "west": 5}, "DC_QUORUM needs 2 replicas in east, 1 alive"),
         (Level.DC_QUORUM, {"west": 5}, "DC_QUORUM needs 2 replicas in east, 0 alive"),
         (Level.DC_EACH_SAFE_QUORUM, {"east": 3}, "DC_EACH_SAFE_QUORUM needs 3 replicas in west, 0 alive"),

@@ -52,7 +52,7 @@ const WORDS = {
   WRITES_ONLY: "syncing",
   RESUMING: "syncing",
   JOINING: "joining",
-  STANDBY: "stopping",
+  STANDBY: "drained",
 };
 
 /** How a node is drawn: "up", "busy" or "down". */

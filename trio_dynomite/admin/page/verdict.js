@@ -41,7 +41,7 @@ export function drawVerdict(node) {
   put(
     $("live"),
     {
-      saved: h`A saved document. Back to live`,
+      saved: h`A saved status. Back to live`,
       paused: h`Paused. Continue`,
       lost: h`${doc.answered_by} does not answer`,
     }[when] ??
@@ -120,7 +120,7 @@ function reserve() {
   const spare = Math.min(...all.map(dc => dc.spare_replicas ?? 0));
   return (
     spare > 0 &&
-    `${["", "Any one node", "Any two nodes"][spare] ?? `Any ${spare} nodes`} may fail, and this stays true.`
+    `${["", "Any one node", "Any two nodes"][spare] ?? `Any ${spare} nodes`} may fail, and every key stays available.`
   );
 }
 
@@ -128,7 +128,7 @@ function reserve() {
 function staleNote() {
   const { doc } = page;
   const when = clock(doc.time);
-  if (past() === "saved") return `This document was saved from ${doc.answered_by}.`;
+  if (past() === "saved") return `This status was saved from ${doc.answered_by}.`;
   if (past() === "paused") return "Paused. Everything below is from then, too.";
   const others = doc.nodes.filter(
     node => node.liveness === "up" && node.name !== doc.answered_by && homeOf(node),

@@ -63,7 +63,7 @@ def restore_one(settings: Settings, options: argparse.Namespace) -> int:
     from trio_dynomite.cli.launch.restore import restore
 
     backup, target = restore(settings, options.node, options.source)
-    print(f"{target} is {backup} now; start {options.node}, and it learns from the others what came since")
+    print(f"Restored {backup} into {target}. Start {options.node}: it copies newer writes from its peers.")
     return exits.CLEAN
 
 

@@ -40,6 +40,7 @@ from trio_dynomite.cli.migration.scan import Running
 from trio_dynomite.cli.migration.server import now_ms
 from trio_dynomite.client.options import Options
 from trio_dynomite.errors import ConfigError, DamagedFile, MigrationError
+from trio_dynomite.wording import counted
 
 _LAST_S = 10.0
 """Seconds after a stop signal in which the source must come to rest."""
@@ -68,7 +69,7 @@ def run(options: Namespace, print_line: Print, print_error: Print) -> int:
         print_error(str(error))
         return UNUSABLE
     if work.is_interrupted:
-        print_error(f"interrupted after {work.written:,} keys; run the same command to start again")
+        print_error(f"interrupted after {counted(work.written, 'key')}; run the same command to start again")
         return INTERRUPTED
     return COMPLETE if work.is_complete else DIFFERENT
 

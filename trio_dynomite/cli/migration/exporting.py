@@ -23,6 +23,7 @@ from trio_dynomite.cli.migration.server import Server
 from trio_dynomite.client.options import Options
 from trio_dynomite.commands.dump.export import Ask, Export, Format
 from trio_dynomite.errors import ConfigError, MigrationError
+from trio_dynomite.wording import counted
 
 
 def run(options: Namespace, out: TextIO, errors: TextIO) -> int:
@@ -34,7 +35,7 @@ def run(options: Namespace, out: TextIO, errors: TextIO) -> int:
         if why := ignored_in(cluster):
             raise MigrationError(f"{why}: remove it")
         if not trio.run(_write, export, cluster, path.resolve(), began_s):
-            errors.write(f"interrupted after {export.keys:,} keys; {path} was not written\n")
+            errors.write(f"interrupted after {many(export.keys, 'key')}; {path} was not written\n")
             return INTERRUPTED
     except (MigrationError, ConfigError) as error:
         errors.write(f"{error if isinstance(error, ConfigError) else clean(str(error))}\n")
@@ -50,8 +51,9 @@ def run(options: Namespace, out: TextIO, errors: TextIO) -> int:
         out.write(f"{many(export.keys, 'key')} written to {path} in {span(seconds)} ({size(export.size)})\n")
     if export.lasting_fields:
         errors.write(
-            f"Fields of {export.lasting_fields:,} hashes expire. In this format, only `trio-dynomite import`"
-            " reads their expiry times. For a server, use --format redis-7.4 or --format valkey-9.\n"
+            f"Fields of {counted(export.lasting_fields, 'hash', 'hashes')} expire. In this format, only"
+            " `trio-dynomite import` reads their expiry times. For a server, use"
+            " --format redis-7.4 or --format valkey-9.\n"
         )
     return COMPLETE
 

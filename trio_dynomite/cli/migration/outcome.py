@@ -11,6 +11,7 @@ import trio
 from attrs import define, field, frozen
 
 from trio_dynomite.admin.words import clean, span
+from trio_dynomite.wording import counted
 
 COMPLETE, DIFFERENT, UNUSABLE, INTERRUPTED = 0, 1, 2, 130
 LOG_EVERY_S = 10.0
@@ -94,11 +95,12 @@ class FollowStatus:
 
     def line(self) -> str:
         """One line of text."""
-        behind = f"{self.behind_bytes:,} bytes and {self.behind_seconds:.1f} s behind the source"
+        behind = f"{counted(self.behind_bytes, 'byte')} and {self.behind_seconds:.1f} s behind the source"
         state = behind if self.behind_bytes else "in step with the source"
         if self.is_changing:
             state = "the source still changes, and the cluster lacks these changes"
-        return f"{self.changes:,} changes copied; {state}{f'; {self.refused:,} refused' * bool(self.refused)}"
+        refused = f"; {self.refused:,} refused" if self.refused else ""
+        return f"{counted(self.changes, 'change')} copied; {state}{refused}"
 
 
 def described(outcome: Outcome | FollowStatus) -> str:
@@ -106,23 +108,25 @@ def described(outcome: Outcome | FollowStatus) -> str:
     if isinstance(outcome, FollowStatus):
         return "\n".join([outcome.line(), *named(outcome.refusals)])
     rate = outcome.keys / max(outcome.seconds, 0.001)
-    lines = [f"{outcome.keys:,} keys copied in {span(outcome.seconds)} ({rate:,.0f} a second)"]
+    lines = [f"{counted(outcome.keys, 'key')} copied in {span(outcome.seconds)} ({rate:,.0f} a second)"]
     if outcome.libraries:
-        lines.append(f"{outcome.libraries} libraries of functions copied")
+        lines.append(f"{counted(outcome.libraries, 'library', 'libraries')} of functions copied")
     if outcome.expired:
-        lines.append(f"{outcome.expired:,} keys had expired and were skipped")
+        lines.append(
+            f"{counted(outcome.expired, 'key had expired and was', 'keys had expired and were')} skipped"
+        )
     for each in outcome.databases:
-        source = "" if each.source is None else f"{each.source:,} keys at the source, "
-        missing = f": at least {each.missing:,} are missing" if each.missing else ""
+        source = "" if each.source is None else f"{counted(each.source, 'key')} at the source, "
+        missing = f": at least {counted(each.missing, 'is', 'are')} missing" if each.missing else ""
         here = "an unknown number" if each.target is None else f"{each.target:,}"
         lines.append(f"database {each.number}: {source}{here} in the cluster{missing}")
     if outcome.refused:
-        lines.append(f"{outcome.refused:,} keys were refused:")
+        lines.append(f"{counted(outcome.refused, 'key was', 'keys were')} refused:")
         lines += named(outcome.refusals)
     same = outcome.compared - len(outcome.different)
-    lines.append(f"{outcome.compared:,} keys compared: {same:,} are equal")
+    lines.append(f"{counted(outcome.compared, 'key')} compared: {counted(same, 'is', 'are')} equal")
     if outcome.different:
-        lines.append(f"{len(outcome.different):,} differ, or are missing:")
+        lines.append(f"{counted(len(outcome.different), 'differs, or is', 'differ, or are')} missing:")
         lines += named(outcome.different)
     return "\n".join(lines)
 
@@ -167,7 +171,7 @@ def state(done: int, expected: int, since_s: float) -> str:
     """The number of copied keys, the rate, and the remaining time."""
     passed_s = max(time.monotonic() - since_s, 0.001)
     if not expected:
-        return f"{done:,} keys, {done / passed_s:,.0f} a second"
+        return f"{counted(done, 'key')}, {done / passed_s:,.0f} a second"
     share = min(done / expected, 1.0)
     left = f", {span(passed_s / share * (1 - share))} left" if share > 0.01 else ""
-    return f"{done:,} of {expected:,} keys, {done / passed_s:,.0f} a second{left}"
+    return f"{done:,} of {counted(expected, 'key')}, {done / passed_s:,.0f} a second{left}"

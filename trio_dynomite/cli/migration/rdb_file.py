@@ -19,6 +19,7 @@ from trio_dynomite.commands.dump.rdb import Code, Reader, length_bytes, require
 from trio_dynomite.commands.dump.values import HASH, HASH_2, timed_field_bytes
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.errors import CommandError, DamagedFile
+from trio_dynomite.wording import counted, quoted_text
 
 MAGICS = (b"REDIS", b"VALKEY")
 _HEADER_SIZE = 9
@@ -138,7 +139,7 @@ class RdbFile:
                 require(False)
 
     def _error(self, code: int, key: bytes | None, reader: Reader) -> str:
-        what = "the file" if key is None else f"the value of {key[:100]!r}"
+        what = "the file" if key is None else f"the value of {quoted_text(key[:100])}"
         if reader.at >= len(self.data):
             return f"{what} continues after the end: the file is incomplete, copy it again"
         if code == Code.SLOT_IMPORT and self.version not in _WITH_METADATA:
@@ -201,4 +202,5 @@ def verify(data: bytes | mmap) -> None:
         for _ in file:
             pass
         if file.at != len(data):
-            raise DamagedFile(f"{len(data) - file.at:,} bytes follow after the end of the RDB file", file.at)
+            extra = counted(len(data) - file.at, "byte follows", "bytes follow")
+            raise DamagedFile(f"{extra} after the end of the RDB file", file.at)

@@ -26,6 +26,7 @@ from trio_dynomite.client.topology import Address
 from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import MigrationError
+from trio_dynomite.wording import quoted_text
 
 _KEYS_MAX = 1000
 _BYTES = 4 << 20
@@ -181,7 +182,7 @@ class Running:
             result = answers[-1]
             if is_error(result) or is_error(result[-1]):
                 error = next(filter(is_error, answers), None) or result[-1]
-                raise MigrationError(f"{owner.name} refuses to read {group[0][:100]!r}: {error}")
+                raise MigrationError(f"{owner.name} refuses to read {quoted_text(group[0][:100])}: {error}")
             items = {item.key: item for item in owner.items(database, group, result[:-1])}
             offset = int(facts_in(result[-1])["master_repl_offset"])
             found += [Reading(key, items.get(key), owner, offset) for key in group]

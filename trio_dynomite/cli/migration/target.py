@@ -42,6 +42,7 @@ from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT
 from trio_dynomite.errors import CommandError, MigrationError
 from trio_dynomite.model import Level
+from trio_dynomite.wording import counted
 
 _SETTINGS = ("username", "password", "level", "tls", "tls_ca", "tls_cert", "tls_key", "tls_verify")
 """The client settings that are copied."""
@@ -129,7 +130,7 @@ class Target:
     async def check_evictions(self) -> None:
         """Record it if the cluster has evicted keys since `inspect`."""
         if count := await self._evictions.count():
-            why = f"the cluster has evicted {count:,} keys during the copy: give it more memory"
+            why = f"the cluster has evicted {counted(count, 'key')} during the copy: give it more memory"
             self.refuse(0, b"(evictions)", why)
 
     async def used_databases(self) -> list[int]:
@@ -273,7 +274,7 @@ class Target:
                     return why
             if steps.size in (None, replies[0]):
                 return ""
-        return f"it has {replies[0]} elements in the cluster instead of {steps.size}"
+        return f"its size in the cluster is {replies[0]} instead of {steps.size}"
 
     def _note(self, entry: Entry, refusal: str) -> None:
         if refusal:

@@ -60,6 +60,7 @@ from trio_dynomite.protocol.messages import (
     read_request,
     report_in,
 )
+from trio_dynomite.wording import reason_of
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -160,7 +161,7 @@ class Acceptor:
     def _broke(self, mistake: Exception) -> None:
         refusals = self.roster.strangers.refusals
         refusals.log("peer.protocol_error", peer=self.name, address=self.caller, error=repr(mistake))
-        self._end(Goodbye(f"you broke the peer protocol: {mistake!r}"))
+        self._end(Goodbye(f"you broke the peer protocol: {reason_of(mistake)}"))
 
     @property
     def name(self) -> str:

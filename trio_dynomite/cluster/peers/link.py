@@ -63,6 +63,7 @@ from trio_dynomite.protocol.messages import (
     read_answer,
     report_in,
 )
+from trio_dynomite.wording import reason_of
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Batch
@@ -316,14 +317,14 @@ class Link:
                 if message is not None:
                     handle(message)
         except MISTAKES as error:
-            self.close(f"{self.peer.name} broke the peer protocol: {error!r}")
+            self.close(f"{self.peer.name} broke the peer protocol: {reason_of(error)}")
 
     def _handle_late(self, message: Fields) -> None:
         """Process a frame that had to wait."""
         try:
             self._handle(message)
         except MISTAKES as error:
-            self.close(f"{self.peer.name} broke the peer protocol: {error!r}")
+            self.close(f"{self.peer.name} broke the peer protocol: {reason_of(error)}")
 
     def _handle(self, message: Fields) -> None:
         handle = _HANDLERS.get(type(message))

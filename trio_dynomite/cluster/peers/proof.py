@@ -62,7 +62,7 @@ class Proof:
             answer = self._mac(_CALLER) if self.is_caller else MAGIC + self.nonce
         if self._theirs is not None and (piece := self._take(_MAC_BYTES)) is not None:
             if not hmac.compare_digest(piece, self._mac(_ANSWERER if self.is_caller else _CALLER)):
-                raise ProofError("its peers.secret is another one", b"" if self.is_caller else _NO)
+                raise ProofError("it has a different peers.secret", b"" if self.is_caller else _NO)
             self.is_done, self.rest = True, bytes(self._data)
             answer += b"" if self.is_caller else self._mac(_ANSWERER)
         return answer

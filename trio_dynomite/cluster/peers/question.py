@@ -19,6 +19,7 @@ from trio_dynomite.protocol.messages import (
     Refuse,
     read_answer,
 )
+from trio_dynomite.wording import reason_of
 
 if TYPE_CHECKING:
     from collections.abc import Callable
@@ -60,7 +61,7 @@ class Question:
             for kind, fields in self._reader.feed(data):
                 self._handle(read_answer(kind, fields))
         except (ProtocolError, LookupError, TypeError, ValueError) as mistake:
-            self.failure = f"it does not speak the peer protocol: {mistake!r}"
+            self.failure = f"it does not speak the peer protocol: {reason_of(mistake)}"
             self.pipe.close(self.failure)
 
     def _handle(self, answer: Fields | None) -> None:

@@ -4,6 +4,7 @@ this."""
 from collections.abc import Mapping
 
 from trio_dynomite.model import Level
+from trio_dynomite.wording import counted
 
 
 def quorum(racks: int) -> int:
@@ -28,5 +29,5 @@ def shortfall(level: Level, racks: Mapping[str, int], local: str, alive: Mapping
     for datacenter, count in needed(level, racks, local).items():
         up = alive.get(datacenter, 0)
         if up < count:
-            return f"{level.name} needs {count} replicas in {datacenter}, {up} alive"
+            return f"{level.name} needs {counted(count, 'replica')} in {datacenter}, {up} alive"
     return None

@@ -1,4 +1,4 @@
-"""The engine of the mode without stamps: requests go to the server as bytes, and so do its replies to the
+"""The engine of the mode without timestamps: requests go to the server as bytes, and so do its replies to the
 client.
 
 A read goes to the server of the node that serves it. A write goes to the primary's server first, whose reply
@@ -65,13 +65,13 @@ class NoRepair(AntiEntropy):
 
 
 pack = hiredis.pack_command
-_NO_LEVEL = error("ERR this level compares replicas, for which a cluster needs stamps (redis.stamps)")
+_NO_LEVEL = error("ERR this level compares replicas, for which a cluster needs timestamps (redis.stamps)")
 _MAY_WAIT = ("xread", "xreadgroup")
 """Commands that wait only if an argument says so."""
 _NO_KEYS = error("ERR syntax error")
-_BLOCKS = error("ERR commands that wait for a key are not for a cluster without stamps (redis.stamps)")
-_NO_MEMCACHED = error("ERR memcached's clients are not served without stamps (redis.stamps)")
-_SCRIPTS = error("ERR scripts are not for a cluster without stamps (redis.stamps)")
+_BLOCKS = error("ERR commands that wait for a key are not for a cluster without timestamps (redis.stamps)")
+_NO_MEMCACHED = error("ERR memcached's clients are not served without timestamps (redis.stamps)")
+_SCRIPTS = error("ERR scripts are not for a cluster without timestamps (redis.stamps)")
 
 
 @define(eq=False)

@@ -1,4 +1,4 @@
-"""A client's session in the mode without stamps: requests that arrive together go to the server together.
+"""A client's session in the mode without timestamps: requests that arrive together go to the server together.
 
 If this node's server may run all commands of one read, their bytes are sent unchanged, and the replies are
 returned in one piece. Other commands are handled as in any session.
@@ -43,7 +43,7 @@ _REFUSED = frozenset(
     ]
 )
 _NONE: list[bytes] = []
-_WITHOUT = "ERR {} is not for a cluster without stamps (redis.stamps)"
+_WITHOUT = "ERR {} is not for a cluster without timestamps (redis.stamps)"
 
 
 @define

@@ -1,4 +1,4 @@
-"""The store of the mode without stamps: the server keeps values, and the node knows nothing about them.
+"""The store of the mode without timestamps: the server keeps values, and the node knows nothing about them.
 
 Requests go to the server as bytes, and its replies come back as bytes. The primary sends each write to the
 other replicas as a REQUEST effect. They acknowledge it when their servers have run it (the gate `applied`).
@@ -34,7 +34,7 @@ FUNCTION = b"trio_dynomite_plain_1"
 SOURCE = (files(__package__) / "library.lua").read_bytes()
 MARK = b"\x01trio-dynomite"
 """A key that allows a node to empty this database."""
-_PUT_MARK = packed("SET", MARK, "without stamps")
+_PUT_MARK = packed("SET", MARK, "without timestamps")
 _MARK_EVERY_S = 1.0
 """How often the mark is written, since the server may evict it."""
 _LIBRARY = packed("FUNCTION", "LIST", "LIBRARYNAME", FUNCTION, "WITHCODE")
@@ -102,7 +102,7 @@ class PassthroughStore(Store):
                 self._empty(then)
             else:
                 self.connection.close(
-                    "the server's database has keys that no node without stamps put there, and would be"
+                    "the server's database has keys that no node without timestamps put there, and would be"
                     " emptied: choose another, or empty it"
                 )
 
@@ -154,7 +154,7 @@ class PassthroughStore(Store):
             elif kind == FLUSH:
                 requests += (_FLUSH, _PUT_MARK)
             else:
-                raise ProtocolError(f"an effect of kind {kind} has no meaning without stamps")
+                raise ProtocolError(f"an effect of kind {kind} has no meaning without timestamps")
         if requests:
             self.relayed += len(requests)
             self.applied.made += 1

@@ -21,7 +21,7 @@ _STATES = {
     "WRITES_ONLY": "is syncing",
     "RESUMING": "has loaded its data, and is syncing",
     "NORMAL": "is serving",
-    "STANDBY": "is stopping",
+    "STANDBY": "is drained",
 }
 
 Facts = Mapping[str, Any]

@@ -24,6 +24,7 @@ from trio_dynomite.storage.redis.writes import Held
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Head, Reply
 from trio_dynomite.storage.servers.handshake import failed, packed
+from trio_dynomite.wording import quoted_text
 
 _READ, _WIPE = NAME + b"_read", NAME + b"_wipe"
 
@@ -106,7 +107,7 @@ def _value_in(reply: bytes, what: str) -> Any:
     reader.feed(reply)
     value = reader.gets()
     if value is False:
-        raise ProtocolError(f"the server's answer is no reply: {reply[:100]!r}")
+        raise ProtocolError(f"the server's answer is no reply: {quoted_text(reply[:100])}")
     return value
 
 

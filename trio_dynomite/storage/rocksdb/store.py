@@ -38,6 +38,7 @@ from trio_dynomite.storage.rocksdb.records import HEADS, Book, Slot, is_plain
 from trio_dynomite.storage.rocksdb.shelf import bodies_of
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
+from trio_dynomite.wording import quoted_text, reason_of
 
 _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
 _LIBRARIES, _UNSETTLED, _HIDDEN = b"L", b"U", b"H"
@@ -313,7 +314,7 @@ def open_store(
         return RocksStore(slot_of, disk=disk, room=room, reserve=reserve)
     except Exception as why:
         disk.close()
-        problem = f"is damaged: {why!r}; move it away, and the node copies its data from the others"
+        problem = f"is damaged: {reason_of(why)}; move it away, and the node copies its data from the others"
         raise ConfigError(path, (ConfigProblem("storage.path", problem),)) from why
 
 
@@ -326,7 +327,7 @@ def _claim(disk: Disk, path: str, partitioner: str) -> None:
     theirs = origin.get(ORIGIN)
     if theirs not in (None, first, second, third, mine):
         disk.close()
-        problem = f"holds data of format and partitioner {theirs!r}, not {mine!r}"
+        problem = f"holds data of format and partitioner {quoted_text(theirs)}, not {quoted_text(mine)}"
         raise ConfigError(path, (ConfigProblem("storage.path", problem),))
     if theirs == first:
         upgrade_first(disk)

@@ -15,6 +15,7 @@ import hiredis
 from attrs import define, field
 
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.wording import quoted_text
 
 if TYPE_CHECKING:
     from trio_dynomite.protocol.pipe import PeerPipe
@@ -107,7 +108,7 @@ class ServerPipe:
             return
         askers, at, count = self._askers, 0, len(replies)
         if count > self.waiting:
-            self.close(f"the server sent a reply without a request: {replies[-1][:100]!r}")
+            self.close(f"the server sent a reply without a request: {quoted_text(replies[-1][:100])}")
             return
         self.answered += count
         self.waiting -= count

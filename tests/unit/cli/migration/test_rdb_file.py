@@ -103,7 +103,7 @@ def test_what_follows_after_the_end_is_no_part_of_the_file(saved: bytes) -> None
         (b"REDIS00x1\xff", 0, "not an RDB file"),
         (b"REDIS0011\xf3" + bytes(20), 9, "during a slot migration"),
         (b"REDIS0011\xf0" + bytes(20), 9, "damaged, or newer"),
-        (b"REDIS0011\x63\x01k" + bytes(20), 9, r"the value of b'k' is damaged, or of a type newer .*type 99"),
+        (b"REDIS0011\x63\x01k" + bytes(20), 9, r"the value of 'k' is damaged, or of a type newer .*type 99"),
         (b"REDIS0011\x00\x01k\x05abc", 9, "the file is incomplete"),
         (b"REDIS0011\xff\x00", 9, "within its checksum"),
     ],

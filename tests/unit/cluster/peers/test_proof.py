@@ -38,9 +38,9 @@ def test_what_comes_behind_the_proof_is_kept() -> None:
 
 def test_another_secret_convinces_nobody() -> None:
     caller, answerer = ends(answerer=OTHER)
-    with pytest.raises(ProofError, match="another one") as refused:
+    with pytest.raises(ProofError, match="a different peers") as refused:
         answerer.feed(caller.feed(answerer.feed(caller.start())))
-    with pytest.raises(ProofError, match="another one"):
+    with pytest.raises(ProofError, match="a different peers"):
         caller.feed(refused.value.args[1])
     assert not caller.is_done
     assert not answerer.is_done

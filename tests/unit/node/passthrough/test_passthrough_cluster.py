@@ -1,4 +1,4 @@
-"""Three racks without stamps in virtual time: writes arrive everywhere, and what was missed is absent."""
+"""Three racks without timestamps in virtual time: writes arrive everywhere, and what was missed is absent."""
 
 import random
 

@@ -1,4 +1,4 @@
-"""The store without stamps: what peers tell is run, or dropped; and only then it counts as told."""
+"""The store without timestamps: what peers tell is run, or dropped; and only then it counts as told."""
 
 import pytest
 
@@ -63,7 +63,7 @@ def test_a_hint_drops_and_a_flush_drops_everything(
 
 
 def test_what_has_no_meaning_here_breaks_the_protocol(store: PassthroughStore) -> None:
-    with pytest.raises(ProtocolError, match="no meaning without stamps"):
+    with pytest.raises(ProtocolError, match="no meaning without timestamps"):
         store.apply(7, [PUT, 0, b"a", 1, b"1", 0])
 
 

@@ -1,4 +1,4 @@
-"""A server below a node without stamps: a few commands on strings and sets, answered late and in order."""
+"""A server below a plain cache's node: a few commands on strings and sets, answered late and in order."""
 
 from collections import deque
 from collections.abc import Callable
