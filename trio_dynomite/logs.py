@@ -144,8 +144,8 @@ def _one_line(text: str) -> str:
 
 
 def _value(value: Any) -> str:
-    """A value as one word: in quotes when it would not be one."""
-    text = value if isinstance(value, str) else str(value)
+    """A value as one word: in quotes when it would not be one. Commas separate the items of a list."""
+    text = ",".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
     return text if _PLAIN.fullmatch(text) else json.dumps(text, ensure_ascii=False)
 
 

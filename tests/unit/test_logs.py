@@ -112,3 +112,11 @@ def test_events_that_need_an_operator_are_warnings_with_the_next_step(stream: io
 def test_the_manual_explains_these_events() -> None:
     page = (Path(__file__).parents[2] / "docs" / "monitoring.md").read_text(encoding="utf-8")
     assert [event for event in WARNINGS if f"`{event}`" not in page] == []
+
+
+def test_a_list_is_written_with_commas(stream: io.StringIO) -> None:
+    logs.configure("n", "info", stream)
+
+    logs.get_logger().info("down", nodes=["node1", "node2"])
+
+    assert stream.getvalue().endswith(" nodes=node1,node2\n")
