@@ -36,8 +36,8 @@ def verdict(level: Level, racks: dict[str, int], alive: dict[str, int]) -> str:
     reason = shortfall(level, racks, HERE, alive)
     if reason is None:
         return "yes"
-    missing = reason.removeprefix(f"{level.name} needs ").replace(f" replicas in {HERE}", " needed")
-    return f"no: {missing}".replace(f" replicas in {AWAY}", f" needed in {AWAY}")
+    missing = reason.removeprefix(f"{level.name} needs ").replace("replicas", "replica")
+    return f"no: {missing}".replace(" replica in", " needed in").replace(f" in {HERE}", "")
 
 
 def down_table() -> str:
