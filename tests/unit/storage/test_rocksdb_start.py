@@ -133,6 +133,13 @@ def test_data_of_an_older_format_is_upgraded_once(made_old: Callable[[str], None
             store.close()
 
 
+def test_a_database_gets_the_present_settings_at_every_start(path: str) -> None:
+    for cache in (300 << 20, 280 << 20):
+        store = opened(path, Tuning(cache=cache))
+        assert store.figures()["rocksdb_cache_capacity"] == cache
+        store.close()
+
+
 def test_data_of_an_unknown_format_is_refused(path: str) -> None:
     opened(path).close()
     disk = Disk(open_database(path, Tuning()), Tuning())

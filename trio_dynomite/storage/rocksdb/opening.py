@@ -75,7 +75,8 @@ def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> O
     options.set_keep_log_file_num(2)
     options.set_max_log_file_size(_INFO_LOG_BYTES)
     access = AccessType.read_only(False) if is_read_only else AccessType.read_write()
-    return Opened(Rdict(path, options, access_type=access), options, cache)
+    # Unless the column family is named, rocksdict takes its options from the last run, with a cache of 8 MB.
+    return Opened(Rdict(path, options, {"default": options}, access), options, cache)
 
 
 def _blocks(tuning: Tuning, cache: Cache) -> BlockBasedOptions:
