@@ -80,6 +80,8 @@ return setmetatable({}, {__index=function() error('no') end})
 return type
 return coroutine.create(function() end)
 return cjson.null
+return cjson.encode({[2^40] = 1})
+return cjson.encode({1, 2, [2^31] = 1})
 return _G
 redis.setresp(3) return true
 redis.setresp(3) return false

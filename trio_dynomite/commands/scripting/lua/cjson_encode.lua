@@ -8,6 +8,7 @@ local concat, native = table.concat, native_json_encode
 local error, next, rawget, type = error, next, rawget, type
 
 local NATIVE_DEPTH = 32  -- the native function leaves deeper tables to this code
+local INDEX_MAX = 2 ^ 31 - 1  -- of an array: C's int
 
 local escapes = {['"'] = '\\"', ['\\'] = '\\\\', ['/'] = '\\/'}
 for code = 0, 31 do
@@ -48,7 +49,7 @@ end
 local function array_length(t)
   local longest, count = 0, 0
   for key in next, t do
-    if type(key) ~= 'number' or key < 1 or key ~= floor(key) then
+    if type(key) ~= 'number' or key < 1 or key > INDEX_MAX or key ~= floor(key) then
       return nil
     end
     longest = key > longest and key or longest
