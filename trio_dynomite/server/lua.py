@@ -68,7 +68,7 @@ def host_scripts(server: Server) -> ScriptHost:
 
     def touch(row: Row, args: list[bytes]) -> str | None:
         # On the copies of the borrower, a script may use any key.
-        if host.keyspace is engine.keyspace and (refusal := _why_not_here(engine, row, args)) is not None:
+        if not server.script_is_on_loans and (refusal := _why_not_here(engine, row, args)) is not None:
             raise (OutOfReachError if engine.keyspace.reach is None else ElsewhereError)(refusal)
         # As in Redis, a script that has begun to write may finish.
         if (
@@ -173,7 +173,7 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
             return PONG if len(args) == 1 else bulk(args[1])
         case "echo":
             return bulk(args[1])
-        case "keys" | "scan" if server.scripts.keyspace is not server.engine.keyspace:
+        case "keys" | "scan" if server.script_is_on_loans:
             copies, database = server.scripts.keyspace, server.scripts.calls.database
             return list_borrowed(server.engine.walker.surveyor, copies, row, args, database)
         case "keys" | "scan":
@@ -199,5 +199,5 @@ def _publish_later(server: Server, call: Publish, deliver: Callable[[bytes, byte
         deliver(call.channel, call.message)
 
     # The borrower holds it until its commit.
-    route = engine.executor.route if server.scripts.keyspace is engine.keyspace else None
+    route = None if server.script_is_on_loans else engine.executor.route
     server.scripts.undo.hold(partial(engine.messages.add, route, publish))

@@ -267,6 +267,11 @@ class Server:
         refusals = self.engine.roster.strangers.refusals
         refusals.log("client.tls_failed", address=address, reason=reason)
 
+    @property
+    def script_is_on_loans(self) -> bool:
+        """Whether the running script works on the borrower's copies, and not on this node's own."""
+        return self.scripts.keyspace is not self.engine.keyspace
+
     def script_runs(self, row: Row, args: list[bytes]) -> None:
         """A script runs a command on this node: it is counted, seen, and what it reads is tracked."""
         self.statistics.tallies.of(row.name).calls += 1
