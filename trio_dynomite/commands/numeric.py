@@ -19,6 +19,8 @@ _DRAWS_MAX = 10_000_000
 
 def parse_int64(text: bytes) -> int | None:
     """Return the 64-bit integer that `text` spells in its canonical form, otherwise None."""
+    if text.isdigit() and len(text) < _DIGITS_SAFE and text[0] != _ZERO:
+        return int(text)
     if len(text) > _DIGITS_MAX:
         return None
     try:

@@ -129,7 +129,7 @@ class StreamBody:
     ) -> None:
         """Entries, ascending and new to the group, are delivered to a consumer for the first time."""
         reader = self.groups[group]
-        numbers = [decode(entry_id) for entry_id in ids]
+        numbers = list(map(decode, ids))
         reader.assign(reader.see(consumer, now_ms, now_ms), numbers, now_ms, [1] * len(numbers))
         reader.last_id, reader.entries_read = numbers[-1], entries_read
 

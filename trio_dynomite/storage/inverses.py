@@ -49,17 +49,17 @@ class Replaced:
 
 def _of_cells(body: Cells, elements: Iterable[bytes]) -> Inverse:
     """Return the inverse of any change to these elements."""
-    made, cells = body.made, [(element, body.cells.get(element)) for element in elements]
+    elements = list(elements)
+    return partial(_restore_cells, body, body.made, elements, list(map(body.cells.get, elements)))
 
-    def restore() -> None:
-        for element, cell in cells:
-            if cell is not None:
-                body.put(element, cell)
-            elif (added := body.cells.get(element)) is not None:
-                body.forget(element, added)
-        body.made = made
 
-    return restore
+def _restore_cells(body: Cells, made: int, elements: list[bytes], cells: list[Record | None]) -> None:
+    for element, cell in zip(elements, cells, strict=True):
+        if cell is not None:
+            body.put(element, cell)
+        elif (added := body.cells.get(element)) is not None:
+            body.forget(element, added)
+    body.made = made
 
 
 def _of_operation(body: ListBody | StreamBody, operation: Sequence[Any]) -> Inverse:

@@ -3,7 +3,7 @@
 Source: `VM_CallArgv` in Valkey's `module.c`, and the error texts of `script_lua.c`.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 
 from attrs import define, field
@@ -13,12 +13,13 @@ from trio_dynomite.commands.keys.keys import only_database
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.machine import stop
+from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 
 Lookup = Callable[[list[bytes]], Row]
 """Finds the row of a request, like `commands.table.lookup`. Raises CommandError if there is none."""
-WillWrite = Callable[[list[bytes]], None]
+WillWrite = Callable[[Iterable[bytes]], None]
 """Called with the keys of a command that writes, before it runs."""
 
 NOT_ALLOWED = "ERR This Valkey command is not allowed from script"
@@ -71,6 +72,13 @@ class Calls:
     """Keys of database 0 on which that script may then run any command. The host clears it."""
     out_of_reach: bytes = b""
     """The reply to its last command that raised OutOfReachError."""
+    _simple: dict[bytes, Row] = field(factory=dict, init=False)
+    """The commands with one key that scripts have run, by their names in upper case."""
+
+    def declare(self, keys: list[bytes]) -> None:
+        """Begin a script with these keys. It was routed by them, so they are here."""
+        if keys and not self.database and max(keys) < MARK and self.checks_only_keys():
+            self.reached.update(keys)
 
     @contextmanager
     def within(self, database: int) -> Iterator[None]:
@@ -86,6 +94,17 @@ class Calls:
 
         `will_write` is None for a script that may only read."""
         try:
+            row = self._simple.get(args[0].upper())
+            if (
+                row is not None
+                and ((size := len(args)) == row.fixed_arity or size >= row.least_arity)
+                and (key := args[row.first]) in self.reached
+                and not (self.database or (will_write is None and row.write))
+            ):
+                self.runs(row, args)
+                if row.write and will_write is not None:
+                    will_write((key,))
+                return ks.call(row, args, resp)
             row, args = self._allowed(args, readonly=will_write is None)
             if row.write and will_write is not None:
                 will_write(row.keys(args))
@@ -105,10 +124,6 @@ class Calls:
 
     def _allowed(self, args: list[bytes], readonly: bool) -> tuple[Row, list[bytes]]:
         row = self._row(args)
-        is_simple = row.has_one_key and not (self.database or (readonly and row.write))
-        if is_simple and args[row.first] in self.reached:
-            self.runs(row, args)
-            return row, args
         if "noscript" in row.flags:
             raise CommandError(NOT_ALLOWED)
         denied = self.may_run(args)
@@ -120,8 +135,10 @@ class Calls:
         refusal = self.may_touch(*request)
         if refusal is not None:
             raise CommandError(refusal)
-        if is_simple and request[1] is args and self.checks_only_keys():
+        if row.has_one_key and request[1] is args and self.checks_only_keys():
             self.reached.add(args[row.first])
+            if row.handler is not None and "|" not in row.name:
+                self._simple[args[0].upper()] = row
         self.runs(row, args)
         return request
 

@@ -241,6 +241,7 @@ class ScriptHost:
         self.allows_oom = flags is not None
         self.undo = undo = self.begin_undo(ks)
         self.keyspace = ks
+        self.calls.declare(args[3 : 3 + count])
         run, will_write = self.calls.run, None if readonly else undo.keep
 
         def call(command: list[bytes], resp: int) -> bytes:

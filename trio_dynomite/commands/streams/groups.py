@@ -183,7 +183,5 @@ def xack(ks: Keyspace, args: list[bytes]) -> bytes:
     group = None if stream.body is None else stream.body.groups.get(args[2])
     if group is None:
         return ZERO
-    found = [entry_id for entry_id in dict.fromkeys(id_arguments(args[3:])) if entry_id in group.pending]
-    if not found:
-        return ZERO
-    return integer(stream.change(b"ack", args[2], [encode(entry_id) for entry_id in found]))
+    found = list(map(encode, filter(group.pending.__contains__, dict.fromkeys(id_arguments(args[3:])))))
+    return integer(stream.change(b"ack", args[2], found)) if found else ZERO

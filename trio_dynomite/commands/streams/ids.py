@@ -63,7 +63,7 @@ def id_argument(text: bytes) -> int:
 
 def id_arguments(texts: list[bytes]) -> list[int]:
     """Parse several ids. Raises CommandError if any is invalid."""
-    return [id_argument(text) for text in texts]
+    return list(map(id_argument, texts))
 
 
 def any_id_argument(text: bytes, sequence: int = 0) -> int:

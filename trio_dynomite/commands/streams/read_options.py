@@ -3,6 +3,8 @@ XREAD [COUNT n] [BLOCK ms] STREAMS key … id …
 XREADGROUP GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key … id …
 """
 
+from functools import lru_cache
+
 from attrs import define, field
 
 from trio_dynomite.commands.numeric import integer_argument
@@ -12,11 +14,13 @@ from trio_dynomite.errors import CommandError
 
 _VALUES = {b"COUNT": 1, b"BLOCK": 1, b"GROUP": 2, b"NOACK": 0}
 """The options before STREAMS, with their number of arguments."""
+_KEPT_BYTES = 512
+"""Requests up to this size are remembered: a consumer sends the same one again and again."""
 
 
 @define
 class Reading:
-    """A request to read from streams."""
+    """A request to read from streams. Not to be changed once it is parsed."""
 
     name: str
     """The command's: `xread` or `xreadgroup`."""
@@ -34,6 +38,15 @@ class Reading:
 
 def parse(args: list[bytes]) -> Reading:
     """Parse the request `args`. Raises CommandError, with the error that Redis finds first."""
+    return _parse_kept(*args) if sum(map(len, args)) + len(args) <= _KEPT_BYTES else _parse(args)
+
+
+@lru_cache(maxsize=1024)
+def _parse_kept(*args: bytes) -> Reading:
+    return _parse([*args])
+
+
+def _parse(args: list[bytes]) -> Reading:
     reading = Reading(args[0].decode("ascii", "replace").lower())
     position = 1
     while position < len(args) and not reading.keys:

@@ -16,7 +16,7 @@ from trio_dynomite.data.databases import key_of
 from trio_dynomite.data.entry_id import ID_MAX, encode
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import NULL_ARRAY, array, bulk, mapping
+from trio_dynomite.protocol.replies import NULL_ARRAY, array, bulk
 
 _GREATER_WITHOUT_GROUP = (
     "ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option."
@@ -50,9 +50,11 @@ def _answer(ks: Keyspace, reading: Reading, found: list[tuple[bytes, bytes]]) ->
     """Encode what was `found`: (key, entries) for each stream with new entries."""
     if not found:
         return BLOCKED if reading.block_ms is not None and ks.may_block else NULL_ARRAY[ks.resp]
-    if ks.resp == 3:
-        return mapping([(bulk(key_of(key)), entries) for key, entries in found], 3)
-    return array([b"*2\r\n" + bulk(key_of(key)) + entries for key, entries in found])
+    head, before = (b"%", b"") if ks.resp == 3 else (b"*", b"*2\r\n")
+    parts = [b"%b%d\r\n" % (head, len(found))]
+    for key, entries in found:
+        parts += before, bulk(key_of(key)), entries
+    return b"".join(parts)
 
 
 def xread(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -85,15 +87,14 @@ def xreadgroup(ks: Keyspace, args: list[bytes]) -> bytes:
     """XREADGROUP GROUP group consumer [COUNT n] [BLOCK ms] [NOACK] STREAMS key [key ...] id [id ...]."""
     reading = parse(args)
     group = reading.group or b""
-    asked, is_served = [], False
+    asked, waits = [], reading.block_ms is not None and ks.may_block
     for key, text in zip(reading.keys, reading.ids, strict=True):
         body = ks.stream_at(key).body
         if body is None or group not in body.groups:
             raise no_group_to_read(key, group)
         after = after_in_group(text)
         asked.append((key, after))
-        is_served = is_served or after != ID_MAX or body.top_id > body.groups[group].last_id
-    waits = not is_served and reading.block_ms is not None and ks.may_block
+        waits = waits and after == ID_MAX and body.top_id <= body.groups[group].last_id
     found = []
     for key, after in asked:
         entries = _serve(ks, reading, key, after, waits=waits)
@@ -124,10 +125,10 @@ def _serve(ks: Keyspace, reading: Reading, key: bytes, after: int, *, waits: boo
         return _history(ks, reading, stream, after)
     body = stream.body
     last_id = body.groups[group].last_id
-    if body.top_id <= last_id:
+    ids = list(islice(body.entries.irange(last_id + 1), reading.count)) if last_id < ID_MAX else []
+    if not ids:
         _ask(ks, reading, stream, key, waits=waits)
         return None
-    ids = list(islice(body.entries.irange(last_id + 1), reading.count))
     reply = entries_reply(body, ids)
     _deliver(ks, reading, stream, key, ids)
     return reply
@@ -155,9 +156,7 @@ def _deliver(ks: Keyspace, reading: Reading, stream: Stream, key: bytes, ids: li
         stream.change(b"see", name, consumer, ks.now_ms, None)
         stream.change(b"group", name, encode(ids[-1]), entries_read)
     else:
-        stream.change(
-            b"read", name, consumer, [encode(entry_id) for entry_id in ids], ks.now_ms, entries_read
-        )
+        stream.change(b"read", name, consumer, list(map(encode, ids)), ks.now_ms, entries_read)
     if is_new and ks.wants_events:
         ks.event("xgroup-createconsumer", key)
 

@@ -20,6 +20,8 @@ from trio_dynomite.errors import CommandError
 _NODE = 100
 _LIMIT = 100 * _NODE
 """The number of entries that `~` removes at most, unless LIMIT is given."""
+_CAPPED = [b"MAXLEN", b"~"]
+"""The usual options, which need no loop."""
 
 
 @define
@@ -53,7 +55,10 @@ def add_options(args: list[bytes]) -> Options:
     """Parse the options of XADD. Raises CommandError."""
     if args[2] == b"*":
         return AUTOMATIC
-    options = Options()
+    if args[2:4] == _CAPPED and len(args) > 5:
+        options = Options(position=5, maxlen=_counted("MAXLEN", args[4]), approx=True)
+    else:
+        options = Options()
     while options.position < len(args) and not _read_id(options, args):
         options.position += 1
     _check_limit(options)
@@ -78,7 +83,7 @@ def _read_id(options: Options, args: list[bytes]) -> bool:
     text = args[options.position]
     if text == b"*":
         return True
-    if _read_trimming(options, args):
+    if text[:1].isalpha() and _read_trimming(options, args):
         return False
     if text.upper() == b"NOMKSTREAM":
         options.nomkstream = True
@@ -135,13 +140,14 @@ def cut(body: StreamBody, options: Options, new_id: int | None = None) -> bytes 
 
     `new_id` is the id of the entry about to be added: it counts, and may be removed immediately.
     """
-    size = len(body) + (new_id is not None)
+    length = len(body.entries)
+    size = length + (new_id is not None)
     count = _surplus(body, options, new_id, size)
     if options.approx:
-        count = _in_whole_nodes(body.added - len(body), size, count, options.limit)
+        count = _in_whole_nodes(body.added - length, size, count, options.limit)
     if count <= 0:
         return None
-    if count > len(body):
+    if count > length:
         return None if new_id is None else encode(new_id)
     if count == 1:
         return encode(body.first_id)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -77,7 +78,12 @@ def of_script(router: Router, args: list[bytes]) -> int:
     while args[0] in _WRAPPERS:
         args = args[2:]
     source = router.keyspace.scripts.source_of(args[0].lower(), args[1])
-    return MESSAGE if source is None or _MAY_ANNOUNCE.search(source) else 0
+    return MESSAGE if source is None or _may_announce(source) else 0
+
+
+@lru_cache(maxsize=64)
+def _may_announce(source: bytes) -> bool:
+    return _MAY_ANNOUNCE.search(source) is not None
 
 
 def _runs_script(row: Row) -> bool:
