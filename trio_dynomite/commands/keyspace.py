@@ -19,6 +19,16 @@ Scored = tuple[bytes, float]
 Item = tuple[bytes, int, int, int, int]
 """A string as a cache item: its value, client flags (`data/record.py`), version (64 bits that change with the
 value), expiry time, and its length before it was counted on (0 if it was not)."""
+Pages = tuple[int, Iterator[list[Any]]]
+"""A number of elements, and those in lists of up to `PAGE`. They may be read in later turns: writes do not
+change them."""
+PAGE = 2000
+
+
+def in_pages(values: list[Any], width: int = 1) -> Pages:
+    """Return the pages of elements that are `width` values each."""
+    size = PAGE * width
+    return len(values) // width, (values[at : at + size] for at in range(0, len(values), size))
 
 
 class Chance(Protocol):
@@ -46,6 +56,12 @@ class Hash(Protocol):
 
     def encoded(self, resp: int) -> bytes:
         """Return the same as a reply: a map of bulk strings."""
+
+    def pages(self) -> Pages:
+        """Return the same in pages, each field before its value."""
+
+    def has_expiries(self) -> bool:
+        """Whether a field may have an expiry time."""
 
     def expires_ms(self, field: bytes) -> int:
         """Return when `field` expires, in Unix milliseconds; 0 if it never does or is absent."""
@@ -88,6 +104,9 @@ class Set(Protocol):
     def __contains__(self, member: bytes) -> bool: ...
 
     def __iter__(self) -> Iterator[bytes]: ...
+
+    def pages(self) -> Pages:
+        """Return all members."""
 
     def add(self, members: Sequence[bytes]) -> int:
         """Add members; how many are new."""
@@ -141,6 +160,9 @@ class SortedSet(Protocol):
     def slice(self, start: int, stop: int, *, reverse: bool = False) -> list[Scored]:
         """The members of ranks start..stop-1 (both within 0..len), backwards if `reverse`."""
 
+    def pages(self, start: int, stop: int, *, reverse: bool = False) -> Pages:
+        """Return the same in pages."""
+
     def random(self, count: int, *, distinct: bool) -> list[Scored]:
         """As `Hash.random`."""
 
@@ -161,6 +183,9 @@ class List(Protocol):
 
     def slice(self, start: int, stop: int) -> list[bytes]:
         """The elements start..stop-1."""
+
+    def pages(self, start: int, stop: int) -> Pages:
+        """Return the same in pages, if there are any."""
 
     def find(self, element: bytes, most: int, *, backwards: bool = False, within: int = 0) -> list[int]:
         """Return the indexes of the first `most` matches among the first `within` elements; 0: all. O(n).
@@ -192,6 +217,9 @@ class Stream(Protocol):
     @property
     def body(self) -> Any:
         """The content of the stream, a read-only `data.stream.StreamBody`; None if the stream is absent."""
+
+    def pages(self, start: int, end: int, most: int | None, *, reverse: bool) -> Pages:
+        """Return (id, fields) for the first `most` entries with the ids start..end of an existing stream."""
 
     def change(self, *operation: Any) -> Any:
         """Apply an operation of `StreamBody.apply` here and on every replica, and return its result.
@@ -228,6 +256,9 @@ class Keyspace(Protocol):
 
     may_block: bool
     """Whether a blocking command may return BLOCKED. In transactions and scripts it returns null instead."""
+
+    may_slice: bool
+    """Whether a read may leave its reply to later turns (`long_replies.py`)."""
 
     string_max: int
     """Bytes of the longest string that a command may make."""

@@ -8,7 +8,7 @@ compares digests first.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
@@ -42,6 +42,7 @@ from trio_dynomite.coordinator.loans.lender import Lender
 from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.coordinator.loans.recalls import Recalls
 from trio_dynomite.coordinator.loans.spanning import Spanning
+from trio_dynomite.coordinator.long_replies import LongReplies
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.replication.comparison import Comparing
 from trio_dynomite.coordinator.replication.doubts import Doubts
@@ -109,6 +110,7 @@ class Engine:
     forwarder: Forwarder = field(init=False)
     serving: Serving = field(init=False)
     quorums: Quorums = field(init=False)
+    long_replies: LongReplies = field(init=False)
     walker: Walker = field(init=False)
     parking: Parking = field(factory=Parking)
     look_at_clock: Callable[[], None] = lambda: None
@@ -157,9 +159,9 @@ class Engine:
             self, groups, self.parking, *waiting, self.node.rack, self.written_keys.read_elsewhere
         )
         self.serving = Serving(self, self.turn, self.counters, self.node.name)
-        self.quorums = Quorums(
-            Comparing(self.replica, *waiting, self.unsettled), self.executor, self.forwarder
-        )
+        self.long_replies = LongReplies(self.turn, self.load, self.executor.report_bug)
+        comparing = Comparing(self.replica, *waiting, self.unsettled)
+        self.quorums = Quorums(comparing, self.executor, self.forwarder, self.long_replies)
         self.common = Common(self.broadcasts, self.keyspace.clock)
         self.common.topics[TERMS] = Topic(self.terms.written, self.terms.merge)
         self.repair = AntiEntropy(roster)
@@ -331,7 +333,8 @@ class Engine:
             if not caller.read_level:
                 if self.read_repair is not None:
                     self.read_repair.sample(route, row, args)
-                return self.executor.execute(row, args, caller.resp, route)
+                read = self.executor.read(row, args, caller.resp, route)
+                return read if isinstance(read, bytes) else self._finish_later(read, caller)
             return self._quorum_read(route, row, args, caller)
         return self.elsewhere(route, row, args, caller)
 
@@ -357,6 +360,12 @@ class Engine:
         return self.quorums.write(route, row, args, caller)
 
     # Reads, and requests for others
+
+    def _finish_later(self, pieces: Iterator[bytes], caller: Caller) -> bytes | None:
+        if (full := over_limit(self.load, caller)) is not None:
+            return full
+        self.long_replies.finish(pieces, caller.stall())
+        return None
 
     def _quorum_read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         reason = route.read_shortfall[caller.read_level]

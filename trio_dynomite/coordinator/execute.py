@@ -9,10 +9,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from itertools import chain
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol import replies
@@ -77,6 +79,16 @@ class Executor:
         except Exception as error:
             return self.failed(row, error)
 
+    def read(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes | Iterator[bytes]:
+        """Run a read now. Return its reply, or the pieces of a long one, which may be encoded later."""
+        self.keyspace.may_slice = row.has_one_key  # the others may run commands within
+        try:
+            return self.execute(row, args, resp, route)
+        except LongReply as reply:
+            return chain([next(reply.pieces)], reply.pieces)
+        finally:
+            self.keyspace.may_slice = False
+
     def _follow(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes:
         keyspace = self.keyspace
         own: Flat = []
@@ -126,8 +138,12 @@ class Executor:
             if not self._is_nested:
                 self.on_failed(row, str(error))
             return replies.error(str(error))
-        if self._is_nested:
-            raise error  # it ends the whole script or transaction
+        if self._is_nested or isinstance(error, LongReply):
+            raise error  # it ends the whole script or transaction, or is for `read`
+        return self.report_bug(row.name, error)
+
+    def report_bug(self, command: str, error: Exception) -> bytes:
+        """Log an exception in our code, and return the error reply."""
         self.counters.internal_errors += 1
-        self.log("command.failed", command=row.name, error=repr(error))
+        self.log("command.failed", command=command, error=repr(error))
         return _INTERNAL

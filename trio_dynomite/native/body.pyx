@@ -6,7 +6,10 @@ address there. A body that grows moves its cells into trees (`tree.pyx`): one by
 times a second one. Tombstones always have a tree of their own, so that no read passes them.
 """
 
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memmove
 
@@ -55,6 +58,69 @@ cdef class Body:
         PyMem_Free(self.packed)
 
 
+cdef PyObject* _newest_pin = NULL
+"""The first in a list of all pins, which does not keep them alive."""
+
+
+@cython.final
+@cython.no_gc
+cdef class Pin:
+    """Some live cells of a large body as they are now. While it exists, the body overwrites no cell, and gives
+    its newest pin those that it would free."""
+
+    cdef readonly bytes addresses
+    cdef Body body
+    cdef PyObject* older  # the next in the list of all pins
+    cdef Pin newer  # of the same body; it has cells that this one may read
+    cdef uint8_t** kept
+    cdef size_t kept_count, kept_room
+
+    def __cinit__(self, Body body not None, size_t start, size_t stop) -> None:
+        """Pin the cells of ranks start..stop-1; those of a sorted set by score."""
+        global _newest_pin
+        if not is_large(body) or not start <= stop <= live_count(body):
+            raise ValueError("these cells cannot be pinned")
+        self.addresses = PyBytes_FromStringAndSize(NULL, (stop - start) * sizeof(uint8_t*))
+        cdef uint8_t** addresses = <uint8_t**>PyBytes_AS_STRING(self.addresses)
+        cdef Walk walk = walk_from(body, start, body.type == SORTED_SET)
+        cdef size_t at
+        for at in range(stop - start):
+            addresses[at] = next_item(&walk.cursor).data
+        if _pin_of(body) != NULL:
+            (<Pin>_pin_of(body)).newer = self
+        self.body, self.older, _newest_pin = body, _newest_pin, <PyObject*>self
+
+    def __dealloc__(self) -> None:
+        cdef PyObject** link = &_newest_pin
+        cdef size_t at
+        while link[0] != NULL and link[0] != <PyObject*>self:
+            link = &(<Pin>link[0]).older
+        if link[0] != NULL:
+            link[0] = self.older
+        for at in range(self.kept_count):
+            PyMem_Free(self.kept[at])
+        PyMem_Free(self.kept)
+
+    cdef void keep(self, uint8_t* data) noexcept:
+        """Free a cell with this pin. Without the memory to note that, it is never freed."""
+        cdef void* kept
+        if self.kept_count == self.kept_room:
+            kept = PyMem_Realloc(self.kept, (2 * self.kept_room + 64) * sizeof(uint8_t*))
+            if kept == NULL:
+                return
+            self.kept, self.kept_room = <uint8_t**>kept, 2 * self.kept_room + 64
+        self.kept[self.kept_count] = data
+        self.kept_count += 1
+
+
+cdef inline PyObject* _pin_of(Body body) noexcept:
+    """Return the newest pin of a body, or NULL."""
+    cdef PyObject* pin = _newest_pin
+    while pin != NULL and (<Pin>pin).body is not body:
+        pin = (<Pin>pin).older
+    return pin
+
+
 cdef size_t size_of(Body body) noexcept:
     """Return about the bytes of a body, without its tombstones."""
     cdef Trees* trees = body.trees
@@ -87,7 +153,11 @@ cdef uint8_t* _allocate(Body body, Cell* cell, size_t size) except NULL:
 cdef inline void _release(Body body, uint8_t* data, Cell* cell, size_t size) noexcept:
     body.trees.loose_size -= size + BLOCK_SIZE
     body.trees.dead_size -= size + BLOCK_SIZE if cell.type == NOTHING else 0
-    PyMem_Free(data)
+    cdef PyObject* pin = _pin_of(body)
+    if pin == NULL:
+        PyMem_Free(data)
+    else:
+        (<Pin>pin).keep(data)
 
 
 # Reading
@@ -311,7 +381,7 @@ cdef int _put_loose(Body body, Spot spot, Cell* old, size_t old_size, Cell* new)
     else:
         if old.type != NOTHING:
             _remove_from_orders(body, old)
-        if size == old_size:  # saves the second search
+        if size == old_size and _pin_of(body) == NULL:  # saves the second search
             memcpy(spot.data, data, size)
             data, spot.data = spot.data, data
         else:

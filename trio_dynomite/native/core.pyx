@@ -30,6 +30,7 @@ from trio_dynomite.native.running cimport Runner
 from trio_dynomite.native.table cimport EXEC, MULTI, Command
 from trio_dynomite.native.tallies cimport Tallies
 
+from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.row import MESSAGE, TO_STREAM
 
 cdef enum:  # beside `clients.Wait`
@@ -204,8 +205,10 @@ cdef class Core:
             elif item == UNHEARD:
                 self._reply_to(route, &request, client.resp)
                 self.runner.wake()
-            else:
-                self._take(client, route, need, &request)
+            elif self._take(client, route, need, &request) == DECLINED:
+                tallies.untimed.pop()  # Python counts it
+                asked.untimed, tallies.number, need = 0, 0, DECLINED
+                break
             at = request.end
             if is_alone:
                 tallies.lap(client, lap, at - lap)
@@ -339,20 +342,25 @@ cdef class Core:
         return request.end < self.last_write
 
     cdef int _take(self, Client client, Route route, int need, Request* request) except -1:
-        """Run a request, or add it to the bundle that it needs."""
+        """Run a request, or add it to the bundle that it needs. Return DECLINED if its reply is long."""
         cdef Command command = <Command>request.command
         cdef Bundle bundle
         cdef Py_ssize_t first
         cdef int part
         if not need:
             if client.division is None and client.spoken is None:
-                self.runner.run(route, request, &client.out, client.resp)
-            else:
-                self._reply_to(route, request, client.resp)
+                if not _run_short(self.runner, route, request, &client.out, client.resp):
+                    return DECLINED
+            elif _run_short(self.runner, route, request, _emptied(&self.reply), client.resp):
                 self._say(client, self.reply.data, self.reply.size)
+            else:
+                return DECLINED
             if command.writes:
                 return self.runner.wake()
             return self._sample(request) if self.read_chance else 0
+        if need > 0 and not command.writes:
+            if not _run_short(self.runner, route, request, _emptied(&self.reply), client.resp):
+                return DECLINED
         if client.division is None:
             client.division = Division()
         part = client.division.part(<PyObject*>route, need)
@@ -364,7 +372,8 @@ cdef class Core:
                 client.division.size += self._size_of(request)
             return 0
         first = route.batch_size()
-        self._reply_to(route, request, client.resp)
+        if command.writes:
+            self._reply_to(route, request, client.resp)
         _add_reply(client.division, part, self.reply.data, self.reply.size)
         if route.batch_size():
             route.guard(first)
@@ -374,10 +383,7 @@ cdef class Core:
 
     cdef int _reply_to(self, Route route, Request* request, int resp) except -1:
         """Run a request, and leave its reply in `reply`."""
-        if self.reply.room > LONG_BYTES:
-            release(&self.reply)
-        self.reply.size = 0
-        return self.runner.run(route, request, &self.reply, resp)
+        return self.runner.run(route, request, _emptied(&self.reply), resp)
 
     cdef int _say(self, Client client, const uint8_t* reply, size_t size) except -1:
         """Add a reply that waits only for the earlier ones."""
@@ -544,7 +550,8 @@ cdef class Core:
                         return None
                     if (<Command>request.command).writes or replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
                         return None
-                    self._read(route, &request, resp, None if bundle is None else bundle.clients[number])
+                    if not self._read(route, &request, resp, None if bundle is None else bundle.clients[number]):
+                        return None
                     pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                     replies.count += 1
                     _add_keys(asked, &request)
@@ -561,15 +568,16 @@ cdef class Core:
         return replies, keys, digests
 
     cdef int _read(self, Route route, Request* request, int resp, Client client) except -1:
-        """Run a read that was counted before, and add its time if it is no native command."""
+        """Run a read that was counted before, and add its time if it is no native command. Return 0 if its reply is
+        long."""
         cdef Command command = <Command>request.command
         cdef int64_t ns
         if client is None or command.native != NULL:
-            return self._reply_to(route, request, resp)
+            return _run_short(self.runner, route, request, _emptied(&self.reply), resp)
         ns = self.tallies.now_ns()
-        self._reply_to(route, request, resp)
-        ns = self.tallies.now_ns() - ns
-        return self.tallies.took(client, command, request, ns)
+        cdef bint has_run = _run_short(self.runner, route, request, _emptied(&self.reply), resp)
+        self.tallies.took(client, command, request, self.tallies.now_ns() - ns)
+        return has_run
 
     def answer(self, Bundle bundle not None, replies) -> None:
         """Process the replies to a bundle: one for each request, or one error for all. An empty value
@@ -652,7 +660,8 @@ cdef class Core:
                 if writes and (need < 0 or not self.runner.make_room(&request)):
                     return
                 first = route.batch_size() if writes and need else 0
-                self._reply_to(route, &request, resp)
+                if not _run_short(self.runner, route, &request, _emptied(&self.reply), resp):
+                    return
                 pack_bytes(&replies.buffer, self.reply.data, self.reply.size)
                 replies.count += 1
                 if writes:
@@ -663,6 +672,30 @@ cdef class Core:
                     self._sample(&request)
         finally:
             self.leave()
+
+
+cdef inline Buffer* _emptied(Buffer* reply) noexcept:
+    if reply.room > LONG_BYTES:
+        release(reply)
+    reply.size = 0
+    return reply
+
+
+cdef inline bint _run_short(Runner runner, Route route, Request* request, Buffer* out, int resp) except -1:
+    """Run a request. Return False for a read with a long reply: Python runs it again, and in slices."""
+    cdef Command command = <Command>request.command
+    if command.native != NULL or command.writes or not command.has_one_key:
+        runner.run(route, request, out, resp)
+        return True
+    runner.host.may_slice = True
+    try:
+        runner.run(route, request, out, resp)
+    except LongReply:
+        runner.host.hits -= 1
+        return False
+    finally:
+        runner.host.may_slice = False
+    return True
 
 
 cdef inline size_t _reply_bytes(Client client) noexcept:

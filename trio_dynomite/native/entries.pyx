@@ -155,6 +155,9 @@ cdef class Ids:
     def __iter__(self):
         return self
 
+    def __len__(self) -> int:
+        return max(self.start, self.stop) - self.start
+
     def __next__(self):
         self.stop = min(self.stop, length(self.entries))
         if self.start >= self.stop:

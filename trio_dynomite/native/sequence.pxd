@@ -5,7 +5,7 @@ from libc.stdint cimport int64_t, uint8_t, uint32_t
 from trio_dynomite.native.varints cimport Text
 
 cdef struct Chunk:
-    uint8_t* data
+    uint8_t* data  # behind the number of sequences that share it
     int64_t start  # the number of its first element; the first chunk's may be any
     uint32_t size
     uint32_t count
@@ -21,7 +21,7 @@ cdef class Sequence(Chunks):
 cdef Text element_at(Chunks sequence, size_t index) noexcept
 cdef list elements_between(Chunks sequence, size_t start, size_t stop)
 cdef int insert_at(Chunks sequence, size_t index, Text element) except -1
-cdef void remove_at(Chunks sequence, size_t index) noexcept
+cdef int remove_at(Chunks sequence, size_t index) except -1
 
 
 cdef inline size_t length(Chunks sequence) noexcept:

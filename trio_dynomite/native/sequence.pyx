@@ -2,7 +2,7 @@
 
 A chunk is one block with up to 64 elements, each behind its size, so a short list is one block. The chunks are
 listed in an array with room at both ends. Changing an end costs O(1), finding an index O(log n), and a change in
-the middle renumbers the chunks on its shorter side.
+the middle renumbers the chunks on its shorter side. Copies share their blocks until one of them changes.
 """
 
 cimport cython
@@ -34,22 +34,60 @@ cdef class Chunks:
         return OBJECT_SIZE + self.data_size + (self.before + 2 * self.used + self.after) * sizeof(Chunk)
 
     def copy(self):
-        """Return another one with the same elements. It copies whole chunks, so it is fast."""
+        """Return another one with the same elements. It copies only the list of chunks."""
         cdef Chunks other = type(self)()
-        cdef Chunk* chunk
         cdef uint32_t at
+        other.chunks = <Chunk*>PyMem_Malloc(self.used * sizeof(Chunk))
+        if other.chunks == NULL:
+            raise MemoryError
         for at in range(self.used):
-            chunk = _open(other, at, self.chunks[at].start, self.chunks[at].size)
-            chunk.size, chunk.count = self.chunks[at].size, self.chunks[at].count
-            memcpy(chunk.data, self.chunks[at].data, chunk.size)
-        other.data_size = self.data_size
+            other.chunks[at] = self.chunks[at]
+            _owners(self.chunks[at].data)[0] += 1
+        other.used, other.data_size = self.used, self.data_size
         return other
+
+
+cdef inline uint32_t* _owners(uint8_t* data) noexcept:
+    return <uint32_t*>data - 1
+
+
+cdef uint8_t* _new_block(size_t size) except NULL:
+    cdef uint32_t* owners = <uint32_t*>PyMem_Malloc(sizeof(uint32_t) + size)
+    if owners == NULL:
+        raise MemoryError
+    owners[0] = 1
+    return <uint8_t*>(owners + 1)
+
+
+cdef inline void _drop_block(uint8_t* data) noexcept:
+    _owners(data)[0] -= 1
+    if not _owners(data)[0]:
+        PyMem_Free(_owners(data))
+
+
+cdef inline int _own(Chunk* chunk) except -1:
+    """Give a chunk a block that no copy shares."""
+    cdef uint8_t* data
+    if _owners(chunk.data)[0] > 1:
+        data = _new_block(chunk.size)
+        memcpy(data, chunk.data, chunk.size)
+        _drop_block(chunk.data)
+        chunk.data = data
+    return 0
+
+
+cdef inline bint _resize(Chunk* chunk, size_t size) noexcept:
+    """Resize a block that no copy shares. Return False without memory."""
+    cdef uint32_t* owners = <uint32_t*>PyMem_Realloc(_owners(chunk.data), sizeof(uint32_t) + size)
+    if owners != NULL:
+        chunk.data = <uint8_t*>(owners + 1)
+    return owners != NULL
 
 
 cdef void _clear(Chunks sequence) noexcept:
     cdef uint32_t at
     for at in range(sequence.used):
-        PyMem_Free(sequence.chunks[at].data)
+        _drop_block(sequence.chunks[at].data)
     if sequence.chunks != NULL:
         PyMem_Free(sequence.chunks - sequence.before)
     sequence.chunks = NULL
@@ -130,10 +168,10 @@ cdef bint _reserve(Chunks sequence, uint32_t spare) noexcept:
 cdef Chunk* _open(Chunks sequence, uint32_t at, int64_t start, size_t size) except NULL:
     """Insert a chunk without elements, with a block of `size` bytes."""
     cdef bint is_front = 2 * at <= sequence.used
-    cdef uint8_t* data = <uint8_t*>PyMem_Malloc(size)
+    cdef uint8_t* data = _new_block(size)
     cdef bint has_room = (sequence.before if is_front else sequence.after) > 0
-    if data == NULL or not (has_room or _reserve(sequence, sequence.used // 4 + 1)):
-        PyMem_Free(data)
+    if not (has_room or _reserve(sequence, sequence.used // 4 + 1)):
+        _drop_block(data)
         raise MemoryError
     if is_front:
         memmove(sequence.chunks - 1, sequence.chunks, at * sizeof(Chunk))
@@ -149,7 +187,7 @@ cdef Chunk* _open(Chunks sequence, uint32_t at, int64_t start, size_t size) exce
 
 cdef void _close(Chunks sequence, uint32_t at) noexcept:
     """Remove a chunk without elements."""
-    PyMem_Free(sequence.chunks[at].data)
+    _drop_block(sequence.chunks[at].data)
     sequence.used -= 1
     if 2 * at <= sequence.used:
         memmove(sequence.chunks + 1, sequence.chunks, at * sizeof(Chunk))
@@ -174,13 +212,12 @@ cdef void _renumber(Chunks sequence, uint32_t at, int change) noexcept:
 
 
 cdef void _shrink(Chunk* chunk, uint32_t size) noexcept:
-    cdef void* data = PyMem_Realloc(chunk.data, size)
     chunk.size = size
-    if data != NULL:
-        chunk.data = <uint8_t*>data
+    _resize(chunk, size)
 
 
 cdef int _split(Chunks sequence, uint32_t at, uint32_t kept) except -1:
+    _own(sequence.chunks + at)
     cdef Chunk whole = sequence.chunks[at]
     cdef uint32_t offset = _offset(&whole, kept)
     cdef Chunk* right = _open(sequence, at + 1, whole.start + kept, whole.size - offset)
@@ -200,7 +237,6 @@ cdef int insert_at(Chunks sequence, size_t index, Text element) except -1:
     cdef size_t size = text_size(element.size)
     cdef uint32_t at = 0, within = 0
     cdef Chunk* chunk
-    cdef void* data
     if size >> 32:
         raise OverflowError("an element of 4 GB")
     if not sequence.used:
@@ -214,10 +250,9 @@ cdef int insert_at(Chunks sequence, size_t index, Text element) except -1:
         if within and not _has_room(chunk, size) and at + 1 < sequence.used and _has_room(chunk + 1, size):
             at, within, chunk = at + 1, 0, chunk + 1
         if _has_room(chunk, size):
-            data = PyMem_Realloc(chunk.data, chunk.size + size)
-            if data == NULL:
+            _own(chunk)
+            if not _resize(chunk, chunk.size + size):
                 raise MemoryError
-            chunk.data = <uint8_t*>data
         else:
             at += within > 0
             chunk, within = _open(sequence, at, chunk.start + within, size), 0
@@ -231,12 +266,14 @@ cdef int insert_at(Chunks sequence, size_t index, Text element) except -1:
     return 0
 
 
-cdef void remove_at(Chunks sequence, size_t index) noexcept:
+cdef int remove_at(Chunks sequence, size_t index) except -1:
     """Remove an existing element."""
     cdef uint32_t at = _chunk_of(sequence, index)
     cdef Chunk* chunk = sequence.chunks + at
     cdef uint32_t offset = _offset(chunk, _within(sequence, chunk, index))
     cdef uint32_t size = <uint32_t>text_size(text_at(chunk.data + offset).size)
+    if chunk.count > 1:
+        _own(chunk)
     sequence.data_size -= size
     chunk.count -= 1
     _renumber(sequence, at, -1)
@@ -245,6 +282,7 @@ cdef void remove_at(Chunks sequence, size_t index) noexcept:
         _shrink(chunk, chunk.size - size)
     else:
         _close(sequence, at)
+    return 0
 
 
 cdef size_t _checked(Chunks sequence, Py_ssize_t index) except? 0:

@@ -9,15 +9,19 @@ cimport cython
 from libc.math cimport INFINITY, fabs, floor, isnan, nextafter
 from libc.stdint cimport int64_t, uint8_t
 
+from itertools import islice
+
 import msgspec
 
+from trio_dynomite.commands.keyspace import PAGE
 from trio_dynomite.data.elements import elements_of as changed_by
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.native.body import Pin
 
 from trio_dynomite.native.body cimport (
-    HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, live_count, next_cell, walk_from,
+    HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, is_large, live_count, next_cell, walk_from,
 )
 from trio_dynomite.native.buffers cimport Buffer, add, add_array, add_bulk, as_bytes, pack_signed, release
 from trio_dynomite.native.cell cimport NOTHING, Cell, Tally, is_same, packed_stamp, plain_value, score_at, tally_of
@@ -42,6 +46,7 @@ cdef enum:
     REPLY_KEPT = 1 << 16  # a longer buffer is freed after its use
     SLOTS_KEPT = 1024
     KEY_SIZE_KEPT = 256
+    AHEAD = 8  # cells that are fetched into the processor's cache before they are read
 
 cdef object _encode = msgspec.msgpack.Encoder().encode
 cdef object _tick = TICK
@@ -54,6 +59,27 @@ cdef inline void _prefetch_packed(Body body) noexcept:
     cdef size_t at
     for at in range(0, min(body.packed_size, 2048), 64):
         prefetch(body.packed + at)
+
+
+def _pinned_pages(Body body, pin, bint reverse):
+    """Yield the elements of a pin, as the view of its body has them in pages."""
+    cdef bytes addresses = pin.addresses
+    cdef uint8_t** cells = <uint8_t**><char*>addresses
+    cdef Py_ssize_t count = len(addresses) // sizeof(uint8_t*), size = PAGE, first = 0, at
+    cdef uint8_t* data
+    cdef list page
+    while first < count:
+        page = []
+        for at in range(first, min(first + size, count)):
+            if at + AHEAD < count:
+                prefetch(cells[count - 1 - at - AHEAD if reverse else at + AHEAD])
+            data = cells[count - 1 - at if reverse else at]
+            element = bytes_of(text_at(data))
+            page.append((element, score_at(data)) if body.type == SORTED_SET else element)
+            if body.type == HASH:
+                page.append(text_in(body, data))
+        yield page
+        first += size
 
 
 @cython.final
@@ -349,6 +375,12 @@ cdef class CellsView(View):
     def items(self):
         return self.python().items()
 
+    cdef tuple pinned(self, size_t start, size_t stop, bint reverse):
+        """Return the pages of a large body; None for any other."""
+        if not self.count_live() or not is_large(<Body>self.body):
+            return None
+        return stop - start, _pinned_pages(self.body, Pin(self.body, start, stop), reverse)
+
     def random(self, count, *, distinct):
         return self.python().random(count, distinct=distinct)
 
@@ -394,6 +426,12 @@ cdef class HashView(CellsView):
         cdef list texts = texts_from(<Body>self.body, 0, self.count_live()) if self.count_live() else []
         return list(zip(texts[::2], texts[1::2]))
 
+    def pages(self) -> tuple:
+        return self.pinned(0, self.count_live(), False) or self.python().pages()
+
+    def has_expiries(self) -> bool:
+        return self.count_live() != 0 and due_ms(<Body>self.body) != 0
+
     def expires_ms(self, field):
         return self.python().expires_ms(field) if self.count_live() and due_ms(<Body>self.body) else 0
 
@@ -428,6 +466,9 @@ cdef class SetView(CellsView):
 
     def __iter__(self):
         return iter(elements_of(<Body>self.body) if self.count_live() else ())
+
+    def pages(self) -> tuple:
+        return self.pinned(0, self.count_live(), False) or self.python().pages()
 
     def add(self, members) -> int:
         cdef Py_ssize_t before = self.count_live()
@@ -486,6 +527,9 @@ cdef class SortedSetView(CellsView):
     def below_member(self, member, *, or_at=False) -> int:
         return self.python().below_member(member, or_at=or_at)
 
+    def pages(self, start, stop, *, reverse=False) -> tuple:
+        return self.pinned(start, stop, reverse) or self.python().pages(start, stop, reverse=reverse)
+
     def slice(self, Py_ssize_t start, Py_ssize_t stop, *, bint reverse=False) -> list:
         cdef list found = []
         stop = min(stop, self.count_live())
@@ -523,6 +567,10 @@ cdef class ListView(View):
 
     def slice(self, start, stop) -> list:
         return [] if self.body is None else elements_between(<Sequence?>self.body.items, start, stop)
+
+    def pages(self, start, stop) -> tuple:
+        items = self.body.items.copy()
+        return stop - start, (items.slice(at, min(at + PAGE, stop)) for at in range(start, stop, PAGE))
 
     def find(self, element, most, *, backwards=False, within=0) -> list:
         size = len(self.items())
@@ -584,6 +632,13 @@ cdef class ListView(View):
 @cython.no_gc
 cdef class StreamView(View):
     """The stream at one key."""
+
+    def pages(self, start, end, most, *, reverse) -> tuple:
+        entries = self.body.entries.copy()
+        ids = entries.irange(start, end, (True, True), reverse)
+        count = min(len(ids), most or len(ids))
+        sizes = [min(PAGE, count - at) for at in range(0, count, PAGE)]
+        return count, ([(one, entries.get(one)) for one in islice(ids, size)] for size in sizes)
 
     def change(self, *operation):
         return self.written_by_python("change", operation) if self.body is None else self.patch(operation)

@@ -80,6 +80,11 @@ bulk_strings: Callable[[list[bytes]], bytes] = _bulk_strings
 native core."""
 
 
+def bulks(values: list[bytes]) -> bytes:
+    """Encode one or more items of an array of bulk strings."""
+    return bulk_strings(values)
+
+
 def mapping(pairs: Sequence[tuple[bytes, bytes]], resp: int) -> bytes:
     """Encode a map of encoded replies: a map in RESP3, a flat array in RESP2."""
     body = b"".join([key + value for key, value in pairs])

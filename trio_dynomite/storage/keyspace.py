@@ -77,6 +77,7 @@ class StoreKeyspace(Reads):
     resp: int = 2
     rng: Chance = field(kw_only=True)
     may_block: bool = False
+    may_slice: bool = False
     string_max: int = PROTO_MAX_BULK_LEN
     """Bytes of the longest string that a command may make."""
     user: bytes = b""

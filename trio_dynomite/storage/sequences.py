@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
+from trio_dynomite.commands.keyspace import Pages, in_pages
 from trio_dynomite.data.effect import PATCH, WHOLE
 from trio_dynomite.data.merge import pack_body
 from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, with_body
@@ -75,6 +76,10 @@ class ListView:
     def slice(self, start: int, stop: int) -> list[bytes]:
         """Return the elements start..stop-1."""
         return self._body.slice(start, stop)
+
+    def pages(self, start: int, stop: int) -> Pages:
+        """Return the same in pages."""
+        return in_pages(self.slice(start, stop))
 
     def find(self, element: bytes, most: int, *, backwards: bool = False, within: int = 0) -> list[int]:
         """Return the indexes of `element`."""
@@ -143,6 +148,13 @@ class StreamView:
         self._ks, self._slot, self._key = ks, slot, key
         self.body = body
         """The stream's content, for reading."""
+
+    def pages(self, start: int, end: int, most: int | None, *, reverse: bool) -> Pages:
+        """Return the first entries with the ids start..end."""
+        assert self.body is not None
+        entries = self.body.entries
+        ids = islice(entries.irange(start, end, (True, True), reverse), most)
+        return in_pages([(entry_id, entries.get(entry_id)) for entry_id in ids])
 
     def change(self, *operation: Any) -> Any:
         """Run one of `StreamBody.apply`'s operations here and on every replica."""

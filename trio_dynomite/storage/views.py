@@ -12,7 +12,7 @@ from math import inf, isfinite, isnan, nextafter
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
-from trio_dynomite.commands.keyspace import Pair, Scored
+from trio_dynomite.commands.keyspace import Pages, Pair, Scored, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
 from trio_dynomite.data import elements
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells, score_of
@@ -156,6 +156,14 @@ class HashView(CellsView):
         """The same as a reply."""
         return bulk_mapping(self._body.texts(), resp)
 
+    def pages(self) -> Pages:
+        """The same in pages."""
+        return in_pages([one for texts in self._body.texts() for one in texts], 2)
+
+    def has_expiries(self) -> bool:
+        """Whether a field may expire."""
+        return bool(self._body.due_ms)
+
     def expires_ms(self, field: bytes) -> int:
         """When `field` expires."""
         cell = self._body.get(field)
@@ -224,6 +232,10 @@ class SetView(CellsView):
 
     def __iter__(self) -> Iterator[bytes]:
         return iter(self._body.elements())
+
+    def pages(self) -> Pages:
+        """Every member."""
+        return in_pages(self._body.elements())
 
     def add(self, members: Sequence[bytes]) -> int:
         """Add members; how many are new."""
@@ -309,6 +321,10 @@ class SortedSetView(CellsView):
     def slice(self, start: int, stop: int, *, reverse: bool = False) -> list[Scored]:
         """The members of ranks start..stop-1."""
         return [(member, score) for score, member in self._body.scores().islice(start, stop, reverse)]
+
+    def pages(self, start: int, stop: int, *, reverse: bool = False) -> Pages:
+        """The same in pages."""
+        return in_pages(self.slice(start, stop, reverse=reverse))
 
     def random(self, count: int, *, distinct: bool) -> list[Scored]:
         """Members by chance."""

@@ -7,6 +7,9 @@ and Redis 8.8. A value is decoded whole before the keyspace is touched.
 """
 
 import struct
+from collections.abc import Callable, Iterator
+from functools import partial
+from itertools import chain
 from typing import Any
 
 import anycrc  # type: ignore[import-untyped]
@@ -14,11 +17,12 @@ from attrs import define
 
 from trio_dynomite.commands.dump.modules import module_type
 from trio_dynomite.commands.dump.rdb import Reader, require, string_bytes
-from trio_dynomite.commands.dump.streams import STREAM, operations, stream_bytes
+from trio_dynomite.commands.dump.streams import dump_stream, operations
 from trio_dynomite.commands.dump.values import (
     HASH_2,
     STRING,
     VERSIONS,
+    Dumped,
     Loaded,
     dump_hash,
     dump_list,
@@ -27,6 +31,7 @@ from trio_dynomite.commands.dump.values import (
     load,
 )
 from trio_dynomite.commands.keyspace import Keyspace
+from trio_dynomite.commands.long_replies import LONG, long_reply
 from trio_dynomite.commands.numeric import INT64_MAX, integer_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.errors import CommandError
@@ -54,26 +59,60 @@ class _Options:
 
 def dump(ks: Keyspace, args: list[bytes]) -> bytes:
     """DUMP key."""
-    payload = payload_of(ks, args[1])
-    return NULL[ks.resp] if payload is None else bulk(payload)
+    key = args[1]
+    found = _value(ks, key)
+    if found is None:
+        payload = ks.opaque(key)
+        return NULL[ks.resp] if payload is None else bulk(payload)
+    length, take = found
+    return long_reply(ks, _reply(take)) if length > LONG else b"".join(_reply(take))
 
 
 def payload_of(ks: Keyspace, key: bytes) -> bytes | None:
     """Return the DUMP payload of `key`; None if it is absent."""
+    found = _value(ks, key)
+    return ks.opaque(key) if found is None else b"".join(_sealed_pieces(*found[1]()))
+
+
+def _value(ks: Keyspace, key: bytes) -> tuple[int, Callable[[], Dumped]] | None:
+    """Return the number of elements at `key`, and what encodes them; None unless it has a type of Redis."""
     match ks.kind(key):
-        case "string":
-            return encode(STRING, string_bytes(ks.get(key) or b""))
         case "hash":
-            return encode(*dump_hash(ks.hash_at(key)))
+            return len(fields := ks.hash_at(key)), partial(dump_hash, fields)
         case "list":
-            return encode(*dump_list(ks.list_at(key)))
+            return len(elements := ks.list_at(key)), partial(dump_list, elements)
         case "set":
-            return encode(*dump_set(ks.set_at(key)))
+            return len(members := ks.set_at(key)), partial(dump_set, members)
         case "zset":
-            return encode(*dump_sorted_set(ks.sorted_set_at(key)))
+            return len(scored := ks.sorted_set_at(key)), partial(dump_sorted_set, scored)
         case "stream":
-            return encode(STREAM, stream_bytes(ks.stream_at(key).body))
-    return ks.opaque(key)
+            return len((stream := ks.stream_at(key)).body), partial(dump_stream, stream)
+        case "string":
+            return 1, partial(_dump_string, ks.get(key) or b"")
+    return None
+
+
+def _dump_string(value: bytes) -> Dumped:
+    return STRING, iter([string_bytes(value)])
+
+
+def _reply(take: Callable[[], Dumped]) -> Iterator[bytes]:
+    pieces = []
+    for piece in _sealed_pieces(*take()):
+        pieces.append(piece)
+        yield b""  # the size comes first
+    yield b"$%d\r\n" % sum(map(len, pieces))
+    yield from filter(None, pieces)
+    yield b"\r\n"
+
+
+def _sealed_pieces(code: int, pieces: Iterator[bytes]) -> Iterator[bytes]:
+    """Like `encode`, piece by piece."""
+    checksum = 0
+    for piece in chain([bytes((code,))], pieces, [VERSIONS[code].to_bytes(2, "little")]):
+        checksum = crc64(piece, checksum) if piece else checksum
+        yield piece
+    yield checksum.to_bytes(8, "little")
 
 
 def restore(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -94,6 +94,21 @@ class Reader:
         layout = _INTEGERS[head & 63]
         return b"%d" % layout.unpack(self.take(layout.size))[0]
 
+    def strings(self, count: int) -> list[bytes]:
+        """The next `count` strings. Short ones need no call."""
+        data, at, end, found = self.data, self.at, len(self.data), []
+        for _ in range(count):
+            if at < end and (size := data[at]) < 64:
+                at += 1 + size
+                found.append(data[at - size : at])
+            else:
+                self.at = at
+                found.append(self.string())
+                at = self.at
+        self.at = at
+        require(at <= end)
+        return found
+
     def _shortened(self) -> bytes:
         shortened, size = self.length(), self.length()
         require(size <= PROTO_MAX_BULK_LEN)
@@ -117,7 +132,7 @@ def length_bytes(length: int) -> bytes:
 def string_bytes(value: bytes) -> bytes:
     """Encode a string for `Reader.string`: small integers as such, anything else unchanged."""
     size = len(value)
-    if size <= _INT_TEXT_MAX:
+    if size <= _INT_TEXT_MAX and value.removeprefix(b"-").isdigit():
         number = parse_int64(value)
         if number is not None:
             for code, layout in enumerate(_INTEGERS):

@@ -11,14 +11,15 @@ pending entries without a consumer (`XNACK`). Here they belong to `NOBODY`, unti
 
 import enum
 from collections.abc import Iterable, Iterator
-from itertools import groupby
+from itertools import chain, groupby, islice
 from typing import Any
 
 from trio_dynomite.commands.dump import listpack
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT, Reader, length_bytes, require, string_bytes
+from trio_dynomite.commands.keyspace import Stream
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.streams.counters import position
-from trio_dynomite.data.entry_id import PART_MAX, SEQUENCE_BITS, encode
+from trio_dynomite.data.entry_id import ID_MAX, PART_MAX, SEQUENCE_BITS, encode
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Consumer, Group
 from trio_dynomite.errors import CommandError
@@ -33,6 +34,7 @@ _SAME_FIELDS = 2
 _ID_BYTES = 16
 _NODE_ENTRIES_MAX = 100
 _NODE_BYTES_MAX = 4096
+_NODES_A_PIECE = 5
 _UNKNOWN = PART_MAX
 """The encoding of -1: it is unknown how many entries a group has read."""
 _NEVER = -1
@@ -89,6 +91,28 @@ def stream_bytes(body: StreamBody) -> bytes:
     """Encode a stream for `read_stream`, in the format of Redis 7."""
     nodes = list(nodes_of((entry_id, body.entries.get(entry_id)) for entry_id in body.entries.irange()))
     return b"".join([length_bytes(len(nodes)), *nodes, summary_bytes(body, len(body), body.first_id)])
+
+
+def dump_stream(stream: Stream) -> tuple[int, Iterator[bytes]]:
+    """Encode the same in pieces, some of them empty. Later writes do not change them."""
+    body = stream.body
+    summary = summary_bytes(body, len(body), body.first_id)
+    _, pages = stream.pages(0, ID_MAX, None, reverse=False)
+
+    def pieces() -> Iterator[bytes]:
+        groups = []
+        for nodes in _in_groups(nodes_of(chain.from_iterable(pages))):
+            groups.append(nodes)
+            yield b""  # their number comes first
+        yield length_bytes(sum(map(len, groups)))
+        yield from map(b"".join, groups)
+        yield summary
+
+    return STREAM, pieces()
+
+
+def _in_groups(nodes: Iterator[bytes]) -> Iterator[list[bytes]]:
+    return iter(lambda: list(islice(nodes, _NODES_A_PIECE)), [])
 
 
 def summary_bytes(body: StreamBody, length: int, first_id: int) -> bytes:

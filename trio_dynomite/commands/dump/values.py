@@ -6,7 +6,8 @@ written, a count and the elements, because it is also the oldest. Only a hash wh
 """
 
 import struct
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from itertools import chain
 from types import MappingProxyType
 from typing import Any, TypeAlias
 
@@ -14,7 +15,7 @@ from trio_dynomite.commands.dump import listpack
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT, Reader, length_bytes, require, string_bytes
 from trio_dynomite.commands.dump.streams import STREAM, StreamForm, read_stream
 from trio_dynomite.commands.dump.ziplist import unpack_intset, unpack_ziplist, unpack_zipmap
-from trio_dynomite.commands.keyspace import Hash, List, Scored, Set, SortedSet
+from trio_dynomite.commands.keyspace import Hash, List, Pages, Scored, Set, SortedSet, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
 from trio_dynomite.commands.sorted_sets.scores import score_argument
 from trio_dynomite.errors import CommandError
@@ -22,6 +23,8 @@ from trio_dynomite.errors import CommandError
 Loaded: TypeAlias = tuple[str, Any]
 """A type as in TYPE, and: bytes; a list of bytes (list, set); of `Scored` (zset); of `Timed` (hash); a
 `StreamBody`."""
+Dumped: TypeAlias = tuple[int, Iterator[bytes]]
+"""A type code, and the bytes of a value in pieces. Later writes do not change them."""
 Timed: TypeAlias = tuple[bytes, bytes, int]
 """A field, its value, and when it expires, in Unix milliseconds; 0: never."""
 
@@ -48,29 +51,29 @@ def load(code: int, reader: Reader) -> Loaded:
     return kind, value
 
 
-def dump_list(elements: List) -> tuple[int, bytes]:
-    """Encode a list: its type code and bytes."""
-    return LIST, _counted(len(elements), map(string_bytes, elements))
+def dump_list(elements: List) -> Dumped:
+    """Encode a list."""
+    return _counted(LIST, elements.pages(0, len(elements)), string_bytes)
 
 
-def dump_set(members: Set) -> tuple[int, bytes]:
-    """Encode a set: its type code and bytes."""
-    return SET, _counted(len(members), map(string_bytes, members))
+def dump_set(members: Set) -> Dumped:
+    """Encode a set."""
+    return _counted(SET, members.pages(), string_bytes)
 
 
-def dump_sorted_set(members: SortedSet) -> tuple[int, bytes]:
+def dump_sorted_set(members: SortedSet) -> Dumped:
     """Encode a sorted set, the highest member first, because Redis inserts that fastest."""
-    size = len(members)
-    pairs = members.slice(0, size, reverse=True)
-    return ZSET_2, _counted(size, [string_bytes(member) + _DOUBLE.pack(score) for member, score in pairs])
+    pages = members.pages(0, len(members), reverse=True)
+    return _counted(ZSET_2, pages, lambda pair: string_bytes(pair[0]) + _DOUBLE.pack(pair[1]))
 
 
-def dump_hash(fields: Hash) -> tuple[int, bytes]:
-    """Encode a hash: its type code and bytes."""
-    timed = [(field, value, fields.expires_ms(field)) for field, value in fields.items()]
-    if any(expires_ms for _, _, expires_ms in timed):
-        return HASH_2, _counted(len(timed), map(timed_field_bytes, timed))
-    return HASH, _counted(len(timed), map(field_bytes, timed))
+def dump_hash(fields: Hash) -> Dumped:
+    """Encode a hash."""
+    if fields.has_expiries():
+        timed = [(field, value, fields.expires_ms(field)) for field, value in fields.items()]
+        if any(expires_ms for _, _, expires_ms in timed):
+            return _counted(HASH_2, in_pages(timed), timed_field_bytes)
+    return _counted(HASH, fields.pages(), string_bytes)
 
 
 def field_bytes(timed: Timed) -> bytes:
@@ -83,12 +86,12 @@ def timed_field_bytes(timed: Timed) -> bytes:
     return field_bytes(timed) + (timed[2] or _NEVER).to_bytes(8, "little", signed=True)
 
 
-def _counted(count: int, pieces: Iterable[bytes]) -> bytes:
-    return length_bytes(count) + b"".join(pieces)
+def _counted(code: int, pages: Pages, encode: Callable[[Any], bytes]) -> Dumped:
+    return code, chain([length_bytes(pages[0])], (b"".join(map(encode, page)) for page in pages[1]))
 
 
 def _strings(reader: Reader) -> list[bytes]:
-    return [reader.string() for _ in range(_count(reader))]
+    return reader.strings(_count(reader))
 
 
 def _count(reader: Reader) -> int:
@@ -144,7 +147,7 @@ def _double(reader: Reader) -> float:
 
 
 def _hash(reader: Reader) -> list[Timed]:
-    return _timed([(reader.string(), reader.string(), 0) for _ in range(_count(reader))])
+    return _timed([(field, value, 0) for field, value in _in_pairs(reader.strings(2 * _count(reader)))])
 
 
 def _hash_2(reader: Reader) -> list[Timed]:

@@ -5,6 +5,7 @@ HSET and HGET are as hot as SET and GET, so a single field takes the shortest pa
 
 from trio_dynomite.commands import long_double
 from trio_dynomite.commands.keyspace import Keyspace, removed
+from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import INT64_MAX, draws_argument, integer_argument
 from trio_dynomite.commands.refusals import NOT_A_FLOAT, OUT_OF_RANGE, SYNTAX, wrong_arity
 from trio_dynomite.commands.scan_options import EMPTY_PAGE, cursor_argument, page, scan_options
@@ -18,6 +19,7 @@ from trio_dynomite.protocol.replies import (
     array,
     bulk,
     bulk_array,
+    bulks,
     integer,
 )
 
@@ -99,17 +101,28 @@ def hstrlen(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def hgetall(ks: Keyspace, args: list[bytes]) -> bytes:
     """HGETALL key."""
-    return ks.hash_at(args[1]).encoded(ks.resp)
+    view = ks.hash_at(args[1])
+    if len(view) <= LONG:
+        return view.encoded(ks.resp)
+    mark, width = (b"%", 1) if ks.resp == 3 else (b"*", 2)
+    return long_array(ks, view.pages, bulks, mark=mark, width=width)
 
 
 def hkeys(ks: Keyspace, args: list[bytes]) -> bytes:
     """HKEYS key."""
-    return bulk_array([field for field, _ in ks.hash_at(args[1]).items()])
+    return _column(ks, args[1], 0)
 
 
 def hvals(ks: Keyspace, args: list[bytes]) -> bytes:
     """HVALS key."""
-    return bulk_array([value for _, value in ks.hash_at(args[1]).items()])
+    return _column(ks, args[1], 1)
+
+
+def _column(ks: Keyspace, key: bytes, at: int) -> bytes:
+    view = ks.hash_at(key)
+    if len(view) > LONG:
+        return long_array(ks, view.pages, lambda texts: bulks(texts[at::2]))
+    return bulk_array([pair[at] for pair in view.items()])
 
 
 def hincrby(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -5,10 +5,21 @@ from the left or, with negative indexes, from the right; views count from the le
 """
 
 from trio_dynomite.commands.keyspace import Keyspace, List, removed
+from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import count_argument, integer_argument
 from trio_dynomite.commands.refusals import NO_SUCH_KEY, wrong_arity
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import EMPTY_ARRAY, NULL, NULL_ARRAY, OK, ZERO, bulk, bulk_array, integer
+from trio_dynomite.protocol.replies import (
+    EMPTY_ARRAY,
+    NULL,
+    NULL_ARRAY,
+    OK,
+    ZERO,
+    bulk,
+    bulk_array,
+    bulks,
+    integer,
+)
 
 _INDEX_OUT_OF_RANGE = "ERR index out of range"
 
@@ -114,6 +125,8 @@ def lrange(ks: Keyspace, args: list[bytes]) -> bytes:
     start, stop = integer_argument(args[2]), integer_argument(args[3])
     elements = ks.list_at(args[1])
     first, end = _bounds(start, stop, len(elements))
+    if end - first > LONG:
+        return long_array(ks, lambda: elements.pages(first, end), bulks)
     return bulk_array(elements.slice(first, end)) if first < end else EMPTY_ARRAY
 
 

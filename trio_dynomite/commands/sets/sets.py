@@ -1,6 +1,7 @@
 """The commands on one set (https://valkey.io/commands/#set), and SMOVE."""
 
 from trio_dynomite.commands.keyspace import Keyspace, removed
+from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import count_argument, draws_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.commands.scan_options import EMPTY_PAGE, cursor_argument, page, scan_options
@@ -13,6 +14,7 @@ from trio_dynomite.protocol.replies import (
     array,
     bulk,
     bulk_array,
+    bulks,
     integer,
     set_of,
 )
@@ -36,7 +38,10 @@ def srem(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def smembers(ks: Keyspace, args: list[bytes]) -> bytes:
     """SMEMBERS key."""
-    return set_of([bulk(member) for member in ks.set_at(args[1])], ks.resp)
+    view = ks.set_at(args[1])
+    if len(view) > LONG:
+        return long_array(ks, view.pages, bulks, mark=b"~" if ks.resp == 3 else b"*")
+    return set_of([bulk(member) for member in view], ks.resp)
 
 
 def sismember(ks: Keyspace, args: list[bytes]) -> bytes:

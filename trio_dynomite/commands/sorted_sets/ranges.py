@@ -6,21 +6,23 @@ same functions parse and answer all of them (`zrangeGenericCommand` in Redis).
 """
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from attrs import define, frozen
 
 from trio_dynomite.commands.keyspace import Keyspace, Scored, SortedSet, removed
+from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import SYNTAX
-from trio_dynomite.commands.sorted_sets.scores import bound, scored_array
+from trio_dynomite.commands.sorted_sets.scores import bound, scored_array, scored_items
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, bulk_array, integer
+from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, bulk_array, bulks, integer
 
 _NO_SCORES = "ERR min or max is not a float"
 _NO_MEMBERS = "ERR min or max not valid string range item"
 
 
-@frozen
+@define  # a frozen class is slow to make
 class RankRange:
     """The members of ranks first..last, both included; negative ones count from the end."""
 
@@ -35,7 +37,7 @@ class RankRange:
         return first, max(first, last + 1)
 
 
-@frozen
+@define
 class ScoreRange:
     """The members with scores low..high; an open end is not included."""
 
@@ -168,21 +170,18 @@ class _Query:
             else:
                 raise CommandError(SYNTAX)
 
-    def answer(self, view: SortedSet, within: Range) -> list[Scored]:
-        """Return the members of `view` that the range and LIMIT select, in the requested order."""
+    def ranks(self, view: SortedSet, within: Range) -> tuple[int, int]:
+        """Return the ranks start..stop-1 that the range and LIMIT select; start may be above stop."""
+        if self.offset < 0:
+            return 0, 0
         start, stop = within.ranks(view)
         if not self.reverse:
             start += self.offset
-            return self._slice(view, start, stop if self.limit < 0 else min(stop, start + self.limit))
+            return start, stop if self.limit < 0 else min(stop, start + self.limit)
         if self.by == b"BYRANK":
             start, stop = len(view) - stop, len(view) - start
         stop -= self.offset
-        return self._slice(view, start if self.limit < 0 else max(start, stop - self.limit), stop)
-
-    def _slice(self, view: SortedSet, start: int, stop: int) -> list[Scored]:
-        if self.offset < 0 or start >= stop:
-            return []
-        return view.slice(start, stop, reverse=bool(self.reverse))
+        return start if self.limit < 0 else max(start, stop - self.limit), stop
 
 
 def zrange(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -217,9 +216,16 @@ def zrevrangebylex(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def _members(ks: Keyspace, args: list[bytes], query: _Query) -> bytes:
     within = query.read(args, 2)
-    found = query.answer(ks.sorted_set_at(args[1]), within)
-    if not found:
+    view = ks.sorted_set_at(args[1])
+    start, stop = query.ranks(view, within)
+    if start >= stop:
         return EMPTY_ARRAY
+    if stop - start > LONG:
+        take = partial(view.pages, start, stop, reverse=bool(query.reverse))
+        if query.with_scores:
+            return long_array(ks, take, partial(scored_items, resp=ks.resp), width=1 if ks.resp == 3 else 2)
+        return long_array(ks, take, lambda pairs: bulks([member for member, _ in pairs]))
+    found = view.slice(start, stop, reverse=bool(query.reverse))
     return scored_array(found, ks.resp) if query.with_scores else bulk_array([member for member, _ in found])
 
 
@@ -227,7 +233,9 @@ def zrangestore(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZRANGESTORE destination source start stop [BYSCORE | BYLEX] [REV] [LIMIT offset count]."""
     query = _Query()
     within = query.read(args, 3, stores=True)
-    found = query.answer(ks.sorted_set_at(args[2]), within)
+    view = ks.sorted_set_at(args[2])
+    start, stop = query.ranks(view, within)
+    found = view.slice(start, stop, reverse=bool(query.reverse)) if start < stop else []
     return store(ks, args[1], found, "zrangestore")
 
 

@@ -12,7 +12,7 @@ from math import copysign, inf
 from trio_dynomite.commands.keyspace import Scored
 from trio_dynomite.commands.refusals import NOT_A_FLOAT
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import array, bulk, bulk_array
+from trio_dynomite.protocol.replies import array, bulk, bulk_array, bulks
 
 _DECIMAL = re.compile(rb"[+-]?(?:[0-9]++\.?[0-9]*+|\.[0-9]++)(?:[eE][+-]?[0-9]++)?")
 """Possessive, or a wrong last byte would make it try every way to divide the digits."""
@@ -44,6 +44,8 @@ def score_argument(text: bytes, refusal: str = NOT_A_FLOAT) -> float:
 
 def bound(text: bytes) -> float | None:
     """Parse the end of a range of scores as C does; None if it is invalid."""
+    if text.isdigit():
+        return float(text)
     text = text.partition(b"\0")[0]
     if not text:
         return 0.0
@@ -69,12 +71,27 @@ def scored_array(pairs: Iterable[Scored], resp: int) -> bytes:
     """Members with their scores: pairs in RESP3, all in one row in RESP2."""
     if resp == 3:
         return nested_array(pairs, resp)
-    return bulk_array([piece for member, score in pairs for piece in (member, text_of(score))])
+    return bulk_array(_in_a_row(pairs))
+
+
+def scored_items(pairs: list[Scored], resp: int) -> bytes:
+    """One or more members with their scores, as items of a `scored_array`."""
+    if resp == 3:
+        return b"".join(_nested(pairs, resp))
+    return bulks(_in_a_row(pairs))
 
 
 def nested_array(pairs: Iterable[Scored], resp: int) -> bytes:
     """Members with their scores, in pairs."""
-    return array([b"*2\r\n" + bulk(member) + score_reply(score, resp) for member, score in pairs])
+    return array(_nested(pairs, resp))
+
+
+def _in_a_row(pairs: Iterable[Scored]) -> list[bytes]:
+    return [piece for member, score in pairs for piece in (member, text_of(score))]
+
+
+def _nested(pairs: Iterable[Scored], resp: int) -> list[bytes]:
+    return [b"*2\r\n" + bulk(member) + score_reply(score, resp) for member, score in pairs]
 
 
 def _mantissa(text: bytes) -> bytes:

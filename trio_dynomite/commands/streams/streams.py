@@ -5,9 +5,11 @@ every replica does the same.
 """
 
 from collections.abc import Iterable
-from itertools import islice
+from functools import partial
+from itertools import islice, starmap
 
 from trio_dynomite.commands.keyspace import Keyspace
+from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import NO_SUCH_KEY, SYNTAX, wrong_arity
 from trio_dynomite.commands.streams.ids import (
@@ -40,13 +42,14 @@ _NO_MORE_IDS = "ERR The stream has exhausted the last possible ID, unable to add
 
 def entry_reply(entry_id: int, fields: Iterable[bytes]) -> bytes:
     """Encode an entry: its id, and its fields with their values."""
-    return b"*2\r\n" + bulk(spelled(entry_id)) + bulk_array(fields)
+    name = spelled(entry_id)
+    return b"*2\r\n$%d\r\n%b\r\n%b" % (len(name), name, bulk_array(fields))
 
 
 def entries_reply(body: StreamBody, ids: Iterable[int]) -> bytes:
     """Encode the entries with these ids, all of which exist."""
-    entries = body.entries
-    return array([entry_reply(entry_id, entries.get(entry_id)) for entry_id in ids])
+    ids = list(ids)
+    return array(list(map(entry_reply, ids, map(body.entries.get, ids))))
 
 
 def xadd(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -107,13 +110,18 @@ def xrevrange(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def _range(ks: Keyspace, args: list[bytes], start: int, end: int, *, reverse: bool) -> bytes:
     count = _count_option(args)
-    body = ks.stream_at(args[1]).body
+    stream = ks.stream_at(args[1])
+    body = stream.body
     if body is None:
         return EMPTY_ARRAY
     if count == 0:
         return NULL_ARRAY[ks.resp]
     ids = body.entries.irange(start, end, (True, True), reverse) if start <= end else ()
-    return entries_reply(body, islice(ids, count))
+    first = list(islice(ids, min(count or LONG + 1, LONG + 1)))
+    if len(first) <= LONG:
+        return entries_reply(body, first)
+    take = partial(stream.pages, start, end, count, reverse=reverse)
+    return long_array(ks, take, lambda entries: b"".join(starmap(entry_reply, entries)))
 
 
 def _count_option(args: list[bytes]) -> int | None:

@@ -89,6 +89,8 @@ class Here(Part):
         self.replies.append(b"")
         return Member(self, len(self.replies) - 1, self._args)
 
+    stall = wait
+
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
         """Send `reply` when `batch` has `need` acknowledgements."""
         self.batch, self.need = batch, need

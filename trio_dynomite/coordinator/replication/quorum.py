@@ -5,7 +5,7 @@ These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUOR
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
+    from trio_dynomite.coordinator.long_replies import LongReplies
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
@@ -41,12 +42,26 @@ class QuorumRead(Comparison):
     seen: int = 0
     """The digest of the records that the reply was made from."""
     has_asked_primary: bool = False
+    pieces: Iterator[bytes] | None = None
+    """Those of a long reply, which is encoded after the comparison. Until then, `reply` is empty."""
 
     def answer(self) -> bytes:
         """Run the command on this node's records."""
-        reply = self.quorums.executor.execute(self.row, self.args, self.resp, self.route)
+        read = self.quorums.executor.read(self.row, self.args, self.resp, self.route)
         self.seen = self.comparing.replica.digest_of(self._what)
+        reply, self.pieces = (read, None) if isinstance(read, bytes) else (b"", read)
         return reply
+
+    def _finish(self, reply: bytes) -> None:
+        if reply or self.pieces is None:
+            super()._finish(reply)
+        else:
+            self.quorums.long_replies.finish(self.pieces, self.waiter)
+            self._end()
+
+    def _end(self) -> None:
+        self.pieces = None
+        super()._end()
 
     def leave_to_primary(self, primary: Peer) -> None:
         """Have the primary serve the read at the same level, unless that has failed before."""
@@ -183,6 +198,7 @@ class Quorums:
     comparing: Comparing
     executor: Executor
     forwarder: Forwarder
+    long_replies: LongReplies
     on_loan: Callable[[Route, Row, list[bytes], Caller], None] = field(init=False)
     """Repeats a read that has met a loan."""
 
@@ -202,9 +218,12 @@ class Quorums:
         )
         read.reply = read.answer()
         compared = route.compared(read.level)
-        if not compared:
+        if compared:
+            read.begin(caller.wait(route) if read.pieces is None else caller.stall(), compared)
+        elif read.pieces is not None:
+            self.long_replies.finish(read.pieces, caller.stall())
+        else:
             return read.reply
-        read.begin(caller.wait(route), compared)
         return None
 
     def write(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:

@@ -1,0 +1,51 @@
+"""A long reply is encoded while other clients are served, and shows its collection at one moment."""
+
+from typing import Any
+
+import pytest
+
+from trio_dynomite.commands.long_replies import LONG
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.coordinator.long_replies import LongReplies
+from trio_dynomite.model import Level
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+ELEMENTS = [b"%d" % number for number in range(LONG + 1)]
+
+
+def asked(simulation: Simulation, name: str, level: Level, *requests: list[bytes]) -> list[Any]:
+    replies: list[Any] = []
+    Connection.open(simulation.nodes[name], level).send(list(requests), [replies.append] * len(requests))
+    simulation.run_for(0.3)
+    return replies
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+def test_long_reply_keeps_its_place_in_a_pipeline_on_every_node(
+    level: Level, has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sliced: list[object] = []
+    finish = LongReplies.finish
+    monkeypatch.setattr(LongReplies, "finish", lambda *args: (sliced.append(args), finish(*args)))
+    simulation = Simulation(layout([2, 2], repair=Repair(interval=0)), seed=1)
+    for node in simulation.nodes.values():
+        node.has_core = node.has_core and has_core
+    simulation.start()
+    whole = [b"LRANGE", b"k", b"0", b"-1"]
+    asked(simulation, "d1r1n1", level, [b"RPUSH", b"k", *ELEMENTS])
+
+    for name in simulation.nodes:
+        sliced.clear()
+        talk = [[b"LLEN", b"k"], whole, [b"RPUSH", b"k", b"new"], whole, [b"RPOP", b"k"]]
+
+        replies = asked(simulation, name, level, *talk)
+
+        assert replies == [len(ELEMENTS), ELEMENTS, len(ELEMENTS) + 1, [*ELEMENTS, b"new"], b"new"]
+        assert sliced
+    script = [b"EVAL_RO", b"return #redis.call('LRANGE', KEYS[1], 0, -1)", b"1", b"k"]
+    assert asked(simulation, "d1r1n1", level, script) == [len(ELEMENTS)]
+    assert asked(simulation, "d1r1n1", level, [b"MULTI"], whole, [b"EXEC"])[2] == [ELEMENTS]
+    assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 4

@@ -1,0 +1,81 @@
+"""The pieces of a long reply make the usual reply, whatever is written meanwhile."""
+
+from collections.abc import Iterator
+from itertools import chain
+
+import pytest
+
+from tests.keyspace import memory_keyspace
+from trio_dynomite.commands.keyspace import PAGE
+from trio_dynomite.commands.long_replies import LongReply
+from trio_dynomite.commands.table import lookup
+from trio_dynomite.storage.keyspace import StoreKeyspace
+
+SIZE = PAGE + 50
+WRITES = {
+    "hash": ("HSET k {n} {version}", "HDEL k {n}"),
+    "set": ("SADD k {n}", "SREM k {n}"),
+    "zset": ("ZADD k {version}{n} {n}", "ZREM k {n}"),
+    "list": ("RPUSH k {version}{n}", "LPOP k"),
+    "stream": ("XADD k {version}-{n} f {n}", "XDEL k 1-{n}"),
+}
+READS = {
+    "hash": ("HGETALL k", "HKEYS k", "HVALS k"),
+    "set": ("SMEMBERS k",),
+    "zset": ("ZRANGE k 3 -1 WITHSCORES", "ZREVRANGE k 3 -5", "ZRANGE k +inf 0 BYSCORE REV LIMIT 2 2020"),
+    "list": ("LRANGE k 3 -2",),
+    "stream": ("XRANGE k - +", "XREVRANGE k 1-2040 - COUNT 2020"),
+}
+MODULES = ("hashes.hashes", "sets.sets", "sorted_sets.ranges", "lists.lists", "streams.streams", "dump.dump")
+
+
+def run(ks: StoreKeyspace, request: str) -> bytes:
+    args = request.encode().split()
+    handler = lookup(args).handler
+    assert handler is not None
+    return handler(ks, args)
+
+
+def begun(ks: StoreKeyspace, request: str) -> Iterator[bytes]:
+    ks.may_slice = True
+    with pytest.raises(LongReply) as raised:
+        run(ks, request)
+    ks.may_slice = False
+    return chain([next(raised.value.pieces)], raised.value.pieces)
+
+
+@pytest.mark.parametrize(("is_python", "resp"), [(False, 2), (False, 3), (True, 2)])
+@pytest.mark.parametrize("kind", WRITES)
+def test_long_reply_shows_the_moment_of_its_command(
+    kind: str, is_python: bool, resp: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    ks = memory_keyspace(is_python=is_python, resp=resp, effects=None)
+    add, remove = WRITES[kind]
+    for n in range(SIZE):
+        run(ks, add.format(n=n, version=1))
+
+    def both() -> list[tuple[bytes, Iterator[bytes]]]:
+        reads = (*READS[kind], "DUMP k")
+        usual = [run(ks, read) for read in reads]
+        with monkeypatch.context() as patch:
+            for module in MODULES:
+                patch.setattr(f"trio_dynomite.commands.{module}.LONG", 100)
+            return list(zip(usual, [begun(ks, read) for read in reads], strict=True))
+
+    earlier = both()
+    for n in range(0, SIZE, 500):
+        run(ks, add.format(n=n, version=2))
+        run(ks, remove.format(n=n + 1))
+    both()  # later replies that end first
+    later = both()
+    for n in range(0, SIZE, 7):
+        run(ks, remove.format(n=n))
+        run(ks, add.format(n=n, version=3))
+    if kind == "list":
+        run(ks, "LINSERT k BEFORE 11000 new")
+        run(ks, "LSET k 300 new")
+    run(ks, "DEL k")
+
+    while later or earlier:
+        usual, pieces = (later or earlier).pop()
+        assert b"".join(pieces) == usual

@@ -1,0 +1,47 @@
+"""Replies with so many elements that other clients should be served while they are encoded.
+
+The command takes the elements as they are now, and encodes them page by page. Later writes do not show.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import Any
+
+from trio_dynomite.commands.keyspace import Keyspace, Pages
+
+LONG = 10_000
+"""A reply with more elements is long."""
+
+
+class LongReply(Exception):  # noqa: N818 - no error
+    """Raised instead of a long reply, if the keyspace `may_slice`. Nothing is read yet.
+
+    Whoever catches it takes the first piece before any other command runs, or drops it."""
+
+    def __init__(self, pieces: Iterator[bytes]) -> None:
+        self.pieces = pieces
+
+
+def long_reply(ks: Keyspace, pieces: Iterator[bytes]) -> bytes:
+    """Return the reply that these pieces make. Raises LongReply."""
+    if ks.may_slice:
+        raise LongReply(pieces)
+    return b"".join(pieces)
+
+
+def long_array(
+    ks: Keyspace,
+    take: Callable[[], Pages],
+    encode: Callable[[list[Any]], bytes],
+    *,
+    mark: bytes = b"*",
+    width: int = 1,
+) -> bytes:
+    """Return an array, or the map or set with this `mark`, with `width` items for each element. Raises
+    LongReply."""
+
+    def pieces() -> Iterator[bytes]:
+        count, pages = take()
+        yield b"%b%d\r\n" % (mark, count * width)
+        yield from map(encode, pages)
+
+    return long_reply(ks, pieces())

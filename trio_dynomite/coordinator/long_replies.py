@@ -1,0 +1,57 @@
+"""Encode long replies (`commands/long_replies.py`) in slices: one piece in a turn, the oldest reply first."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Iterator
+from io import BytesIO
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.coordinator.limits.load import Load
+    from trio_dynomite.turn import Turn
+
+_WEIGHT = 1 << 20
+"""The bytes that a waiting reply counts as."""
+
+
+@define(eq=False)
+class LongReplies:
+    """The unfinished replies of one node."""
+
+    turn: Turn
+    load: Load
+    on_bug: Callable[[str, Exception], bytes]
+    """Reports an exception in our code, and returns the reply."""
+    _waiting: deque[tuple[Iterator[bytes], Waiter]] = field(factory=deque, init=False)
+    _encoded: BytesIO = field(factory=BytesIO, init=False)
+    """The pieces of the first one so far. Joining them at the end would be a pause of its own."""
+
+    def finish(self, pieces: Iterator[bytes], waiter: Waiter) -> None:
+        """Give `waiter` the reply that these pieces make."""
+        if not self._waiting:
+            self.turn.soon(self._slice)
+        self._waiting.append((pieces, waiter))
+        self.load.begin(_WEIGHT)
+
+    def _slice(self) -> None:
+        pieces, waiter = self._waiting[0]
+        try:
+            self._encoded.write(next(pieces))
+        except StopIteration:
+            self._answer(waiter, self._encoded.getvalue())
+        except Exception as error:
+            self._answer(waiter, self.on_bug("a long reply", error))
+        else:
+            self.turn.soon(self._slice)
+
+    def _answer(self, waiter: Waiter, reply: bytes) -> None:
+        self._encoded = BytesIO()
+        self._waiting.popleft()
+        if self._waiting:
+            self.turn.soon(self._slice)
+        self.load.end(_WEIGHT)
+        waiter.done(reply)
