@@ -14,10 +14,12 @@ from pathlib import Path
 
 import trio_dynomite
 from benchmarks import (
+    cache,
     elements,
     heap,
     hostile,
     idle,
+    large,
     memcached,
     proc,
     real_work,
@@ -49,7 +51,11 @@ IDLE = "idle"
 TLS = "tls"
 HOSTILE = "hostile"
 WORK = "workloads"
-HELD = (WORK, MEMORY, PAUSES, ELEMENTS, STRING, IDLE, RECOVERY, MEMCACHED, STORED, TLS, HOSTILE)
+LARGE = "large"
+HELD = (
+    *(WORK, *cache.MEASURES, MEMORY, PAUSES, LARGE, ELEMENTS, STRING),
+    *(IDLE, RECOVERY, MEMCACHED, STORED, TLS, HOSTILE),
+)
 """The parts that are not scenarios."""
 PARTS = (JUDGED, *(part.value for part in Part), *HELD)
 _NAMES = (*HELD, *[workload.name for workload in WORKLOADS])
@@ -64,6 +70,8 @@ def parser() -> argparse.ArgumentParser:
     options = argparse.ArgumentParser("python -m benchmarks", description=__doc__)
     options.add_argument("--quick", action="store_true", help="short runs, fewer keys to recover")
     options.add_argument("--rounds", type=int, default=9, help="rounds per scenario (default 9)")
+    scaled = ", ".join([*cache.MEASURES, LARGE])
+    options.add_argument("--scale", type=float, default=1.0, help=f"multiplies the data of {scaled}")
     parts = ", ".join(PARTS)
     options.add_argument(
         "--only", metavar="NAME", help=f"a workload, scenarios whose name contains NAME, or one part: {parts}"
@@ -144,6 +152,7 @@ def run(options: argparse.Namespace) -> report.Results:
     )
     scenarios = [] if options.only in _NAMES else select(options.only)
     measure_workloads(options.only, plan, results)
+    measure_scaled(options.only, options.scale, results)
     for (part, shape, keys), group in itertools.groupby(scenarios, key=lambda each: each.group):
         with noted(f"{part.value}, {shape.name}, {keys.value}", results.failures):
             results.rows.extend(measure_rows(list(group), plan))
@@ -197,6 +206,17 @@ def measure_workloads(only: str | None, plan: Plan, results: report.Results) -> 
                     say(" ".join(real_work.cells([row])[1]))
 
 
+def measure_scaled(only: str | None, scale: float, results: report.Results) -> None:
+    """Measure the selected parts whose data `--scale` multiplies."""
+    for name, figures in cache.MEASURES.items():
+        if only in (None, name):
+            with noted(name, results.failures):
+                results.cached.extend(cache.measure(figures, scale))
+    for kind in large.KINDS if only in (None, LARGE) else ():
+        with noted(f"{LARGE}: {kind.name}", results.failures):
+            results.pauses.extend(large.measure(kind, int(large.ELEMENTS * scale)))
+
+
 def measure_stored(plan: Plan) -> Iterator[stored.Stored]:
     """Measure storage on Redis, and print each row."""
     for row in stored.measure(plan):
@@ -239,6 +259,8 @@ def complaint(options: argparse.Namespace) -> str | None:
     """Why the options cannot be used, or None."""
     if options.rounds < 1:
         return "--rounds must be at least 1"
+    if options.scale < 0.1:
+        return "--scale must be at least 0.1"
     if options.only not in (None, *_NAMES) and not select(options.only):
         return f"no scenario matches {options.only!r}; --list prints their names"
     needed = {

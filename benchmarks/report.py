@@ -5,7 +5,7 @@ from collections.abc import Callable, Sequence
 
 from attrs import asdict, field, frozen
 
-from benchmarks import hostile, memcached, real_work, recovery, stored, targets, tls
+from benchmarks import cache, hostile, large, memcached, real_work, recovery, stored, targets, tls
 from benchmarks.elements import Element
 from benchmarks.heap import PAUSE_MS, Heap
 from benchmarks.hostile import Hostile
@@ -51,6 +51,8 @@ class Results:
     worked: list[real_work.Worked] = field(factory=list)
     heaps: list[Heap] = field(factory=list)
     elements: list[Element] = field(factory=list)
+    cached: list[cache.Cached] = field(factory=list)
+    pauses: list[large.Pause] = field(factory=list)
     idle: list[Idle] = field(factory=list)
     recovery: list[Finding] = field(factory=list)
     memcached: list[Measured] = field(factory=list)
@@ -166,6 +168,10 @@ def _tables(results: Results) -> list[Table]:
         tables.append(Table(title, used_columns(heap_cells(heap))))
     if results.elements:
         tables.append(Table("Memory per element", element_cells(results.elements)))
+    if results.cached:
+        tables.append(Table("A cache, beside redis-server", cache.cells(results.cached)))
+    if results.pauses:
+        tables.append(Table("Pauses with one large collection", large.cells(results.pauses)))
     if results.recovery:
         tables.append(Table("Recovery of a node", recovery.cells(results.recovery)))
     if results.memcached:
@@ -232,6 +238,8 @@ def as_json(results: Results) -> str:
     found["workloads"] = [asdict(each) for each in results.worked]
     found["memcached"] = [asdict(each) for each in results.memcached]
     found["stored"] = [asdict(each) for each in results.stored]
+    found["cache"] = [asdict(each) for each in results.cached]
+    found["large"] = [asdict(each) for each in results.pauses]
     found["idle"] = [asdict(each) for each in results.idle]
     found["hostile"] = [asdict(each) for each in results.hostile]
     found["tls"] = [asdict(each) for each in results.secured]

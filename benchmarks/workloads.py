@@ -68,7 +68,7 @@ def _weights(count: int) -> list[float]:
     return list(itertools.accumulate(1 / rank**0.99 for rank in range(1, count + 1)))
 
 
-def _skewed(chance: Random, count: int) -> int:
+def skewed(chance: Random, count: int) -> int:
     """Draw a number below `count`, by Zipf's law."""
     return chance.choices(range(count), cum_weights=_weights(count))[0]
 
@@ -92,7 +92,7 @@ def _set(chance: Random, at: int, tag: str) -> list[Words]:
 
 def _cache(chance: Random, at: int, tag: str) -> list[Words]:
     """Twitter's caches (Yang and others, OSDI 2020): small objects with a TTL, skewed, mostly read."""
-    key = f"app:{_skewed(chance, _KEYS)}"
+    key = f"app:{skewed(chance, _KEYS)}"
     return [("GET", key) if chance.random() < 0.9 else ("SET", key, _VALUE * 2, "EX", "3600")]
 
 
@@ -107,7 +107,7 @@ def _ycsb(reads: float) -> Operation:
     """Records of 10 fields of 100 bytes, read whole or changed in one."""
 
     def operation(chance: Random, at: int, tag: str) -> list[Words]:
-        key, field = f"user:{_skewed(chance, _RECORDS)}", f"field{chance.randrange(10)}"
+        key, field = f"user:{skewed(chance, _RECORDS)}", f"field{chance.randrange(10)}"
         return [("HGETALL", key) if chance.random() < reads else ("HSET", key, field, _VALUE)]
 
     return operation
