@@ -90,6 +90,7 @@ def test_only_the_configuration_and_what_ships_with_the_package_is_read_from_fil
     openers = {where.partition(":")[0] for module in pure for where in module.calls("open")}
     shipped = {"commands.reference", "commands.scripting.sources", "storage.redis.library", "native"}
     shipped.add("node.passthrough.store")
+    readers.remove("coordinator.long_replies")  # `io.BytesIO` is a buffer that becomes bytes without a copy
     assert readers | openers == {"config.load", "config.secrets", "config.sources", "config.text", *shipped}
 
 
