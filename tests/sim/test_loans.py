@@ -264,11 +264,13 @@ def test_pipeline_waits_behind_its_write_to_a_lent_key(prepare: Callable[[Simula
     assert all([int(x or 0) >= int(y or 0) for (x, y), *_ in seen])
 
 
-def test_scripts_that_wait_for_a_hot_key_borrow_their_new_keys_together() -> None:
+@pytest.mark.parametrize("connections", [1, 30])
+def test_scripts_that_wait_for_a_hot_key_borrow_their_new_keys_together(connections: int) -> None:
     cluster, took_s = started(), []
     add = "local id = redis.call('INCR', KEYS[1]) redis.call('RPUSH', KEYS[2], id)"
     script = ["EVAL", f"{add} return {{id, redis.call('INCR', 'job' .. id)}}", "2", "$a", "$b"]
-    clients, timeline = [cluster.client() for _ in range(30)], cluster.simulation.timeline
+    clients = [cluster.client() for _ in range(connections)] * (30 // connections)
+    timeline = cluster.simulation.timeline
     clients[0](script)
     for some in (clients[:1], clients):
         start_s, replies = timeline.now_s, [client.send(script) for client in some]
@@ -277,6 +279,21 @@ def test_scripts_that_wait_for_a_hot_key_borrow_their_new_keys_together() -> Non
     assert sorted(replies) == [[[number, 1]] for number in range(3, 33)]
     assert clients[0]("LRANGE $b 0 -1") == [b"%d" % number for number in range(1, 33)]
     assert took_s[1] < 4 * took_s[0]
+
+
+def test_pipelined_scripts_run_in_order_at_the_borrower_without_a_common_key() -> None:
+    cluster = started()
+    client = cluster.client()
+    finds = [
+        "EVAL",
+        "return redis.call('INCR', ARGV[1] .. redis.call('INCR', ARGV[1]))",
+        "2",
+        "$a",
+        "$b",
+        "n",
+    ]
+    reads = ["EVAL", "return redis.call('GET', ARGV[1])", "2", "$c", "other", "n1"]
+    assert client.all(finds, reads, "INCR n1", finds, "GET n2") == [1, b"1", 2, 1, b"1"]
 
 
 def test_long_pipeline_on_hot_keys_needs_few_recalls() -> None:

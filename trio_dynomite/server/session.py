@@ -404,6 +404,8 @@ class Session(Paced):
         row = find(args)
         if row is None or not row.takes(len(args)):
             return False
+        if self.server.engine.spanning.are_at_borrower(self.lanes, len(self._queue)):
+            return False
         if self.transaction is None:
             return self.unanswered.hold_requests(self.server.engine, [(row, args)])
         return row.name == "exec" and self.unanswered.hold_requests(

@@ -1,8 +1,8 @@
 """The borrower: run the requests on keys of several primaries, on copies of these keys.
 
-A request waits only for its loans, and for earlier requests that share a key. So none starves, and all that
-wait for a hot key run in one turn, with one commit. A recall queues like a request. If a script finds
-keys that are not borrowed, the requests behind it are tried as well, so that one round borrows for all.
+A request waits only for its loans, and for earlier requests that share a key or its client. So none starves,
+and all that wait for a hot key run in one turn, with one commit. A recall queues like a request. If a script
+finds keys that are not borrowed, the requests behind it are tried as well, so that one round borrows for all.
 
 Replies leave after the commit. The effects follow in waves, or immediately if somebody waits for them. A key
 is returned when no request has used it for a moment.
@@ -25,7 +25,7 @@ from trio_dynomite.coordinator.loans.copies import Copies, Draw, Run
 from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.coordinator.loans.ledger import Ledger
 from trio_dynomite.coordinator.loans.messages import level_on, may_write
-from trio_dynomite.coordinator.requests.internal_commands import COMPARE, inner_of
+from trio_dynomite.coordinator.requests.internal_commands import BEHIND, COMPARE, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.model import Level
@@ -60,6 +60,9 @@ class Job(Request):
     keys: dict[bytes, None] = field(kw_only=True)
     """The keys that it has declared, and those that its trials have found."""
     post: Post = field(kw_only=True)
+    name: bytes = b""
+    after: bytes = b""
+    """The name of its client's request that must run first."""
     draw: Draw | None = None
     trials: int = 0
     foreseen: int = 0
@@ -113,13 +116,14 @@ class Borrower:
         """Queue a request in its wrapper `SPAN`, or send it to the borrower."""
         if not self._route.is_primary:
             return self.router.elsewhere(self._route, row, args, caller)
-        inner, inner_args = inner_of(args)
+        inner, inner_args = inner_of(args[1:])
         keys = dict.fromkeys(inner.keys(inner_args))
         level = caller.write_level if inner.write else caller.read_level
         if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
             return refusal
         self._numbers += 1
         job = Job.of(caller, row, args, caller.wait(), number=self._numbers, keys=keys, post=self.post)
+        job.name, _, job.after = args[1].partition(b" ")
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
         job.begin(self.load, deadlines, turn.mono_s)
@@ -207,14 +211,16 @@ class Borrower:
     def _serve(self, ledger: Ledger) -> None:
         """Run what can run, in order, then commit it and call the lenders."""
         queue, self._queue = deque(self._queue), []
-        behind: set[bytes] = set()
+        behind, names = set[bytes](), set[bytes]()
         done: list[tuple[Waiter, Level, Run]] = []
         while queue:
             if not self._still_waits(one := queue.popleft()):
                 continue
             is_first = behind.isdisjoint(one.keys)
             if isinstance(one, Job):
-                is_over = is_first and self._run(ledger, one, queue, done)
+                is_over = is_first and one.after not in names and self._run(ledger, one, queue, done)
+                if not is_over:
+                    names.add(one.name)
             else:
                 is_due = is_first or self.router.turn.mono_s - one.since_s > _RECALL_S
                 is_over = is_due and ledger.give_back(one.keys, one.answer)
@@ -229,13 +235,16 @@ class Borrower:
         self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Level, Run]]
     ) -> bool:
         """Run a request if it has its keys. Return whether it is over."""
+        if job.after and job.after not in self.router.keyspace.passed:
+            job.done(BEHIND)
+            return True
         route = ledger.journal.route
         if route.write_shortfall[job.write_level] is not None or not ledger.has(job.keys, job.number):
             refusal = ledger.refusal(job.keys) or self._why_not(job.keys, job.write_level)
             if refusal is not None:
                 job.done(refusal)
             return refusal is not None
-        row, args = inner_of(job.args)
+        row, args = inner_of(job.args[1:])
         eviction, is_full = self.disk.eviction, ledger.is_full(job.keys)
         if self.post.roster.store.failure is not None:
             refusal = self.disk.refusal(row, args)
@@ -261,6 +270,7 @@ class Borrower:
             self._tried(job)
             return False
         ledger.add(run)
+        note_passed(self.router.keyspace, job.name)
         done.append((job.wait(), job.write_level, run))
         job.args = []  # its deadline keeps this object for a while
         return True
@@ -277,7 +287,7 @@ class Borrower:
                 return
             job.foreseen += 1
             self.load.counters.trials += 1
-            job.keys |= ledger.copies.foresee(*inner_of(job.args), job.resp)
+            job.keys |= ledger.copies.foresee(*inner_of(job.args[1:]), job.resp)
             ledger.has(job.keys, job.number)
             keys.update(job.keys)
 

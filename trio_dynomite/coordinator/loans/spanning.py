@@ -7,8 +7,8 @@ A script may use keys that it has not declared. It is first tried at the primary
 **strays** to another slot or to a lent key, it is undone there and sent to the borrower. This node remembers
 which scripts do: they go there directly.
 
-Only scripts on the same route follow one that is being tried. Each names the attempt before it, and the
-primary runs it only if that one has succeeded there. Otherwise it is repeated in its turn.
+Only scripts are pipelined: behind a script that goes to the same primary, or to the borrower as they do. Each
+names the attempt before it, and runs only if that one has succeeded there. Otherwise it is repeated in turn.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class Joint(Request):
     script: int = 0
     """Identifies its scripts while it is tried at a primary; 0: it is not."""
     attempt: bytes = b""
-    """The name of its attempt at a primary, while that is under way."""
+    """The name of its attempt, while that is under way."""
     reply: bytes | None = None
     """Its reply, if that came before it had a waiter."""
     since_s: float = 0.0
@@ -93,18 +93,23 @@ class Joint(Request):
         return self
 
     def start(self, after: bytes = b"") -> None:
-        """Try it at the primary of its keys, behind the attempt `after`, or send it to the borrower."""
-        spanning = self.spanning
+        """Try it at the primary of its keys, or send it to the borrower, behind the attempt `after`."""
+        spanning, self.attempt = self.spanning, self.spanning.next_attempt()
+        names = b"%b %b" % (self.attempt, after)
         if self.script:
-            row, self.attempt = TRY if self.row.write else TRY_READING, spanning.next_attempt()
+            row = TRY if self.row.write else TRY_READING
             args = near(self.tag, self.args) if self.tag else self.args
-            request = [row.name.encode(), b"%b %b" % (self.attempt, after), *args]
-            reply = atomic.submit(spanning.router, row, request, self)
+            reply = atomic.submit(spanning.router, row, [row.name.encode(), names, *args], self)
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
-            reply = spanning.borrower.submit(SPAN, [SPAN.name.encode(), *self.args], self)
+            reply = spanning.borrower.submit(SPAN, [SPAN.name.encode(), names, *self.args], self)
         if reply is not None:
             self.done(reply)
+
+    def follows(self, other: Joint) -> bool:
+        """Whether it goes where the attempt of `other` is."""
+        is_alike = bool(self.script) == bool(other.script) and (not self.script or self.route is other.route)
+        return is_alike and bool(other.attempt)
 
     def start_in_turn(self) -> None:
         """Start when the earlier requests of its client are answered."""
@@ -120,7 +125,7 @@ class Joint(Request):
         """Pass on the reply, unless it says that the request must be repeated."""
         spanning, self.attempt = self.spanning, b""
         now_s, deadlines = spanning.router.turn.mono_s, spanning.borrower.post.deadlines
-        if self.script and reply.startswith((LISTS, BEHIND, STRAYED, BLOCKED_BY_LOAN)):
+        if reply.startswith((LISTS, BEHIND, STRAYED, BLOCKED_BY_LOAN)):
             if reply.startswith(LISTS):
                 self.tag = reply.removeprefix(LISTS)
             elif reply != BEHIND:
@@ -132,7 +137,7 @@ class Joint(Request):
         if reply == TOO_EARLY:
             self.since_s = self.since_s or now_s
             if now_s < self.since_s + deadlines.patience_s:
-                spanning.parking.call(self.start)
+                spanning.parking.call(self.start_in_turn)
                 return
             reply = nothing_done("keys that the script lists are on loan for transactions all the time")
         elif not self.script:
@@ -141,7 +146,7 @@ class Joint(Request):
             if reply == NOT_BORROWED and deadlines.may_repeat(
                 self.since_s, self.until_ms, spanning.router.turn
             ):
-                spanning.parking.call(self.start)
+                spanning.parking.call(self.start_in_turn)
                 return
             counters.spanning += 1
             if not self.row.write and reply.startswith(b"-UNKNOWN"):
@@ -203,12 +208,9 @@ class Spanning:
             return atomic.submit(self.router, row, args, caller)
         client = None if isinstance(caller, Request) else caller.lanes
         if self.is_for_borrower(row, args, caller, script):
-            return self._start(
-                Joint.of(
-                    caller, row, args, NOBODY, spanning=self, client=Lanes() if client is None else client
-                ),
-                caller,
-            )
+            lanes = Lanes() if client is None else client
+            joint = Joint.of(caller, row, args, NOBODY, spanning=self, client=lanes)
+            return self._start(joint, caller, is_script=bool(script))
         if client is None or not (client.joints or (script and self.may_stray())):
             return atomic.submit(self.router, row, args, caller)
         joint, keys = Joint.of(caller, row, args, NOBODY, spanning=self, client=client), row.keys(args)
@@ -216,11 +218,16 @@ class Spanning:
         name = hash((script, b"{" in key_of(next(iter(keys), b"")))) or 1
         if self._scripts.get(name, 0) <= self.router.turn.mono_s:
             joint.script, joint.route = name, self.router.table.of_key(keys[0]) if keys else None
-        return self._start(joint, caller)
+        return self._start(joint, caller, is_script=True)
 
     def may_follow(self, row: Row | None) -> bool:
         """Whether a client may submit a command while it has `joints`."""
         return row is not None and row.name in RUNS_SCRIPTS and self.is_possible
+
+    def are_at_borrower(self, client: Lanes, unanswered: int) -> bool:
+        """Whether all of a client's `unanswered` requests are with the borrower. A script that follows them
+        announces nothing too early: it is committed behind them, or waits for their replies."""
+        return 0 < unanswered == len(client.joints) and not client.joints[-1].script
 
     def may_stray(self) -> bool:
         """Whether a script may need keys that the primary of its declared keys cannot give it."""
@@ -238,18 +245,18 @@ class Spanning:
         self._attempts += 1
         return b"%x.%x.%x" % (self.roster.node.id, self.router.turn.now_ms, self._attempts)
 
-    def _start(self, joint: Joint, caller: Caller) -> bytes | None:
+    def _start(self, joint: Joint, caller: Caller, *, is_script: bool) -> bytes | None:
         """Start a request, if necessary when the caller's earlier ones are answered."""
         if (full := over_limit(self.load, caller)) is not None:
             return full
         joints = joint.client.joints
         last = joints[-1] if joints else None
         joints.append(joint)
-        if joint.script and (last is None or (last.attempt and last.route is joint.route)):
+        if joint.script if last is None else joint.follows(last):
             joint.start(b"" if last is None else last.attempt)
         else:
             joint.start_in_turn()
         if joint.reply is None:
-            is_followed = joint.attempt and not joint.is_blocking
+            is_followed = is_script and joint.attempt and not joint.is_blocking
             joint.waiter = caller.wait(joint.reading) if is_followed else caller.stall()
         return joint.reply

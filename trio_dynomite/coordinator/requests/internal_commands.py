@@ -32,7 +32,7 @@ STRAYED, BLOCKED_BY_LOAN, TOO_EARLY = b"!strayed\r\n", b"!lent\r\n", b"!early\r\
 """Replies to TRY, which no script can give: it has used a key of another slot, has used one on loan, or has
 listed a slot with loans."""
 BEHIND = b"!behind\r\n"
-"""The reply to TRY if the attempt that it follows has not succeeded on this node."""
+"""The reply to TRY or SPAN if the attempt that it follows has not succeeded on this node."""
 LISTS = b"!lists "
 """Begins the reply to TRY for a script without declared keys that lists a hash tag. The tag follows."""
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
@@ -140,10 +140,15 @@ def _try(ks: Any, args: list[bytes]) -> bytes:
     if reach.failure:
         ks.clock.last = last  # else the client's node would wait for effects with these timestamps
         return reach.failure
+    note_passed(ks, name)
+    return reply
+
+
+def note_passed(ks: Any, attempt: bytes) -> None:
+    """Let the attempt that follows this one run here."""
     if len(ks.passed) >= _PASSED_MAX:
         ks.passed.clear()
-    ks.passed.add(name)
-    return reply
+    ks.passed.add(attempt)
 
 
 def near(key: bytes, args: list[bytes]) -> list[bytes]:
@@ -217,7 +222,7 @@ DROP = _row("\0drop", "write", _drop, first=1, last=-1)
 COMPARE = _row("\0compare", "readonly", _probe, first=1, last=-1, spread=Spread.SCATTER)
 """Like PROBE, for keys of any routes."""
 SPAN = _row("\0span", "write", None)
-"""Arguments: a request for the borrower."""
+"""Arguments: names of attempts as for TRY, then a request for the borrower."""
 TRY = _row("\0try", "write", _try, keys_of=_keys_within)
 TRY_READING = _row("\0try_ro", "readonly", _try, keys_of=_keys_within)
 """Arguments: the name of this attempt, and after a space that of one which it follows; then a request with
