@@ -173,8 +173,8 @@ def _seen_from_here(engine: Engine, datacenter: str) -> Iterator[Standing]:
     for route in engine.table.routes:
         peers, own = route.remote.get(datacenter, []), {engine.node.datacenter: len(route.order)}
         primary = next((at for at, peer in enumerate(peers) if peer.may_be_primary), NO_PRIMARY)
-        alive = own | {name: sum([peer.is_open for peer in others]) for name, others in route.remote.items()}
-        serving = own | {name: sum(map(route.knows, others)) for name, others in route.remote.items()}
-        has_primary = primary != NO_PRIMARY and peers[primary].is_open
+        alive = own | {name: sum([peer.is_up for peer in others]) for name, others in route.remote.items()}
+        serving = own | {name: sum(map(route.may_know, others)) for name, others in route.remote.items()}
+        has_primary = primary != NO_PRIMARY and peers[primary].is_up
         writable = reachable(route, alive) if has_primary else 0
         yield Standing(primary, serving.get(datacenter, 0), reachable(route, serving), writable)

@@ -97,7 +97,7 @@ def _seen(server: Server, node: Node, heard: Received | None) -> dict[str, Any]:
     if peer is None:
         status = ("up", engine.own.state, engine.own.state_ms, "")
     else:
-        reason = "" if peer.is_open else peer.reason
+        reason = "" if peer.is_up else peer.reason
         status = (peer.liveness.value, peer.state, peer.changed_ms or server.started_ms, reason)
     liveness, state, since_ms, reason = status
     return {

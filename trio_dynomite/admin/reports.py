@@ -84,12 +84,13 @@ class Reports:
             return
         members = engine.table.view.nodes
         self.heard = {name: heard for name, heard in self.heard.items() if name in members}
-        peers = [peer for peer in engine.roster.peers.values() if peer.is_open]
+        peers = [peer for peer in engine.roster.peers.values() if peer.is_up]
         silent, self._waiting = self._waiting, {peer.name for peer in peers}
         self._awaited, self._have = self._waiting - silent, trio.Event()
         self._asked_s = engine.turn.mono_s
         speakers = self._speakers(peers, silent)
         for peer in peers:
+            peer.use()
             engine.broadcasts.send(peer, AskReport(peer in speakers), partial(self._answered, peer.name))
 
     def _speakers(self, peers: list[Peer], silent: set[str]) -> list[Peer]:
@@ -101,7 +102,7 @@ class Reports:
 
         own = self.server.engine.node.datacenter
         chosen: dict[str, Peer] = {}
-        for peer in sorted([peer for peer in peers if peer.is_serving], key=rank):
+        for peer in sorted([peer for peer in peers if peer.may_be_primary], key=rank):
             chosen.setdefault(peer.node.datacenter, peer)
         return [peer for datacenter, peer in chosen.items() if datacenter != own]
 

@@ -96,6 +96,8 @@ class Timeouts:
     """Time between two heartbeats to a peer."""
     down_after: kinds.Seconds = 2.0
     """A peer silent for this long is down."""
+    peer_idle: kinds.Seconds = 30.0
+    """The connection to a node without common slots closes after this time without a request."""
     max_clock_drift: kinds.Seconds = 1.0
     """A node whose clock differs more from most others is not primary and serves no reads."""
     script: kinds.Seconds = 5.0

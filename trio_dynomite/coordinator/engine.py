@@ -18,6 +18,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.commands.row import Row, Spread
@@ -69,7 +70,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
     from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.own_state import OwnState
-    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller
@@ -395,30 +395,61 @@ class Engine:
             self.roster.state_changed()
             self.on_state(state)
 
-    def routes_changed(self) -> None:
-        """Update all routes after a peer connected, disconnected or changed its state."""
+    def routes_changed(self, peer: Peer | None = None) -> None:
+        """Update all routes; or those of a peer that connected, disconnected or changed its state."""
         table = self.table
-        table.refresh(self.node.name, self.own)
+        for route in table.routes:
+            if peer is None or _concerns(route) or peer.name in route.placement.all:
+                route.refresh(self.node.name, self.own)
+        self.roster.choose_neighbours(self._sharing())
         primaries = [self.node.name if route.is_primary else route.primary_name for route in table.routes]
         if primaries != self.own.primaries:
             self._primaries_changed(primaries)
         self._retry_all()
         self.on_routes()
 
+    def _sharing(self) -> Iterator[Peer]:
+        """Iterate over the peers that this node shares slots with."""
+        for route in self.table.routes:
+            if _concerns(route):
+                yield from route.everywhere()
+                for former in route.formers:
+                    yield from former.others
+
     def _primaries_changed(self, primaries: list[str]) -> None:
-        self.own.view_number += 1
+        is_new_view = self._ends_agreements(primaries)
+        self.own.view_number += is_new_view
         self.own.primaries = primaries
         for route, primary in zip(self.table.routes, primaries, strict=True):
             route.note_primary(primary, self.own.view_number)
-        for peer in self.roster.peers.values():
-            peer.synced = False
-        self.synced()
-        self.roster.report_state()
+        if is_new_view:
+            for peer in self.roster.awake:
+                peer.synced = False
+            self.synced()
+            self.roster.report_state()
+
+    def _ends_agreements(self, primaries: list[str]) -> bool:
+        """Whether a node may rely on a primary that this node no longer accepts, or wait for a new one.
+
+        Besides the replicas of this node's routes, that is any peer that has read the present view."""
+        own = self.own
+        if not own.primaries:
+            return True
+        informed = {peer.name for peer in self.roster.awake if peer.synced_view == own.view_number}
+        changes = zip(self.table.routes, own.primaries, primaries, strict=True)
+        return any(
+            [
+                _concerns(route) or old in informed or new in informed
+                for route, old, new in changes
+                if old != new
+            ]
+        )
 
     def synced(self) -> None:
         """Check which routes are ready, after a sync with a peer or a change of its agreement."""
         for route in self.table.routes:
-            route.check_ready()
+            if route.is_replica:
+                route.check_ready()
         self._retry_all()
 
     def _retry_all(self) -> None:
@@ -468,6 +499,7 @@ class Engine:
         for node in nodes:
             if node.name != me:
                 roster.peers[node.name].node = node
+        roster.neighbours.members_changed()
         view = self._view(nodes, self.table.view.epoch + 1)
         self._set_table(make_routes(view, self.node, roster.peers, self.keyspace, self._before(nodes)))
         changes = {"joined": [peer.name for peer in joined], "left": [peer.name for peer in left]}
@@ -498,6 +530,8 @@ class Engine:
             if acceptor.peer is peer:
                 acceptor.pipe.close("it was forgotten")
         peer.fail_unanswered(self.turn.mono_s, is_gone=True)
+        peer.liveness = Liveness.DOWN
+        self.broadcasts.peer_changed(peer)
         peer.hints.clear()
         self.roster.members.on_left(peer)
 
@@ -560,7 +594,7 @@ class Engine:
         """A link has opened: exchange what all nodes share, and call who was passed over."""
         self.common.peer_opened(peer)
         self.turn.soon(self.unsettled.tick)
-        self.routes_changed()
+        self.routes_changed(peer)
         self.blocking.peer_back(peer)
 
     def peer_gone(self, peer: Peer) -> None:
@@ -623,3 +657,8 @@ class Engine:
     def hold_page(self, peer: Peer, page: Slots, send: Callable[[], None], again: Callable[[], None]) -> None:
         """Like `hold_keys`, for a page of a sync. It may remove records."""
         self.unsettled.hold_page(peer, page, send, again)
+
+
+def _concerns(route: Route) -> bool:
+    """Whether this node has a copy of a route, or watches it change."""
+    return route.is_replica or bool(route.formers or route.unsynced)

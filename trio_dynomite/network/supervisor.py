@@ -27,13 +27,13 @@ BACKOFF_MAX_S = 2.0
 
 @define(eq=False)
 class Supervisor:
-    """Keeps one peer connected."""
+    """Keeps one peer connected, unless it sleeps."""
 
     caller: Caller
     roster: Roster
     peer: Peer
     wake: trio.Event = field(factory=trio.Event)
-    """Set when there is a reason to connect at once: the peer has called us."""
+    """Set when there is a reason to connect at once: the peer has called us, or is needed again."""
     scope: trio.CancelScope = field(factory=trio.CancelScope)
     """The link, and all that depends on it."""
     _whole: trio.CancelScope = field(factory=trio.CancelScope)
@@ -109,6 +109,9 @@ class Supervisor:
     async def _pause(self) -> None:
         self.wake = trio.Event()
         with trio.move_on_after(self._backoff_s * random.uniform(0.5, 1.0)):
+            await self.wake.wait()
+        while self.peer.is_asleep:
+            self.wake = trio.Event()
             await self.wake.wait()
         self._backoff_s = min(self._backoff_s * 2, BACKOFF_MAX_S)
 

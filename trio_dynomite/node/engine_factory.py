@@ -6,6 +6,7 @@ from functools import partial
 from trio_dynomite.cluster.hints.queue import HintBudget
 from trio_dynomite.cluster.peers.broadcast import Broadcasts
 from trio_dynomite.cluster.peers.members import Members
+from trio_dynomite.cluster.peers.neighbours import Neighbours
 from trio_dynomite.cluster.peers.own_state import OwnState
 from trio_dynomite.cluster.peers.peer import make_peer
 from trio_dynomite.cluster.peers.replica import Replica
@@ -76,16 +77,19 @@ def build_engine(
     own = OwnState(view)
     replica = Replica(node, own, keyspace)
     hints.is_large = replica.is_large
+    turn = Turn(now_ms)
+    neighbours = Neighbours(name, peers, roster_settings, turn)
     roster = Roster(
         node,
         own,
-        Turn(now_ms),
+        turn,
         keyspace,
         replica,
         roster_settings,
         peers,
         hints,
-        Broadcasts(peers),
+        neighbours,
+        Broadcasts(neighbours),
         log,
     )
     engine = _kind(store, settings)(
@@ -129,6 +133,7 @@ def _roster_settings(settings: Settings, fingerprint: str) -> RosterSettings:
         spreads=settings.cluster.spreads,
         heartbeat_s=settings.timeouts.heartbeat,
         down_after_s=settings.timeouts.down_after,
+        idle_s=settings.timeouts.peer_idle,
         clock_drift_max_ms=int(settings.timeouts.max_clock_drift * 1000),
         warm_up_s=settings.timeouts.warm_up,
         accepts_loss=settings.storage.accept_loss,

@@ -63,6 +63,7 @@ class Ability(enum.IntEnum):
     SHORT_SUMS = 2048  # the node still recomputes older sums: its slots have only truncated digests
     DELTAS = 4096  # offers and deltas of large records, and syncs of single keys
     GUARDS = 8192  # guarded frames, and the calls that end a doubt
+    NO_NEED = 1 << 17  # the node needs no link to the receiver of this report (`peers/neighbours.py`)
     ANY_GROUPS = 1 << 20  # groups with any commands on keys of one route, and groups of reads at any level
     PARTIAL_CUTOFFS = 1 << 24  # the node copies a slot afresh if a collection of tombstones has left it out
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core

@@ -51,4 +51,4 @@ class Databases:
     @property
     def outdated(self) -> list[str]:
         """Return the nodes whose version knows only database 0."""
-        return sorted([peer.name for peer in self.engine.roster.peers.values() if peer.is_outdated])
+        return sorted([peer.name for peer in self.engine.roster.awake if peer.is_outdated])

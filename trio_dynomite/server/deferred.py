@@ -18,8 +18,18 @@ def ask_everybody(session: Session, call: NodeCall, finish: Callable[[list[Any]]
     return reply_of(session, lambda done: send_all(call, lambda answers: done(finish(answers))))
 
 
-def reply_of(session: Session, ask: Callable[[Callable[[bytes], None]], None]) -> bytes | None:
-    """Return the reply that `ask` passes to its argument, or None if that happens later."""
+def ask_audience(session: Session, call: NodeCall, finish: Callable[[list[Any]], bytes]) -> bytes | None:
+    """Like `ask_everybody`, for the peers that have subscribers."""
+    send = session.server.audience.send
+    return reply_of(session, lambda done: send(call, lambda answers: done(finish(answers))))
+
+
+def reply_of(
+    session: Session, ask: Callable[[Callable[[bytes], None]], None], *, stalls: bool = False
+) -> bytes | None:
+    """Return the reply that `ask` passes to its argument, or None if that happens later.
+
+    `stalls`: the session's next commands wait for it."""
     at_once: list[bytes] = []
     places: list[Place] = []
 
@@ -32,7 +42,7 @@ def reply_of(session: Session, ask: Callable[[Callable[[bytes], None]], None]) -
     ask(done)
     if at_once:
         return at_once[0]
-    places.append(session.wait())
+    places.append(session.stall() if stalls else session.wait())
     return None
 
 

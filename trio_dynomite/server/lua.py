@@ -195,7 +195,7 @@ def _publish_later(server: Server, call: Publish, deliver: Callable[[bytes, byte
     engine = server.engine
 
     def publish() -> None:
-        engine.broadcasts.send_all(call)
+        server.audience.send(call)
         deliver(call.channel, call.message)
 
     # The borrower holds it until its commit.

@@ -18,6 +18,7 @@ from trio_dynomite.protocol.calls import KeyEvents, NotifyClasses
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.server.audience import Audience
     from trio_dynomite.server.pubsub import PubSub
 
 NOTIFY = b"notify"
@@ -66,6 +67,7 @@ class Notifications:
 
     engine: Engine
     pubsub: PubSub
+    audience: Audience
     letters: frozenset[str] = frozenset()
     """The enabled classes, with K for channels of keys and E for channels of events."""
     since: int = 0
@@ -136,7 +138,7 @@ class Notifications:
     def _send_events(self) -> None:
         unsent, self._unsent = self._unsent, []
         ways = b"".join([letter.encode() for letter in "KE" if letter in self.letters])
-        self.engine.broadcasts.send_all(KeyEvents(ways, unsent))
+        self.audience.send(KeyEvents(ways, unsent))
 
     def _heard(self, call: KeyEvents) -> None:
         letters = frozenset(call.letters.decode())

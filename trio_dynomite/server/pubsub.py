@@ -1,8 +1,8 @@
 """Publish and subscribe: the subscriptions of this node's sessions, and the delivery of messages.
 
 A message reaches the subscribers of every node. The node that receives PUBLISH delivers it to its own
-subscribers and sends it to the peers. It is encoded once for each protocol and channel or pattern, so each
-subscriber costs one call.
+subscribers and sends it to the peers that have any (`audience.py`). It is encoded once for each protocol and
+channel or pattern, so each subscriber costs one call.
 """
 
 from __future__ import annotations
@@ -77,6 +77,11 @@ class PubSub:
         engine.broadcasts.listen_late(Publish, heard)
         engine.broadcasts.listen_late(PublishToShard, heard)
         engine.broadcasts.listen(AskPubSub, lambda call: self.ask(call.subcommand, *call.names))
+
+    @property
+    def has_subscribers(self) -> bool:
+        """Whether any session listens to anything."""
+        return bool(self.channels or self.patterns or self.shards)
 
     # Subscribing
 

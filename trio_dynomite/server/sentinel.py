@@ -55,7 +55,8 @@ class Sentinel:
     def serving(self) -> list[Node]:
         """Return the nodes of this datacenter that serve clients, the best master first."""
         engine = self.engine
-        nodes = {peer.name: peer.node for peer in engine.roster.peers.values() if peer.is_serving}
+        peers = engine.roster.peers.values()
+        nodes = {peer.name: peer.node for peer in peers if peer.is_up and peer.state is NodeState.NORMAL}
         if engine.own.state is NodeState.NORMAL:
             nodes[engine.node.name] = engine.node
         best = [node.name for node in replicas_of(engine.table.of_position(0), engine.roster)]

@@ -24,6 +24,7 @@ from trio_dynomite.server.answers.answer import is_cluster
 from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
+from trio_dynomite.server.audience import Audience
 from trio_dynomite.server.databases import Databases
 from trio_dynomite.server.idle import IdleClients
 from trio_dynomite.server.lua import host_scripts
@@ -105,6 +106,7 @@ class Server:
     """CONFIG REWRITE: writes the configuration file, and calls what it is given with the reply."""
     gate: Gate = permission.refusal
     pubsub: PubSub = field(factory=PubSub)
+    audience: Audience = field(init=False)
     sentinel: Sentinel = field(init=False)
     tracking: TrackingTable = field(init=False)
     pause: Pause = field(init=False)
@@ -133,8 +135,9 @@ class Server:
         share(self)
         self.scripts = host_scripts(self)
         self.pubsub.listen(self.engine)
+        self.audience = Audience(self.engine.roster, self.engine.common)
         self.sentinel = Sentinel(self.engine, self.pubsub.tell)
-        self.notifications = Notifications(self.engine, self.pubsub)
+        self.notifications = Notifications(self.engine, self.pubsub, self.audience)
         self.notifications.listen()
         self.tracking = TrackingTable(self)
         self.work, self.troubles = Work(self.engine), Troubles(self)
@@ -205,6 +208,7 @@ class Server:
         self.pause.tick()
         self.check_databases()
         self.tracking.tick()
+        self.audience.tick(has_subscribers=self.pubsub.has_subscribers)
         self.statistics.tallies.count_single()
         self.catch_up()
         self.statistics.rates.tick(self.engine.turn.mono_s)

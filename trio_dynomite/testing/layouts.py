@@ -33,6 +33,9 @@ def layout(
         for rack, count in enumerate(racks, 1)
         for number in range(1, count + 1)
     ]
-    timeouts = Timeouts(request=2.0, heartbeat=0.2, down_after=1.0, warm_up=3.0, max_clock_drift=drift_s)
+    # Links close after a short pause, so that many requests have to open one.
+    timeouts = Timeouts(
+        request=2.0, heartbeat=0.2, down_after=1.0, peer_idle=0.1, warm_up=3.0, max_clock_drift=drift_s
+    )
     cluster = Cluster(partitioner=partitioner)
     return Settings(cluster=cluster, timeouts=timeouts, repair=repair, nodes=tuple(nodes))

@@ -128,6 +128,8 @@ class SimNode:
     """Sends replies to clients."""
     lanes: Lanes = field(factory=Lanes)
     """The lanes of calls without a connection of their own."""
+    _sleeping: set[Peer] = field(factory=set)
+    """The peers that it does not call until they are needed."""
     _has_turn_ahead: bool = False
     _is_paused: bool = False
     _busy: int = 0
@@ -169,7 +171,8 @@ class SimNode:
             self.server.turn, self.server.now_ms = self.run_turn(), self.wall_ms
         if self.disk is not None:
             raw.keeper = self.disk.attach(self.engine, simulation.note(self.name))
-        self.engine.roster.on_down = self._on_down
+        self.engine.roster.on_down, self.engine.roster.on_called = self._on_down, self._on_called
+        self._sleeping = set()
         members = self.engine.roster.members
         members.on_joined = lambda peer: self._connect_later(peer, 0.001)
         store = self.engine.store
@@ -311,6 +314,11 @@ class SimNode:
 
     # The supervisor's part
 
+    def _on_called(self, peer: Peer) -> None:
+        if peer in self._sleeping:
+            self._sleeping.remove(peer)
+            self._connect_later(peer, _TURN_S)
+
     def _connect_later(self, peer: Peer, delay_s: float) -> None:
         run_number = self.run_number
         self.simulation.timeline.after(delay_s, lambda: self._connect(peer, run_number))
@@ -327,7 +335,9 @@ class SimNode:
         cut = simulation.network.is_cut(self.name, peer.name) or simulation.network.is_cut(
             peer.name, self.name
         )
-        if peer.link is not None:
+        if peer.is_asleep:
+            self._sleeping.add(peer)
+        elif peer.link is not None:
             self._connect_later(peer, _RETRY_S)
         elif cut:
             simulation.timeline.after(

@@ -306,11 +306,11 @@ class Acceptor:
 
     def _on_ping(self, ping: Ping) -> None:
         assert self.peer is not None
-        self.pinged_s = self.roster.turn.mono_s
+        self.pinged_s = self.peer.pinged_s = self.roster.turn.mono_s
         self.roster.peer_reported(self.peer, ping)
         if ping.identity is not None:
             self.roster.identity.hear(self, Claim.read(ping.identity))
-        self.pipe.write(Pong.of(self.roster.report()).encoded())
+        self.pipe.write(Pong.of(self.roster.report(self.peer)).encoded())
 
     def _on_hello(self, hello: Hello) -> None:
         roster, name, datacenter, rack = self.roster, hello.name, hello.datacenter, hello.rack
@@ -330,7 +330,7 @@ class Acceptor:
         roster.introduced(self)
         self._reader.frame_max = FRAME_MAX
         identity = roster.identity.welcome(self.peer, claim)
-        welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report()))
+        welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report(self.peer)))
         self.pipe.write(welcome.encoded())
         roster.peer_reported(self.peer, report_in(hello))
         roster.peer_called(self.peer)
@@ -380,7 +380,7 @@ class Acceptor:
     def send_report(self) -> None:
         """Report the new ring; later answers are based on it."""
         if self.peer is not None and not self.is_closed:
-            self.pipe.write(self.roster.report().encoded())
+            self.pipe.write(self.roster.report(self.peer).encoded())
 
     def send_busy(self) -> None:
         """Tell the peer during a long script that this node is alive."""

@@ -6,7 +6,8 @@ travel in RUN frames, so they keep their order with each other. If the connectio
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define, field, frozen
@@ -17,6 +18,7 @@ from trio_dynomite.protocol.calls import AllShared, NodeCall, Share
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.neighbours import Neighbours
     from trio_dynomite.cluster.peers.peer import Peer
 
 
@@ -32,9 +34,11 @@ def _ignore(answer: Any) -> None:
 class Broadcasts:
     """Sends and receives the calls of one node."""
 
-    peers: Mapping[str, Peer]
+    neighbours: Neighbours[Peer]
     """The roster's."""
     _listeners: dict[type[NodeCall], Callable[[Acceptor, Any, Reply], None]] = field(factory=dict)
+    _unsent: dict[Peer, list[tuple[NodeCall, Reply]]] = field(factory=dict)
+    """The calls that wait for a link."""
 
     def listen(self, form: type[C], listener: Callable[[C], Any]) -> None:
         """Answer the calls of this class with what `listener` returns."""
@@ -45,13 +49,31 @@ class Broadcasts:
         self._listeners[form] = listener
 
     def send(self, peer: Peer, call: NodeCall, answer: Reply = _ignore) -> None:
-        """Send a call to a connected peer. `answer` is called with its answer, or with LOST."""
-        assert peer.link is not None
-        peer.link.ask(call, lambda value, clock=0: answer(value))
+        """Send a call to a peer that is up. `answer` is called with its answer, or with LOST."""
+        if peer.is_presumed or peer in self._unsent:
+            self._unsent.setdefault(peer, []).append((call, answer))
+            peer.use()
+        else:
+            assert peer.link is not None
+            peer.link.ask(call, lambda value, clock=0: answer(value))
+
+    def peer_changed(self, peer: Peer) -> None:
+        """Send the calls that wait for a peer whose link has opened; or fail them, since it has not."""
+        for call, answer in self._unsent.pop(peer, ()):
+            if peer.is_open:
+                self.send(peer, call, answer)
+            else:
+                self.neighbours.turn.soon(partial(answer, LOST))
 
     def send_all(self, call: NodeCall, answer: Callable[[list[Any]], None] = _ignore) -> None:
-        """Send a call to all connected peers. `answer` is called with the list of their answers."""
-        peers = [peer for peer in self.peers.values() if peer.is_open]
+        """Send a call to all peers that are up. `answer` is called with the list of their answers."""
+        self.send_each(self.neighbours.peers.values(), call, answer)
+
+    def send_each(
+        self, among: Iterable[Peer], call: NodeCall, answer: Callable[[list[Any]], None] = _ignore
+    ) -> None:
+        """Like `send_all`, for some of the peers."""
+        peers = [peer for peer in among if peer.is_up]
         answers: list[Any] = []
         waiting = len(peers)
 
@@ -96,7 +118,7 @@ class Common:
     """Data that all nodes share: scripts, libraries and users.
 
     Each topic is a small map from a name to a timestamp and a value, None if it was deleted. The newer
-    timestamp wins. A change is sent to every connected peer, and two nodes that connect exchange their maps.
+    timestamp wins. A change is sent to every peer that is up, and two nodes that connect exchange their maps.
     So all nodes converge, and a starting node has everything before it serves."""
 
     broadcasts: Broadcasts
@@ -108,7 +130,7 @@ class Common:
         self.broadcasts.listen_late(AllShared, self._heard_all)
 
     def send(self, topic: bytes, message: Entries, then: Callable[[], None] = lambda: None) -> None:
-        """Send a change to all connected peers. `then` is called when all of them have it."""
+        """Send a change to all peers that are up. `then` is called when all of them have it."""
         self.broadcasts.send_all(Share(topic, message), lambda answers: then())
 
     def peer_opened(self, peer: Peer) -> None:

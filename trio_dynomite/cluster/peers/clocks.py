@@ -1,4 +1,4 @@
-"""Comparison of all nodes' clocks.
+"""Comparison of the clocks of connected nodes.
 
 Timestamps follow the clock that is furthest ahead, so a node that takes over uses later timestamps than its
 predecessor. Clocks of peers that are down count, too. One wrong clock must not drag the others along: clocks
@@ -19,6 +19,8 @@ PROMPT_S = 0.25
 """An answer within this time is prompt: it measures the clock, not the delay."""
 FAR_S = 0.5
 """The longest round trip to another datacenter that counts as its distance, not as a delay."""
+WITNESSES, JURY = 2, 8
+"""With how many other clocks a node compares its own at least: always, and while they disagree."""
 _SIGNS = 5
 """Heartbeats of which the one with the largest offset counts."""
 _READING_MAX_MS = 1 << 47
@@ -77,6 +79,8 @@ class Clocks:
     """How far this node's clock differs from the median."""
     is_off: bool = False
     """The difference is too large to be primary or serve reads."""
+    is_disputed: bool = False
+    """Some clock differs that much from this node's, so more of them should be compared."""
     _follow_ms: int = 0
     _offsets: dict[str, Offset] = field(factory=dict)
     _readings: list[tuple[Offset, int, bool]] = field(factory=list)
@@ -85,6 +89,10 @@ class Clocks:
     def of(self, peer: str) -> Offset:
         """A peer's wall clock."""
         return self._offsets.setdefault(peer, Offset())
+
+    def forget(self, peer: str) -> None:
+        """Leave out the clock of a peer that sleeps: without heartbeats, its offset would drift."""
+        self._offsets.pop(peer, None)
 
     def add_reading(self, clock: Offset, their_ms: int, mono_s: float, *, is_prompt: bool) -> None:
         """Add a reading that arrived in the turn that began at `mono_s`.
@@ -104,9 +112,9 @@ class Clocks:
 
     def look(self, now_ms: int, mono_s: float) -> bool:
         """Compare this node's clock, which reads `now_ms`, with the others; whether `is_off` has changed."""
-        verdict = judge(
-            now_ms - int(mono_s * 1000), [one.ms for one in self._offsets.values()], self.drift_max_ms
-        )
+        own_ms, others_ms = now_ms - int(mono_s * 1000), [one.ms for one in self._offsets.values()]
+        verdict = judge(own_ms, others_ms, self.drift_max_ms)
+        self.is_disputed = any([abs(other_ms - own_ms) > self.drift_max_ms for other_ms in others_ms])
         self.beyond_ms, self._follow_ms = verdict.beyond_ms, verdict.follow_ms
         before, limit = self.is_off, self.drift_max_ms // (2 if self.is_off else 1)
         self.is_off = abs(self.beyond_ms) > limit

@@ -27,8 +27,8 @@ class Coordinator(Protocol):
     def holders(self, slot: int) -> Iterable[Peer]:
         """Return the other replicas of a whole slot, those of this datacenter first."""
 
-    def routes_changed(self) -> None:
-        """Update all routes after a peer connected, disconnected or changed its state."""
+    def routes_changed(self, peer: Peer | None = None) -> None:
+        """Update all routes; or those of a peer that connected, disconnected or changed its state."""
 
     def synced(self) -> None:
         """Check which routes are ready, after this node has learned all that a peer knows."""

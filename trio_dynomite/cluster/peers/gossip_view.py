@@ -4,6 +4,9 @@ Links decide: a peer that sent anything on its link within `down_after` is up, w
 primary's lease depends on it. Gossip adds three things. A peer with a silent link that answers datagrams
 stays in limbo longer, since only the connection has a problem. A peer that announces its stop is down
 immediately. A peer that announces another address is connected to there.
+
+For a peer that sleeps (`neighbours.py`), gossip replaces the heartbeats: it brings the peer's state, and news
+of its death makes this node call it. So only a peer that gossip hears may sleep.
 """
 
 from __future__ import annotations
@@ -17,6 +20,7 @@ from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.membership.events import Event, EventKind
 from trio_dynomite.membership.gossip import Gossip
 from trio_dynomite.membership.member import Member, Status
+from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
@@ -32,6 +36,10 @@ class NoGossip:
 
     def is_alive(self, peer: Peer) -> bool:
         """Whether the peer has answered a datagram recently."""
+        return False
+
+    def watches(self, peer: Peer) -> bool:
+        """Whether gossip would report the peer's death."""
         return False
 
     def patience(self, peer: Peer) -> int:
@@ -71,6 +79,11 @@ class GossipView(NoGossip):
         fresh_s = FRESH * self.roster.settings.down_after_s
         return self.gossip.acked_s(peer.name) >= self.roster.turn.mono_s - fresh_s
 
+    def watches(self, peer: Peer) -> bool:
+        """Whether the peer has announced itself, and is alive."""
+        member = self.gossip.table.get(peer.name)
+        return member is not None and member.status is Status.ALIVE and member.incarnation > 0
+
     def patience(self, peer: Peer) -> int:
         """Return 0 for a peer that announced its stop and has not reconnected since."""
         member = self.gossip.table.get(peer.name)
@@ -105,6 +118,16 @@ class GossipView(NoGossip):
             # Without an incarnation, it is no announcement, but what some node once knew.
             if peer is not None and member.status is Status.ALIVE and member.incarnation:
                 self._move(peer, member.host, member.peer_port)
+            if peer is not None and peer.is_asleep:
+                self._follow(peer, member)
+
+    def _follow(self, peer: Peer, member: Member) -> None:
+        """Take news of a sleeping peer."""
+        if not member.is_active:
+            self.roster.neighbours.wake(peer)
+        elif member.state not in (peer.state, NodeState.UNKNOWN):
+            self.roster.note_state(peer, member.state)
+            self.roster.coordinator.routes_changed(peer)
 
     def _move(self, peer: Peer, host: str, port: int) -> None:
         """Connect to the peer at the address that it announces.

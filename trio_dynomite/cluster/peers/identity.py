@@ -142,7 +142,7 @@ class Identity:
             return Refuse(
                 f"this node has yet to meet its own cluster, in which {name!r} is at another address"
             )
-        return self._why_second(name, peer, claim.run)
+        return self._why_second(name, peer, claim.run, is_expected=is_expected)
 
     def why_foreign(self, claim: Claim, *, is_expected: bool) -> str | None:
         """Why a node belongs to another cluster of the same name; None if it does not.
@@ -158,9 +158,9 @@ class Identity:
     def _takes_anybody(self, peer: Peer | None) -> bool:
         """Whether this node has no other way to find its cluster."""
         members = self.roster.members
-        return (peer is not None and peer.is_open) or (members.is_open and members.has_nobody)
+        return (peer is not None and peer.is_up) or (members.is_open and members.has_nobody)
 
-    def _why_second(self, name: str, peer: Peer | None, run: int) -> Refuse | None:
+    def _why_second(self, name: str, peer: Peer | None, run: int, *, is_expected: bool) -> Refuse | None:
         """Why another process is the node `name`; None if this one can be."""
         if not run or not self.run:
             return None
@@ -169,8 +169,13 @@ class Identity:
             return _taken(
                 name, node.host, node.peer_port, is_sure=self.roster.own.state is not NodeState.STANDBY
             )
-        if peer is None or peer.link is None or not peer.is_open or peer.run in (0, run):
+        if peer is None or not peer.is_up or peer.run in (0, run):
             return None
+        if peer.link is None or not peer.is_open:
+            if is_expected:
+                return None  # no other process can have that address
+            peer.use()
+            return _taken(name, peer.node.host, peer.node.peer_port, is_sure=False)
         if peer.rival != run:
             peer.rival, peer.rival_s = run, self.roster.turn.mono_s
             peer.link.ping()
@@ -200,7 +205,7 @@ class Identity:
             if peer.refusal != reason:
                 self.roster.log("peer.refuses", peer=peer.name, reason=reason)
             peer.refusal = reason
-        is_welcome = any(other.is_open for other in self.roster.peers.values())
+        is_welcome = any(other.is_up for other in self.roster.peers.values())
         if refusal.code == TAKEN and not is_welcome and not self.is_taken:
             self.is_taken = True
             self.on_taken(reason)
@@ -215,7 +220,7 @@ class Identity:
     def is_refused(self) -> bool:
         """Whether peers refuse this node and none accepts it."""
         peers = self.roster.peers.values()
-        return any(peer.refusal for peer in peers) and not any(peer.is_open for peer in peers)
+        return any(peer.refusal for peer in peers) and not any(peer.is_up for peer in peers)
 
     # The founders
 
@@ -251,15 +256,16 @@ class Identity:
         self._met_s = now if self._met_s is None else self._met_s
         wait_s = 0.0 if self.data == min(voices) else LATER_S
         if roster.members.is_open:  # nodes that are still unknown here may be connecting
-            wait_s = roster.settings.warm_up_s
+            wait_s += roster.settings.warm_up_s
         if now - self._met_s >= wait_s:
             self.join(frozenset(voices))
+            roster.neighbours.call_all()
 
     def _voices(self) -> list[int]:
         """The data ids of the nodes that can found the cluster now; empty without a majority."""
         roster = self.roster
         members = roster.members
-        here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_open and peer.data}
+        here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_up and peer.data}
         if not here or any(peer.refusal for peer in roster.peers.values()):
             return []
         here[self.roster.node.name] = self.data

@@ -174,7 +174,7 @@ class Link:
             node.rack,
             member=encode_member(roster.members.own),
             identity=roster.identity.claim(),
-            **asdict(roster.report()),
+            **asdict(roster.report(self.peer)),
         )
         self.pipe.write(hello.encoded())
 
@@ -198,6 +198,11 @@ class Link:
     def has_unacknowledged(self) -> bool:
         """Whether there are unacknowledged effects."""
         return bool(self._unacked)
+
+    @property
+    def is_quiet(self) -> bool:
+        """Whether it is open, and nothing but heartbeats is under way."""
+        return self.is_open and not (self._asked or self._unacked or self._questions or self._digests)
 
     @property
     def oldest_bytes(self) -> int:
@@ -269,7 +274,7 @@ class Link:
         """Send a heartbeat with this node's report."""
         self._asked_s.append(self.roster.turn.mono_s)
         news = self.roster.identity.news(self)
-        self.pipe.write(Ping.of(self.roster.report(), news).encoded())
+        self.pipe.write(Ping.of(self.roster.report(self.peer), news).encoded())
 
     def flush(self) -> None:
         """Send what the turn collected."""

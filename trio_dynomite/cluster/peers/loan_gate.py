@@ -10,14 +10,15 @@ return, or the refused one must run this version.
 
 from __future__ import annotations
 
-from collections.abc import Mapping
-from typing import TYPE_CHECKING, Protocol
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Protocol
 
 from attrs import define
 
 from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.neighbours import Neighbours
     from trio_dynomite.cluster.peers.own_state import OwnState
     from trio_dynomite.model import Node
     from trio_dynomite.storage.store import Store
@@ -41,6 +42,13 @@ class Member(Protocol):
     def is_open(self) -> bool:
         """Whether it is connected."""
 
+    @property
+    def is_presumed(self) -> bool:
+        """Whether it is up without a connection."""
+
+    def use(self) -> None:
+        """Connect to it if it sleeps."""
+
 
 @define(eq=False)
 class LoanGate:
@@ -48,9 +56,13 @@ class LoanGate:
 
     node: Node
     own: OwnState
-    peers: Mapping[str, Member]
+    neighbours: Neighbours[Any]
     store: Store
     _are_peers_able: bool = True
+
+    @property
+    def _peers(self) -> Iterable[Member]:
+        return self.neighbours.in_turn
 
     @property
     def are_all_able(self) -> bool:
@@ -64,7 +76,7 @@ class LoanGate:
         self._are_peers_able = all(
             [
                 (peer.abilities & _LOANS or not peer.ring) and not peer.is_unable
-                for peer in self.peers.values()
+                for peer in self.neighbours.awake  # only nodes that know loans sleep
             ]
         )
         if self.store.hidden.records:
@@ -77,8 +89,12 @@ class LoanGate:
         peer.is_unable = not abilities & _LOANS
         if not peer.is_unable:
             return None
+        for other in self._peers:  # only connected nodes report their loans
+            other.use()
         self.look()
-        users = [other for other in self.peers.values() if other.abilities & _IN_USE]
+        if any([other.is_presumed for other in self._peers if other is not peer]):
+            return _NOT_YET
+        users = [other for other in self._peers if other.abilities & _IN_USE]
         is_used = self.own.abilities & _IN_USE or any([other.is_open for other in users])
         return _NOT_YET if is_used or self._may_hide_loans(users) else None
 
@@ -86,8 +102,6 @@ class LoanGate:
         """Whether these absent nodes may be a majority with a commit, which one of them could still apply."""
         here = self.node.datacenter
         absent = [peer for peer in absent if peer.node.datacenter == here]
-        racks = {self.node.rack} | {
-            peer.node.rack for peer in self.peers.values() if peer.node.datacenter == here
-        }
+        racks = {self.node.rack} | {peer.node.rack for peer in self._peers if peer.node.datacenter == here}
         is_majority = 2 * len({peer.node.rack for peer in absent}) > len(racks)
         return is_majority and not all([peer.is_unable for peer in absent])

@@ -2,7 +2,7 @@
 
 A node with seeds starts with the members from its configuration and those that it has stored with its data.
 It asks its seeds, which answer with the members that they know. Later, nodes exchange their members whenever
-they connect and every few seconds with a random peer; changes are sent to all peers immediately. Of two
+they connect and every few seconds with a random peer; changes go to connected peers immediately. Of two
 versions of a member, the one with the higher precedence wins (`membership/member.py`), so all nodes converge.
 If a change affects the ring, the ring is rebuilt (`Engine.adopt`).
 """
@@ -80,6 +80,7 @@ class Members:
     """Seed addresses that turned out to be this node's."""
     _since_s: float | None = None
     _exchanged_s: float = 0.0
+    _digest: int | None = None
 
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
@@ -110,7 +111,7 @@ class Members:
         for member in stored:
             is_renamed = member.name == owner and why_not_beside(member, [self.own], self._ring_size)
             if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
-                self.known[member.name] = member
+                self._put(member)
         self._update_ring()
 
     def _keep(self) -> None:
@@ -136,7 +137,7 @@ class Members:
 
     def is_displaced(self, peer: Peer) -> bool:
         """Whether another node has the peer's last known address now."""
-        present = [self.roster.node, *[other.node for other in self.roster.peers.values() if other.is_open]]
+        present = [self.roster.node, *[other.node for other in self.roster.awake if other.is_open]]
         address = peer.node.host, peer.node.peer_port
         return self.is_open and address in [(node.host, node.peer_port) for node in present]
 
@@ -155,13 +156,18 @@ class Members:
     def state_of(self, member: Member) -> NodeState:
         """A member's state: as it reported to this node, or as others say."""
         peer = self.roster.peers.get(member.name)
-        return member.state if peer is None or not peer.is_open else peer.state
+        return member.state if peer is None or not peer.is_up else peer.state
 
     @property
     def digest(self) -> int:
         """A hash that is equal on nodes that know the same members."""
-        members = sorted([(member.name, *member.precedence) for member in self.known.values()])
-        return int(xxhash.xxh3_64_intdigest(repr(members).encode()))
+        if self._digest is None:
+            members = sorted([(member.name, *member.precedence) for member in self.known.values()])
+            self._digest = int(xxhash.xxh3_64_intdigest(repr(members).encode()))
+        return self._digest
+
+    def _put(self, member: Member) -> None:
+        self.known[member.name], self._digest = member, None
 
     def exchange(self, peer: Peer) -> None:
         """Compare members with a peer, and exchange them if they differ."""
@@ -188,7 +194,7 @@ class Members:
 
     def _spread(self, news: Iterable[Member]) -> None:
         members = [encode_member(self._now(member)) for member in news]
-        for peer in list(self.roster.peers.values()):
+        for peer in list(self.roster.awake):
             if peer.is_open:
                 self.roster.broadcasts.send(peer, MembersChanged(members))
 
@@ -206,7 +212,8 @@ class Members:
         news = [member for member in members if self._is_news(member)]
         if news:
             newcomers = [member.name for member in news if member.name not in self.known]
-            self.known.update({member.name: member for member in news})
+            for member in news:
+                self._put(member)
             self._keep()
             self._update_ring()
             self._note_newcomers(newcomers)
@@ -247,7 +254,8 @@ class Members:
         is_worse = member.incarnation == self.own.incarnation and member.status is not self.own.status
         if member.incarnation > self.own.incarnation or is_worse:
             self.roster.log("member.contradicted", told=member.status.name)
-            self.known[self.own.name] = evolve(self.own, incarnation=after(member.incarnation))
+            self._put(evolve(self.own, incarnation=after(member.incarnation)))
+            self.roster.neighbours.call_all()
             self._spread([self.own])
 
     def _update_ring(self) -> None:
@@ -316,6 +324,8 @@ class Members:
     def why_keep(self, name: str) -> str | None:
         """Why a member cannot be forgotten now; None if it can."""
         peer = self.roster.peers.get(name)
+        if peer is not None:
+            peer.use()  # if it sleeps, a call shows sooner than gossip whether it runs
         is_down = peer is None or peer.liveness is Liveness.DOWN
         return None if is_down else f"{name} is not known to be down: stop it first"
 
@@ -323,6 +333,7 @@ class Members:
         """Remove a member that is down from the ring for good."""
         if self.why_keep(name) is None:
             self.hear([evolve(self.known[name], status=Status.FORGOTTEN)])
+            self.roster.neighbours.call_all()
 
     # Seeds
 
@@ -336,9 +347,9 @@ class Members:
 
         If there are none, this node is the first of its cluster."""
         peers = list(self.roster.peers.values())
-        known = {(peer.node.host, peer.node.peer_port) for peer in peers if peer.is_open}
+        known = {(peer.node.host, peer.node.peer_port) for peer in peers if peer.is_up}
         known.update(self._ourselves, [(self.own.host, self.own.peer_port)])
-        away = [(peer.node.host, peer.node.peer_port) for peer in peers]
+        away = [(peer.node.host, peer.node.peer_port) for peer in peers if not peer.is_up]
         found = [address for address in dict.fromkeys([*seeds, *self.met, *away]) if address not in known]
         self.has_nobody = not found
         return found
@@ -390,6 +401,6 @@ class Members:
             self._wait_for_seeds(now - self._since_s)
         if now - self._exchanged_s >= EXCHANGE_S:
             self._exchanged_s = now
-            peers = [peer for peer in self.roster.peers.values() if peer.is_open]
+            peers = [peer for peer in self.roster.awake if peer.is_open]
             if peers:
                 self.exchange(peers[int(self.roster.keyspace.rng.random() * len(peers))])

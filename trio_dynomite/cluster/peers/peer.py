@@ -8,6 +8,7 @@ from attrs import define, field
 from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
 from trio_dynomite.cluster.peers.clocks import Offset
 from trio_dynomite.cluster.peers.link import LOST, Asked, Link
+from trio_dynomite.cluster.peers.neighbours import Contact
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import HANDICAPS, Ability
@@ -22,7 +23,7 @@ class Liveness(enum.Enum):
     """Whether a peer is up."""
 
     UP = "up"
-    """Its link is open."""
+    """Its link is open; or it sleeps, or is just being called after its sleep."""
     LIMBO = "limbo"
     """The link broke or was never opened; no node has taken over yet."""
     DOWN = "down"
@@ -30,10 +31,9 @@ class Liveness(enum.Enum):
 
 
 @define(eq=False, repr=False)
-class Peer:
+class Peer(Contact):
     """Another member of the cluster."""
 
-    node: Node
     hints: HintQueue
     liveness: Liveness = Liveness.LIMBO
     since_s: float = 0.0
@@ -43,6 +43,8 @@ class Peer:
     changed_ms: int = 0
     """Wall-clock time at which its liveness or state last changed; 0: never."""
     link: Link | None = None
+    pinged_s: float = -inf
+    """Monotonic time of the last ping on its connection to this node; -inf without one."""
     busy_s: float = -inf
     """Monotonic time at which it last said that it runs a long script."""
     was_refused: bool = False
@@ -104,11 +106,6 @@ class Peer:
     called_from: str = ""
     """The address from which it last connected."""
 
-    @property
-    def name(self) -> str:
-        """The node's name."""
-        return self.node.name
-
     def fail_unanswered(self, now_s: float, *, is_gone: bool = False) -> None:
         """Answer LOST to requests that can no longer be executed.
 
@@ -148,8 +145,8 @@ class Peer:
 
     @property
     def counts_for_quorums(self) -> bool:
-        """Whether it is connected, and does not report that it may lack acknowledged writes."""
-        return self.is_open and not self.abilities & Ability.NO_QUORUM
+        """Whether it is up, and does not report that it may lack acknowledged writes."""
+        return self.is_up and not self.abilities & Ability.NO_QUORUM
 
     @property
     def handicap(self) -> int:
@@ -163,8 +160,8 @@ class Peer:
 
     @property
     def acknowledges(self) -> bool:
-        """Whether it is connected, and stores the writes that it gets."""
-        return self.is_open and not self.abilities & Ability.NO_ACKS
+        """Whether it is up, and stores the writes that it gets."""
+        return self.is_up and not self.abilities & Ability.NO_ACKS
 
     @property
     def is_catching_up(self) -> bool:
@@ -182,9 +179,24 @@ class Peer:
         return self.link is not None and self.link.is_open
 
     @property
+    def is_up(self) -> bool:
+        """Whether it is connected, or is expected to accept a connection."""
+        return self.liveness is Liveness.UP or self.is_open
+
+    @property
+    def is_presumed(self) -> bool:
+        """Whether it is up without an open link. What this node knows of it may be outdated."""
+        return self.liveness is Liveness.UP and not self.is_open
+
+    @property
     def is_serving(self) -> bool:
         """Whether it can serve reads now."""
         return self.is_open and self.state == NodeState.NORMAL
+
+    @property
+    def needs_sync(self) -> bool:
+        """Whether this node should sync with it now."""
+        return self.is_neighbour and not self.synced and self.is_serving and self.has_same_ring
 
     def lag_s(self, now_s: float) -> float:
         """The age of the oldest write that it has not acknowledged to this node."""

@@ -1,6 +1,6 @@
 """When the roster sends heartbeats and when it needs to run at all.
 
-Each node pings all peers once per heartbeat interval, and an idle node does little else. To wake up less
+Each node pings on all links once per heartbeat interval, and an idle node does little else. To wake up less
 often, nodes synchronise: a node that is pinged after half of its own interval pings immediately. So all nodes
 ping and answer at the same time, and each wakes up once per interval instead of several times per peer.
 """
@@ -69,14 +69,14 @@ class Rhythm:
     def due_s(self) -> float:
         """When the roster has work again; a past time means as soon as possible."""
         roster = self.roster
-        peers = roster.peers.values()
+        peers = roster.awake
         if roster.own.state is not NodeState.NORMAL or not roster.own.has_all_data:
             return 0.0
         if roster.delivery.is_on and any([p.is_open and p.hints for p in peers]):
             return 0.0
-        if any([p.is_open and p.is_serving and p.has_same_ring and not p.synced for p in peers]):
+        if any([p.needs_sync for p in peers]):
             return 0.0
-        if not peers and not roster.strangers:
+        if not roster.peers and not roster.strangers:
             return inf
         # Frequent ticks show whether this node itself was paused, before it declares peers down.
         dates = [self._ticked_s + roster.settings.down_after_s / 4, self._next_s(roster.turn.mono_s)]

@@ -6,11 +6,14 @@ refuses a connection, or after `down_after_s` without a connection or a heartbea
 primary for its keys. Gossip can extend LIMBO (`gossip_view.py`). When the link opens again, hints are
 delivered and both nodes sync. The task that connects to the peer (`network/supervisor.py`) reports
 connections and is cancelled by `on_down`. All decisions are made here, from calls and the time.
+
+A peer that is not needed sleeps (`neighbours.py`). It stays UP until a call to it fails.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -19,7 +22,7 @@ from attrs import define, field
 from trio_dynomite.cluster.hints.queue import HintBudget, HintQueue
 from trio_dynomite.cluster.peers import initial_sync
 from trio_dynomite.cluster.peers.acceptor import Acceptor
-from trio_dynomite.cluster.peers.clocks import FAR_S, PROMPT_S, Clocks
+from trio_dynomite.cluster.peers.clocks import FAR_S, JURY, PROMPT_S, WITNESSES, Clocks
 from trio_dynomite.cluster.peers.conflicts import Conflicts
 from trio_dynomite.cluster.peers.delivery import Delivery
 from trio_dynomite.cluster.peers.gossip_view import NoGossip
@@ -36,10 +39,12 @@ from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX, Strangers
 from trio_dynomite.cluster.peers.sync import Syncs
 from trio_dynomite.model import Node, NodeState
+from trio_dynomite.protocol.frames import Ability
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.broadcast import Broadcasts
     from trio_dynomite.cluster.peers.coordinator import Coordinator
+    from trio_dynomite.cluster.peers.neighbours import Neighbours
     from trio_dynomite.cluster.peers.own_state import OwnState
     from trio_dynomite.cluster.peers.replica import Replica
     from trio_dynomite.protocol.messages import Report
@@ -47,6 +52,8 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
+
+_NO_NEED = int(Ability.NO_NEED)
 
 
 @define(eq=False, repr=False)
@@ -63,6 +70,7 @@ class Roster:
     peers: dict[str, Peer]
     hints: HintBudget
     """The memory that all hint queues share."""
+    neighbours: Neighbours[Peer]
     broadcasts: Broadcasts
     log: Callable[..., None]
     coordinator: Coordinator = field(init=False)
@@ -73,7 +81,7 @@ class Roster:
     on_down: Callable[[Peer], None] = lambda peer: None
     """Called when a peer is declared down, to cancel its scope."""
     on_called: Callable[[Peer], None] = lambda peer: None
-    """Called when a peer has connected to this node, which should now connect to it."""
+    """Called when this node should connect to a peer now: it has called, or is needed after its sleep."""
     gossip_view: NoGossip = field(factory=NoGossip)
     """What gossip knows about peers."""
     members: Members = field(init=False)
@@ -114,7 +122,8 @@ class Roster:
         self.conflicts = Conflicts(self.keyspace.clock, self.turn, self.log)
         self.store.on_overtaken, self.store.on_versions = self.conflicts.overtaken, self.conflicts.versions
         self.syncs = Syncs(self)
-        self.loan_gate = LoanGate(self.node, self.own, self.peers, self.store)
+        self.loan_gate = LoanGate(self.node, self.own, self.neighbours, self.store)
+        self.neighbours.on_woken = self._woken
         self.strangers = Strangers(
             Refusals(self.turn, self.log), self.settings.down_after_s, STRANGERS_MAX + len(self.peers)
         )
@@ -124,13 +133,21 @@ class Roster:
         """The node's store."""
         return self.keyspace.store
 
+    @property
+    def awake(self) -> Iterable[Peer]:
+        """The peers that do not sleep. Periodic work is only for these."""
+        return self.neighbours.awake
+
     def peers_busy_s(self) -> float:
         """Return when a peer last said that it runs a long script."""
-        return max([peer.busy_s for peer in self.peers.values()], default=-inf)
+        return max([peer.busy_s for peer in self.awake], default=-inf)
 
-    def report(self) -> Report:
-        """Return this node's report to its peers."""
-        return self.own.report(self.turn)
+    def report(self, peer: Peer) -> Report:
+        """Return this node's report to a peer."""
+        report = self.own.report(self.turn)
+        if report.abilities and not self.neighbours.needs(peer):
+            report.abilities |= _NO_NEED
+        return report
 
     def flush(self) -> None:
         """Send what the connections have collected in this turn."""
@@ -172,7 +189,9 @@ class Roster:
     def acceptor_closed(self, acceptor: Acceptor) -> None:
         """Forget a connection to the peer port that has ended."""
         self.strangers.left(acceptor)
-        self.acceptors.pop(acceptor, None)
+        if acceptor in self.acceptors and acceptor.peer is not None:
+            del self.acceptors[acceptor]
+            acceptor.peer.pinged_s = -inf
 
     def link_opened(self, peer: Peer) -> None:
         """Mark the peer as up, and exchange what both have missed."""
@@ -189,13 +208,16 @@ class Roster:
         if peer.link is not link:
             return
         peer.link, peer.synced = None, False
+        if peer.is_asleep:
+            self.coordinator.routes_changed(peer)
+            return
         peer.hints.left()
         self.coordinator.peer_gone(peer)
         if peer.liveness is Liveness.UP:
             self._become(peer, Liveness.LIMBO, reason)
             # Until its next heartbeat was due, writes may have reached it.
             self.conflicts.parted(peer.node.id, link.heard_s + self.settings.heartbeat_s)
-            self.coordinator.routes_changed()
+            self.coordinator.routes_changed(peer)
 
     def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:
         """Note a failed attempt to connect. `refused`: nothing listens there. `unnamed`: the host does not
@@ -204,8 +226,13 @@ class Roster:
         peer.refusal = "" if refused or unnamed else peer.refusal
         if refused:
             peer.fail_unanswered(self.turn.mono_s, is_gone=True)
-        if refused and peer.liveness is Liveness.LIMBO:
+        if refused and peer.liveness is not Liveness.DOWN and not peer.is_open:
             self._declare_down(peer, reason)
+        elif peer.is_presumed:
+            called_s = peer.since_s
+            self._become(peer, Liveness.LIMBO, reason)
+            peer.since_s = called_s
+            self.coordinator.routes_changed(peer)
 
     def peer_reported(self, peer: Peer, report: Report, *, asked_s: float = -inf) -> None:
         """Process a peer's report: its state, clock, view number, ring, and whether it is synced.
@@ -213,13 +240,16 @@ class Roster:
         `asked_s` is when this node asked for the report, if it did."""
         state, now_ms, ring, has_all_data = report.state, report.now_ms, report.ring, report.has_all_data
         is_prompt = self._is_prompt(peer, self.turn.mono_s - asked_s)
-        self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
+        if not report.abilities & _NO_NEED:
+            self.neighbours.wake(peer)
+        if not peer.is_asleep:
+            self.clocks.add_reading(self.clocks.of(peer.name), now_ms, self.turn.mono_s, is_prompt=is_prompt)
         peer.drift_ms = now_ms - self.turn.now_ms
         counted, handicap, abilities = peer.counts_for_quorums, peer.handicap, peer.abilities
         peer.abilities = report.abilities
         if counted is not peer.counts_for_quorums:
             peer.synced = False  # it has learned writes that this node may lack, too
-            self.coordinator.routes_changed()
+            self.coordinator.routes_changed(peer)
         if report.steady_ms is not None:
             self.clocks.add_reading(peer.clock, report.steady_ms, self.turn.mono_s, is_prompt=is_prompt)
         if peer.synced and peer.token != report.view_number:
@@ -232,13 +262,16 @@ class Roster:
         if has_moved or peer.abilities != abilities:
             self.loan_gate.look()
         if peer.state != state or peer.has_all_data is not has_all_data:
-            if peer.state != state:
-                peer.changed_ms = self.turn.now_ms
-                self.log("peer.state", peer=peer.name, state=state.name)
-            peer.state, peer.has_all_data = state, has_all_data
-            has_moved = True
+            self.note_state(peer, state)
+            peer.has_all_data, has_moved = has_all_data, True
         if has_moved:
-            self.coordinator.routes_changed()
+            self.coordinator.routes_changed(peer)
+
+    def note_state(self, peer: Peer, state: NodeState) -> None:
+        """Note a peer's state."""
+        if peer.state != state:
+            peer.state, peer.changed_ms = state, self.turn.now_ms
+            self.log("peer.state", peer=peer.name, state=state.name)
 
     def _is_prompt(self, peer: Peer, took_s: float) -> bool:
         """Whether an answer that took `took_s` measures the peer's clock."""
@@ -266,6 +299,43 @@ class Roster:
         """Have this node connect to a peer that has just connected to it."""
         self.on_called(peer)
 
+    # Peers that are not needed
+
+    def choose_neighbours(self, sharing: Iterable[Peer]) -> None:
+        """Make the peers that share slots with this node its neighbours.
+
+        All are while this node may lack data, which any of them may have; or while it has a trouble that
+        they must know of to choose primaries, since gossip does not carry it."""
+        own = self.own
+        is_settled = own.has_all_data and own.state in (NodeState.NORMAL, NodeState.STANDBY)
+        needs_all = not is_settled or own.handicap or own.no_quorum
+        self.neighbours.choose(self.peers.values() if needs_all else sharing)
+
+    def _woken(self, peer: Peer) -> None:
+        peer.since_s = self.turn.mono_s
+        self.on_called(peer)
+
+    def _may_sleep(self, peer: Peer) -> bool:
+        if self.neighbours.needs(peer) or not peer.abilities & _NO_NEED or peer.hints:
+            return False
+        return (
+            peer.has_sent_common and peer.name not in self.syncs.under_way and self.gossip_view.watches(peer)
+        )
+
+    def _sleep(self, peer: Peer, link: Link) -> None:
+        self.neighbours.sleep(peer)
+        self.clocks.forget(peer.name)
+        peer.grants_lease, peer.agreed, peer.synced_view = False, frozenset(), 0
+        link.close("it is not needed")
+
+    def _call_witnesses(self) -> None:
+        """Keep enough links to tell whose clock is wrong."""
+        neighbours = self.neighbours
+        lacking = (JURY if self.clocks.is_disputed else WITNESSES) - len(neighbours.chosen)
+        others = (peer for peer in neighbours.in_turn if peer.is_up and not peer.is_neighbour)
+        for peer in islice(others, max(0, lacking)):
+            neighbours.call(peer)
+
     # Time
 
     def tick(self) -> None:
@@ -274,7 +344,7 @@ class Roster:
         if self._started_s is None:
             self._started_s = now
         self.rhythm.ticked(now)
-        for peer in self.peers.values():
+        for peer in list(self.awake):
             if peer.link is not None:
                 peer.link.look_at_digests()
         self.strangers.tick(now)
@@ -284,12 +354,14 @@ class Roster:
         if self.rhythm.is_time(now):
             self.gossip_view.keep_step()
             self.identity.tick()
-            for peer in self.peers.values():
+            self.neighbours.look(self.keyspace.rng.random)
+            self._call_witnesses()
+            for peer in list(self.awake):
                 peer.fail_unanswered(now)
                 self.gossip_view.look(peer)
                 self._check(peer, now)
         self.syncs.tick()
-        self.delivery.tick(self.peers.values())
+        self.delivery.tick(list(self.awake))
         self.members.tick()
         initial_sync.check_quorums(self)
         state = self.own.state
@@ -301,7 +373,7 @@ class Roster:
         """Extend all peers' time limits after this node itself was paused for `late_s`."""
         now = self.turn.mono_s
         self.strangers.extend_deadlines(late_s)
-        for peer in self.peers.values():
+        for peer in self.awake:
             peer.since_s = min(now, peer.since_s + late_s)
             if peer.link is not None:
                 peer.link.heard_s = min(now, peer.link.heard_s + late_s)
@@ -316,16 +388,18 @@ class Roster:
                 self._declare_down(peer, "silent")
         elif link is not None and link.unacked_bytes - link.oldest_bytes > self.settings.peer_output_max:
             link.close(f"{link.unacked_bytes} bytes are not acknowledged, over limits.peer_output")
+        elif link is not None and link.is_quiet and self._may_sleep(peer):
+            self._sleep(peer, link)
         elif link is not None and link.is_open:
             link.ping()
-        elif peer.liveness is Liveness.LIMBO and (
+        elif peer.liveness is not Liveness.DOWN and (
             now - peer.since_s > self.gossip_view.patience(peer) * self.settings.down_after_s
         ):
-            self._declare_down(peer, peer.reason)
+            self._declare_down(peer, "silent" if peer.is_up else peer.reason)
 
     def _declare_down(self, peer: Peer, reason: str) -> None:
         self._become(peer, Liveness.DOWN, reason)
-        self.coordinator.routes_changed()
+        self.coordinator.routes_changed(peer)
         self.on_down(peer)
 
     def _become(self, peer: Peer, liveness: Liveness, reason: str) -> None:
@@ -334,6 +408,7 @@ class Roster:
         if peer.liveness is not liveness:
             peer.liveness, peer.changed_ms = liveness, self.turn.now_ms
             self.log(f"peer.{liveness.value}", peer=peer.name, reason=reason, hints=len(peer.hints))
+        self.broadcasts.peer_changed(peer)
 
     # Catching up
 
@@ -351,7 +426,7 @@ class Roster:
         """Stop being primary for peers whose lease has expired, before they can choose another one."""
         oldest = max(self._leapt_s, self.turn.mono_s - self.rhythm.lease_s)
         changed = False
-        for peer in self.peers.values():
+        for peer in self.awake:
             grants_lease = peer.is_open and peer.leased_s >= oldest
             changed |= grants_lease is not peer.grants_lease
             peer.grants_lease = grants_lease
@@ -410,11 +485,11 @@ class Roster:
         self.report_state()
 
     def report_state(self) -> None:
-        """Report this node's state and view to all peers.
+        """Report this node's state and view to the connected peers.
 
         Pending effects are sent first: replicas reject them once they know that this node is not primary."""
         self.coordinator.send_batches()
-        for peer in self.peers.values():
+        for peer in self.awake:
             if peer.link is not None and peer.is_open:
                 peer.link.ping()
 
@@ -423,7 +498,7 @@ class Roster:
 
         Each has answered a ping since then, and after that has pinged on the connection for its requests."""
         pinged_s = {acceptor.peer: acceptor.pinged_s for acceptor in self.acceptors}
-        links = [peer.link for peer in self.peers.values() if peer.is_open]
+        links = [peer.link for peer in self.awake if peer.is_open]
         return all(
             link.ponged_s >= start_s and pinged_s.get(link.peer, link.ponged_s) >= link.ponged_s
             for link in links

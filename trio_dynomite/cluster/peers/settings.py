@@ -12,6 +12,8 @@ class RosterSettings:
     """Describes the partitioner; it must be the same on all nodes."""
     heartbeat_s: float
     down_after_s: float
+    idle_s: float
+    """How long the link to a peer that is no neighbour stays after its last use."""
     warm_up_s: float
     accepts_loss: bool = False
     """The first initial sync ends after `warm_up_s`, whatever is missing."""

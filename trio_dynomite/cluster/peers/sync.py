@@ -190,7 +190,7 @@ class Syncs:
         return len(self.under_way)
 
     def _wanted(self) -> list[Peer]:
-        return [p for p in self.roster.peers.values() if p.is_serving and p.has_same_ring and not p.synced]
+        return [peer for peer in self.roster.awake if peer.needs_sync]
 
     def is_catching_up(self) -> bool:
         """Whether this node reads a peer of its datacenter, or is about to."""
@@ -198,7 +198,7 @@ class Syncs:
         return any([peer.node.datacenter == self.roster.node.datacenter for peer in peers])
 
     def tick(self) -> None:
-        """Start a sync with every serving peer that this node is not in sync with."""
+        """Start a sync with every serving neighbour that this node is not in sync with."""
         roster, wanted = self.roster, self._wanted()
         if roster.own.state.is_warming:
             # Copy from the local datacenter first; little is left to fetch from others then.

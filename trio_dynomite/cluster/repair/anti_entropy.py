@@ -188,7 +188,7 @@ class AntiEntropy:
 
     def _next_peer(self) -> Peer | None:
         """Return the peer with the oldest comparison, among those that serve and have the same slots."""
-        shared_with, known = self.roster.replica.slots_shared_with, self.roster.peers.values()
+        shared_with, known = self.roster.replica.slots_shared_with, self.roster.awake
         peers = [
             peer
             for peer in known

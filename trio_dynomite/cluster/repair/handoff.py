@@ -75,6 +75,8 @@ class Handoff:
 
     def tick(self) -> None:
         """Do the next step."""
+        if (comparison := self._comparison or self._compared) is not None:
+            comparison.peer.use()
         if self._leaving:
             self._forget()
         elif self._comparison is not None:
@@ -95,7 +97,9 @@ class Handoff:
             or roster.coordinator.is_changing
         ):
             return False
-        return all([p.is_serving and p.has_same_ring and p.has_all_data for p in roster.peers.values()])
+        return all(
+            [p.is_serving and p.has_same_ring and p.has_all_data for p in roster.awake if not p.is_presumed]
+        )
 
     def _begin(self) -> None:
         if self._foreign is None:
@@ -103,7 +107,11 @@ class Handoff:
         records = self.roster.store.records
         foreign = [slot for slot in self._foreign if len(records[slot])]
         peer = next((peer for slot in foreign for peer in self.roster.coordinator.holders(slot)), None)
-        if peer is not None and peer.link is not None:
+        if peer is not None:
+            peer.use()
+        if peer is not None and peer.is_presumed:
+            self._next_s = 0.0
+        elif peer is not None and peer.link is not None:
             slots = [slot for slot in foreign if peer in self.roster.coordinator.holders(slot)][:_SLOTS_MAX]
             now_s = self.roster.turn.mono_s
             self._comparison = Comparison(self, peer, peer.link, slots, now_s, is_whole=False)

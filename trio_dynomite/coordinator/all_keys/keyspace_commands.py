@@ -27,6 +27,8 @@ from trio_dynomite.coordinator.all_keys.walk import (
     Stretch,
     Walk,
     Walker,
+    Walks,
+    divided,
     stretches,
     stretches_to_flush,
 )
@@ -58,31 +60,16 @@ def submit(walker: Walker, row: Row, args: list[bytes], caller: Caller) -> bytes
 
 
 def _keys(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
-    found: list[bytes] = []
-
-    def fold(keys: list[bytes]) -> bool:
-        found.extend(keys)
-        return True
-
     asked = partial(
         ListKeys, level=caller.write_level, pattern=pattern_argument(args[1]), database=caller.database
     )
-    walk = _walk(walker, caller, asked, SLOTS_A_SLICE, fold, lambda: replies.bulk_array(found))
-    return walk.start(caller.block)
+    return _gather(walker, caller, asked, SLOTS_A_SLICE, lambda found: replies.bulk_array([*chain(*found)]))
 
 
 def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
-    total = 0
-
-    def fold(count: int) -> bool:
-        nonlocal total
-        total += count
-        return True
-
     size = SLOTS_A_SLICE if walker.surveyor.store.is_numbered or caller.database else SLOTS
     asked = partial(CountKeys, level=caller.write_level, database=caller.database)
-    walk = _walk(walker, caller, asked, size, fold, lambda: replies.integer(total))
-    return walk.start(caller.block)
+    return _gather(walker, caller, asked, size, lambda counts: replies.integer(sum(counts)))
 
 
 def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
@@ -96,11 +83,9 @@ def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | Non
         return replies.bulk(chosen[0]) if chosen else replies.NULL[caller.resp]
 
     asked = partial(RandomKey, level=caller.write_level, database=caller.database)
-    walk = _walk(walker, caller, asked, SLOTS_A_SLICE, fold, finish)
-    everything = list(walk.stretches)
+    everything = list(_shared(stretches(walker.surveyor.table, SLOTS_A_SLICE), caller))
     everything.sort(key=lambda stretch: walker.surveyor.router.keyspace.rng.random())
-    walk.stretches = iter(everything)
-    return walk.start(caller.block)
+    return Walk(walker, asked, iter(everything), fold, finish).start(caller.block)
 
 
 def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
@@ -112,7 +97,14 @@ def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     asked: Callable[[int, int], Survey] = partial(Flush, level=caller.write_level)
     if args[0].lower() == b"flushdb" and not any(peer.is_outdated for peer in walker.peers.values()):
         asked = partial(Empty, level=caller.write_level, database=caller.database)
+    ring = _shared(stretches_to_flush(walker.surveyor.table, walker.surveyor.store), caller)
+    walks = [_flushing(walker, asked, part, caller) for part in divided(ring)]
+    return Walks(walks, lambda: replies.OK).start(caller.block)
 
+
+def _flushing(
+    walker: Walker, asked: Callable[[int, int], Survey], part: list[Stretch], caller: Caller
+) -> Walk:
     def fold(value: Any) -> bool:
         if isinstance(value, int):  # there are many keys, and this is the first slot that has them yet
             assert walk.stretch is not None
@@ -121,23 +113,32 @@ def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
             walk.stretches = chain([rest], walk.stretches)
         return True
 
-    ring = _shared(stretches_to_flush(walker.surveyor.table, walker.surveyor.store), caller)
-    walk = Walk(walker, asked, ring, fold, lambda: replies.OK, is_flush=True)
+    walk = Walk(walker, asked, iter(part), fold, lambda: replies.OK, is_flush=True)
     if caller.lanes is not None:
         walk.until_ms = caller.lanes.until_ms
-    return walk.start(caller.block)
+    return walk
 
 
-def _walk(
+def _gather(
     walker: Walker,
     caller: Caller,
     asked: Callable[[int, int], Survey],
     slots_max: int,
-    fold: Any,
-    finish: Any,
-) -> Walk:
-    ring = _shared(stretches(walker.surveyor.table, slots_max), caller)
-    return Walk(walker, asked, ring, fold, finish)
+    finish: Callable[[list[Any]], bytes],
+) -> bytes | None:
+    """Survey all stretches. `finish` gets their answers, in an order that does not depend on timing."""
+
+    def fold(answers: list[Any], answer: Any) -> bool:
+        answers.append(answer)
+        return True
+
+    parts = divided(_shared(stretches(walker.surveyor.table, slots_max), caller))
+    found: list[list[Any]] = [[] for _ in parts]
+    walks = [
+        Walk(walker, asked, iter(part), partial(fold, answers), bytes)
+        for part, answers in zip(parts, found, strict=True)
+    ]
+    return Walks(walks, lambda: finish([*chain(*found)])).start(caller.block)
 
 
 def _shared(ring: Iterator[Stretch], caller: Caller) -> Iterator[Stretch]:

@@ -1,7 +1,8 @@
 """Walk over the ring once, for commands on all keys.
 
 The ring is cut into stretches. Each has one route, and is short enough for one turn. A replica that may
-answer reads surveys the stretch (`survey.py`); a flush goes to its primary.
+answer reads surveys the stretch (`survey.py`); a flush goes to its primary. Commands that need every stretch
+divide them among several walks, which run at the same time.
 """
 
 from __future__ import annotations
@@ -18,6 +19,7 @@ from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.all_keys import survey
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
+from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.protocol.calls import Survey
 from trio_dynomite.protocol.replies import error, is_error
@@ -69,6 +71,14 @@ def stretches_to_flush(table: RouteTable, store: Store) -> Iterator[Stretch]:
             yield whole
         else:
             yield from stretches(table, SLOTS_A_SLICE, whole.first, whole.last)
+
+
+def divided(ring: Iterator[Stretch]) -> list[list[Stretch]]:
+    """Divide stretches among walks: one for each route of other nodes, and one for all with a copy here."""
+    parts: dict[Route | None, list[Stretch]] = {}
+    for stretch in ring:
+        parts.setdefault(None if stretch.route.is_replica else stretch.route, []).append(stretch)
+    return list(parts.values())
 
 
 @define(eq=False)
@@ -134,6 +144,7 @@ class Walk:
         if self._is_ours(stretch.route):
             survey.perform(self.walker.surveyor, request, self._surveyed_here)
             return
+        stretch.route.use()
         link = self._find(stretch.route)
         if link is None and self._may_wait(stretch.route):
             self.walker.parking.call(self._again)
@@ -155,9 +166,7 @@ class Walk:
 
     def _may_wait(self, route: Route) -> bool:
         """Whether a replica may soon be back, as for parked requests."""
-        return route.is_primary or any(
-            peer.is_open or peer.liveness is Liveness.LIMBO for peer in route.copies
-        )
+        return route.is_primary or any(peer.liveness is not Liveness.DOWN for peer in route.copies)
 
     def _is_ours(self, route: Route) -> bool:
         return route.is_ready if self.is_flush else route.serves
@@ -213,3 +222,35 @@ class Walk:
         self.reply = reply
         if self.waiter is not None:
             self.waiter.done(reply)
+
+
+@define(eq=False)
+class Walks:
+    """Walks that run at the same time. The command has its reply when all have ended."""
+
+    walks: list[Walk]
+    finish: Callable[[], bytes]
+    """Returns the reply if none has failed."""
+    waiter: Waiter | None = None
+    _left: int = 0
+
+    def start(self, waiter: Callable[[], Waiter]) -> bytes | None:
+        """As `Walk.start`."""
+        self._left = len(self.walks)
+        for walk in self.walks:
+            if (reply := walk.start(lambda: self)) is not None:
+                self.done(reply)
+        if not self._left:
+            return self._reply()
+        self.waiter = waiter()
+        return None
+
+    def done(self, reply: bytes) -> None:
+        """Count a walk that has ended."""
+        self._left -= 1
+        if not self._left and self.waiter is not None:
+            self.waiter.done(self._reply())
+
+    def _reply(self) -> bytes:
+        replies = [walk.reply or b"" for walk in self.walks]
+        return failure_of(replies, any([walk.is_flush for walk in self.walks])) or self.finish()

@@ -191,6 +191,7 @@ class Blocked(Request):
     def _attempt(self, stake: Stake) -> None:
         """Try a stake on its primary, or park it until there is one."""
         primary = stake.route.primary
+        stake.route.use()
         if self.move is not None and self.move.is_due:
             self.executed = self.is_checking = True
             self.move.attempt(self.blocking.router, self, self._moved)
@@ -420,6 +421,7 @@ class Blocking:
         broadcasts.listen_late(Block, self._on_block)
         broadcasts.listen_late(Ready, self._on_ready)
         broadcasts.listen_late(Leave, self._on_leave)
+        broadcasts.neighbours.holders.append(self._hold_links)
 
     @property
     def is_quiet(self) -> bool:
@@ -546,6 +548,11 @@ class Blocking:
         for blocked in list(self.blocked.values()):
             blocked.reroute()
 
+    def _hold_links(self) -> None:
+        for blocked in self.blocked.values():
+            for stake in blocked.stakes:
+                stake.route.use()
+
     def leave(self, peer: Peer, token: int) -> None:
         """Remove a command from the queues of another node."""
         if peer.is_open:
@@ -606,7 +613,7 @@ class Blocking:
     def _call(self, acceptor: Acceptor, token: int) -> bool:
         peer = acceptor.peer
         assert peer is not None
-        if peer.is_open:
+        if peer.is_up:
             self._of_peers[acceptor, token].held_until_s = self.turn.mono_s + HOLD_S
             self.broadcasts.send(peer, Ready(token))
         return False

@@ -89,6 +89,7 @@ class Forward(Request):
         if lane.client.stays:
             self.done(None)  # type: ignore[arg-type]  # to another node
             return True
+        self.route.use()
         if self.row.write:
             target = self._primary()
         else:
@@ -323,8 +324,8 @@ class Forwarder:
 
 def may_wait(route: Route) -> bool:
     """Whether a replica may soon be back, or this node may soon be ready."""
-    in_limbo = any(peer.liveness is Liveness.LIMBO or peer.is_open for peer in route.copies)
-    return route.is_primary or in_limbo or (route.is_replica and not route.serves) or route.is_retired
+    may_answer = any(peer.liveness is not Liveness.DOWN for peer in route.copies)
+    return route.is_primary or may_answer or (route.is_replica and not route.serves) or route.is_retired
 
 
 def refusal(route: Route, row: Row, caller: Caller) -> bytes:

@@ -135,6 +135,7 @@ class GroupSender:
         """Send a request that already waits, with its own deadline."""
         peer = group.peer
         assert peer.link is not None
+        group.route.use()
         self.counters.forwarded += 1
         if peer.takes_groups:
             peer.link.serve(terms, [args], place, group.answered, until_s, writes=writes)
@@ -156,6 +157,7 @@ class GroupSender:
         `until_ms` is the deadline that their client has set."""
         link = group.peer.link
         assert link is not None
+        group.route.use()
         self.load.begin(group.size, group.count)
         self.counters.forwarded += len(requests)
         until_s = self.deadlines.watch(group, self.turn.mono_s, self.deadlines.within(until_ms, self.turn))

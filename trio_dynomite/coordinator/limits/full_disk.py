@@ -155,7 +155,7 @@ class FullDisk:
     def refusal_of_shared(self) -> bytes | None:
         """Return the error for a change that all nodes store, if neither this node nor a peer can."""
         store = self.roster.store
-        if not store.has_unstored or any(peer.acknowledges for peer in self.roster.peers.values()):
+        if not store.has_unstored or any(peer.acknowledges for peer in self.roster.awake):
             return None
         return self._misconfigured(f": {store.failure or 'it catches up'}")
 

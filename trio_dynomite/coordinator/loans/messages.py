@@ -83,9 +83,10 @@ class Post:
     def call(self, route: Route, call: NodeCall, answer: Reply) -> None:
         """Send a call to the primary of a route. The answer comes in a later turn; None: try again."""
         primary, soon = route.primary, self.roster.turn.soon
+        route.use()
         if route.is_primary:
             soon(partial(self._listeners[type(call)], call, answer))
-        elif primary is not None and primary.is_open:
+        elif primary is not None and primary.is_up:
             self.roster.broadcasts.send(primary, call, lambda value: answer(None if value is LOST else value))
         else:
             soon(partial(answer, None))

@@ -136,6 +136,7 @@ class Doubts:
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen_late(AskVerdict, self._on_asked)
         self.roster.broadcasts.listen_late(KeepWrites, self._on_offered)
+        self.roster.neighbours.holders.append(self._hold_links)
 
     @property
     def each(self) -> list[Doubt]:
@@ -210,6 +211,11 @@ class Doubts:
     def is_busy(self) -> bool:
         """Whether there is a doubt, and a replica to ask."""
         return any([peer.is_open for doubt in self.each for peer in self._judges(doubt)])
+
+    def _hold_links(self) -> None:
+        for doubt in self.each:
+            for peer in self._judges(doubt):
+                peer.use()
 
     def _judges(self, doubt: Doubt) -> list[Peer]:
         """Return the other present and former replicas that are members."""

@@ -7,6 +7,7 @@ disconnects, another one is chosen. Writes in between are unknown, so everything
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -41,6 +42,7 @@ class Invalidation:
     """Called with keys that other nodes have written; with `FLUSHED` if any key may have changed."""
     followed: dict[Peer, Link] = field(factory=dict)
     """The nodes that were asked, with the connection."""
+    _is_wanted: bool = False
     _followers: set[Acceptor] = field(factory=set)
     _missed: set[Acceptor] = field(factory=set)
     """Nodes that missed a report: the next one says that any key may have changed."""
@@ -49,9 +51,33 @@ class Invalidation:
         self.written_keys.store.watched.followers = self._followers
         self.broadcasts.listen_late(Follow, self._on_follow)
         self.broadcasts.listen(KeysWritten, self._on_wrote)
+        self.broadcasts.neighbours.holders.append(self._hold_links)
+
+    def _hold_links(self) -> None:
+        for route in self.table.routes if self._is_wanted else ():
+            route.use()
+
+    @property
+    def _is_connecting(self) -> bool:
+        """Whether it waits for its first links. Choosing earlier would soon invalidate everything."""
+        if self.followed or not self._is_wanted:
+            return False
+        return any([peer.is_presumed for route in self.table.routes for peer in route.copies])
+
+    def when_following(self, then: Callable[[], None]) -> None:
+        """Call `then` when the nodes that can be reached were asked for their writes."""
+        if self._is_connecting:
+            self.parking.call(partial(self.when_following, then))
+        else:
+            self.look(is_wanted=self._is_wanted)
+            then()
 
     def look(self, *, is_wanted: bool) -> None:
         """Ask the nearest nodes for writes to the keys that are not here, or stop if no client needs them."""
+        self._is_wanted = is_wanted
+        self._hold_links()
+        if self._is_connecting:
+            return
         wanted: dict[Peer, Link] = {}
         for route in self.table.routes if is_wanted else ():
             peer = None if route.is_replica else route.nearest_reader(self.node.rack)
@@ -103,7 +129,7 @@ class Invalidation:
 
         of_key = self.table.of_key
         keys = [key for key in dict.fromkeys(written) if not key or peer not in of_key(key).copies]
-        if keys and peer.is_open:
+        if keys and peer.is_up:
             self.broadcasts.send(peer, KeysWritten(keys), answered)
         elif keys:
             self._miss(acceptor)

@@ -74,6 +74,7 @@ class Sender:
                     assert peer.link is not None
                     peer.link.send_effects(body, Batch(), origin, group)
                 else:
+                    peer.use()
                     peer.hints.append(origin, group)
 
     def _send_batches(self, route: Route) -> None:

@@ -71,7 +71,7 @@ class Terms:
         """Let all replicas refuse the doubtful writes of former primaries, as after a guarded write."""
         self._raise(self._written, route.spans, self.roster.node.id, self._now())
         self.has_changed = True
-        self.roster.broadcasts.send_all(Share(TERMS, self.written()))
+        self.roster.broadcasts.send_each(self.roster.neighbours.chosen, Share(TERMS, self.written()))
 
     def last_settled(self, route: Route) -> int:
         """Return the clock of this node's last write on this route that a majority has."""

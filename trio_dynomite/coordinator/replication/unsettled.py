@@ -185,6 +185,7 @@ class Unsettled:
         """Keep hints for all replicas that the keys of these effects have now."""
         for route, group in self.table.by_route(effects).items():
             for peer in route.everywhere():
+                peer.use()
                 peer.hints.append(self.roster.node.id, group)
 
     def dropped(self, peer: Peer, effects: Flat) -> None:

@@ -143,6 +143,11 @@ class Route:
         for peers in self.remote.values():
             yield from peers
 
+    def use(self) -> None:
+        """Keep links to the replicas of this datacenter, for a request."""
+        for peer in self.copies:
+            peer.use()
+
     def refresh(self, me: str, own: OwnState) -> None:
         """Update the route. `me` and `own` are this node's name and state."""
         is_normal, has_all_data = own.state is NodeState.NORMAL, own.has_all_data
@@ -157,7 +162,7 @@ class Route:
         here = {self.local: int(self.is_replica)}
         writable = {dc: sum(p.acknowledges for p in open_) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
-        readable = {dc: sum(map(self.knows, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
+        readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         self.write_shortfall = [self._shortfall(level, writable, own) for level in Level]
         self.read_shortfall = [self._shortfall(level, readable, own) for level in Level]
         self.acks = [self._acks(level) for level in Level]
@@ -263,7 +268,8 @@ class Route:
         """Whether the ring has just changed or a replica catches up, so that a level may soon be reached."""
         if self.is_catching_up or any([peer.is_catching_up for peer in self.everywhere()]):
             return True
-        return not self.has_left or not all([peer.has_same_ring or not peer.is_open for peer in self.copies])
+        heard = [peer for peer in self.copies if (peer.is_up if self.is_replica else peer.is_open)]
+        return not self.has_left or not all([peer.has_same_ring for peer in heard])
 
     def knows(self, peer: Peer) -> bool:
         """Whether `peer` may answer reads on this route."""
@@ -273,6 +279,10 @@ class Route:
             and peer.has_same_ring
             and (peer.has_all_data or peer.name not in self.unsynced)
         )
+
+    def may_know(self, peer: Peer) -> bool:
+        """Like `knows`; on a route without a copy here, also if `peer` probably will when it is called."""
+        return self.knows(peer) or (not self.is_replica and peer.is_presumed and peer.may_be_primary)
 
     def _shortfall(self, level: Level, alive: Mapping[str, int], own: OwnState) -> str | None:
         if own.no_quorum and self.is_replica and level != Level.DC_ONE:
@@ -343,4 +353,6 @@ class Route:
         ready = [peer for peer in self.readers() if peer not in tried]
         if self.is_read_at_primary and self.primary in ready:
             return self.primary
+        if self.is_read_at_primary and self.primary is not None and self.primary.is_presumed:
+            return None  # until it is connected
         return min(ready, key=lambda peer: peer.node.rack != rack, default=None)

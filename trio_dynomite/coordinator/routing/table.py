@@ -8,7 +8,6 @@ from collections.abc import Callable, Mapping
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.own_state import OwnState
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.transition import Former, unsynced
@@ -36,11 +35,6 @@ class RouteTable:
     def is_changing(self) -> bool:
         """Whether any part of the ring is still changing."""
         return any([route.formers or route.unsynced for route in self.routes])
-
-    def refresh(self, me: str, own: OwnState) -> None:
-        """Update all routes."""
-        for route in self.routes:
-            route.refresh(me, own)
 
     def become(self, other: RouteTable) -> None:
         """Take over the routes of another table."""

@@ -62,7 +62,7 @@ class Former:
     def agrees(self, number: int) -> bool:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were
         read."""
-        reachable = [peer for peer in self.others if peer.is_open]
+        reachable = [peer for peer in self.others if peer.is_up]
         agreeing = sum([peer.agrees(number) for peer in reachable])
         return agreeing >= min(len(reachable), self.need)
 

@@ -14,7 +14,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer
 from trio_dynomite.server.answers.answer import Answer, help_answer
-from trio_dynomite.server.deferred import ask_everybody
+from trio_dynomite.server.deferred import ask_audience, reply_of
 from trio_dynomite.server.names import refuse_too_many
 from trio_dynomite.server.pubsub import PubSub, push_message
 
@@ -40,10 +40,11 @@ Change = Callable[[PubSub, "Session", bytes], int]
 
 
 def _subscribing(word: bytes, change: Change, own: Callable[[Session], dict[bytes, None]]) -> Answer:
-    def answer(session: Session, args: list[bytes]) -> bytes:
+    def answer(session: Session, args: list[bytes]) -> bytes | None:
         names = [*map(pattern_argument, args[1:])] if word == b"psubscribe" else args[1:]
         refuse_too_many(session, dict.fromkeys(names).keys() - own(session).keys())
-        return _changes(session, word, change, names)
+        confirmations = _changes(session, word, change, names)
+        return reply_of(session, lambda done: session.server.audience.listen(lambda: done(confirmations)))
 
     return answer
 
@@ -85,14 +86,14 @@ def publish(session: Session, args: list[bytes]) -> bytes | None:
     """PUBLISH channel message: how many subscribers got it, on all nodes that are up."""
     _follow_scripts(session)
     receivers = session.server.pubsub.publish(args[1], args[2])
-    return ask_everybody(session, Publish(args[1], args[2]), lambda others: integer(receivers + sum(others)))
+    return ask_audience(session, Publish(args[1], args[2]), lambda others: integer(receivers + sum(others)))
 
 
 def spublish(session: Session, args: list[bytes]) -> bytes | None:
     """SPUBLISH shardchannel message: like PUBLISH."""
     _follow_scripts(session)
     receivers = session.server.pubsub.publish_to_shard(args[1], args[2])
-    return ask_everybody(
+    return ask_audience(
         session, PublishToShard(args[1], args[2]), lambda others: integer(receivers + sum(others))
     )
 
@@ -109,9 +110,7 @@ def _ask(session: Session, question: list[bytes], finish: Callable[[list[list[An
     ours = session.server.pubsub.ask(*question)
     if session.share is not None:  # cluster clients ask every primary, and add up
         return finish([ours])
-    return ask_everybody(
-        session, AskPubSub(question[0], question[1:]), lambda others: finish([ours, *others])
-    )
+    return ask_audience(session, AskPubSub(question[0], question[1:]), lambda others: finish([ours, *others]))
 
 
 def _names(session: Session, args: list[bytes]) -> bytes | None:

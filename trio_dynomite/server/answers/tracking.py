@@ -10,6 +10,7 @@ from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import MINUS_ONE, OK, bulk, bulk_array, integer, mapping, set_of
 from trio_dynomite.server.answers.answer import Answer, yes_or_no
+from trio_dynomite.server.deferred import reply_of
 from trio_dynomite.server.tracking import Tracking
 
 if TYPE_CHECKING:
@@ -19,7 +20,7 @@ _OVERLAP = "Prefixes for a single client must not overlap."
 _OTHER_MODE = "before disabling tracking for this client, and then re-enabling it with a different mode."
 
 
-def client_tracking(session: Session, args: list[bytes]) -> bytes:
+def client_tracking(session: Session, args: list[bytes]) -> bytes | None:
     """CLIENT TRACKING ON|OFF [REDIRECT id] [PREFIX prefix…] [BCAST] [OPTIN] [OPTOUT] [NOLOOP]."""
     wanted, prefixes, is_broadcast = _options(session, args[3:])
     table = session.server.tracking
@@ -33,7 +34,7 @@ def client_tracking(session: Session, args: list[bytes]) -> bytes:
         _check_overlaps(session.tracking, prefixes)
         wanted.prefixes = tuple(sorted(set(prefixes))) or (b"",)
     table.enable(session, wanted)
-    return OK
+    return reply_of(session, lambda done: table.following.when_following(lambda: done(OK)), stalls=True)
 
 
 def _options(session: Session, words: list[bytes]) -> tuple[Tracking, list[bytes], bool]:

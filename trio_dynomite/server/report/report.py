@@ -204,11 +204,11 @@ def standing(route: Route, datacenter: str) -> Standing:
     if route.is_primary:
         primary, has_primary = route.order.index(None), route.is_ready
     elif route.primary is not None:
-        primary, has_primary = route.order.index(route.primary), route.primary.is_open
+        primary, has_primary = route.order.index(route.primary), route.primary.is_up
         has_primary &= not route.primary.handicap
     else:
         primary, has_primary = NO_PRIMARY, False
-    serving = int(route.serves) + sum([route.knows(peer) and peer.acknowledges for peer in route.copies])
+    serving = int(route.serves) + sum([route.may_know(peer) and peer.acknowledges for peer in route.copies])
     return Standing(
         primary,
         serving,
@@ -230,7 +230,7 @@ def _progress(server: Server) -> list[PeerProgress]:
     engine, now_s = server.engine, server.engine.turn.mono_s
     agreed = {name: now_s - when_s for name, when_s in engine.repair.agreed_s.items()}
     copied = {name: now_s - when_s for name, when_s in engine.repair.copied_s.items()}
-    shared = [peer for peer in engine.roster.peers.values() if engine.replica.slots_shared_with(peer)]
+    shared = [peer for peer in engine.roster.awake if engine.replica.slots_shared_with(peer)]
     return [
         PeerProgress(peer.name, peer.lag_s(now_s), agreed.get(peer.name), copied.get(peer.name))
         for peer in shared

@@ -169,7 +169,7 @@ def _of_copies(server: Server) -> Iterator[Trouble]:
 
 
 def _of_peers(engine: Engine) -> Iterator[Trouble]:
-    peers = engine.roster.peers
+    peers = {peer.name: peer for peer in engine.roster.awake}
     if down := [name for name, peer in peers.items() if peer.liveness is Liveness.DOWN]:
         yield Trouble("link_down", nodes=down)
     if lags := _lags(engine.roster):
@@ -185,5 +185,5 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
 def _lags(roster: Roster) -> dict[str, float]:
     """The lag of each peer that serves outdated data. One that has just returned has time for its hints."""
     now_s = roster.turn.mono_s
-    settled = [peer for peer in roster.peers.values() if peer.is_serving and now_s - peer.since_s > LAG_S]
+    settled = [peer for peer in roster.awake if peer.is_serving and now_s - peer.since_s > LAG_S]
     return {peer.name: lag_s for peer in settled if (lag_s := peer.lag_s(now_s)) > LAG_S}

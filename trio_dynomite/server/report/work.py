@@ -116,9 +116,7 @@ class Work:
         syncs = [] if engine.own.has_all_data else list(engine.roster.syncs)
         if not syncs:
             return
-        moved = sum(
-            [peer.link.received_bytes for peer in engine.roster.peers.values() if peer.link is not None]
-        )
+        moved = sum([peer.link.received_bytes for peer in engine.roster.awake if peer.link is not None])
         began_s = engine.turn.mono_s - max(0, engine.turn.now_ms - engine.own.state_ms) / 1000
         now = before.get(INITIAL_SYNC) or Progress(INITIAL_SYNC, [], began_s, moved)
         now.peers = [sync.peer.name for sync in syncs]
@@ -143,12 +141,12 @@ class Work:
         self._progress[id(one)] = now
 
     def _hints(self, before: Mapping[Hashable, Progress]) -> None:
-        for name, peer in self.engine.roster.peers.items():
+        for peer in self.engine.roster.awake:
             if not (peer.is_open and peer.hints):
                 continue
-            key, done = (HINTS, name), peer.hints.delivered
+            key, done = (HINTS, peer.name), peer.hints.delivered
             now = before.get(key) or Progress(
-                HINTS, [name], self.engine.turn.mono_s, peer.hints_sent_bytes, done
+                HINTS, [peer.name], self.engine.turn.mono_s, peer.hints_sent_bytes, done
             )
             now.left, now.records, now.bytes_now = len(peer.hints), done, peer.hints_sent_bytes
             now.slots = now.left + done - now.records_before

@@ -128,7 +128,7 @@ class GrowingStorm(Storm):
             return False
         if not all(engine.own.has_all_data for engine in engines):
             return False
-        peers = [peer for engine in engines for peer in engine.roster.peers.values()]
+        peers = [peer for engine in engines for peer in engine.roster.awake]
         rings_agree = all(
             peer.has_same_ring and peer.has_all_data and peer.liveness is Liveness.UP for peer in peers
         )

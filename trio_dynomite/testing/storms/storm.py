@@ -235,10 +235,10 @@ class Storm:
 
     def _is_well(self) -> bool:
         for node in self.simulation.nodes.values():
-            peers = node.engine.roster.peers.values()
+            peers = node.engine.roster.awake
             if node.engine.own.state is not NodeState.NORMAL:
                 return False
-            if not all(peer.is_serving and peer.synced and not peer.hints for peer in peers):
+            if not all(peer.is_serving and not peer.needs_sync and not peer.hints for peer in peers):
                 return False
             if not all(route.is_ready for route in node.engine.table.routes if route.is_primary):
                 return False

@@ -195,7 +195,7 @@ def _node_line(
         f"{node.host}:{endpoint.reached(with_tls=session.is_secure)}@{node.peer_port}{hostname}",
         ",".join(filter(None, ["myself" if endpoint.id == me.id else "", role, flag])),
         f"{'-' if primary is None else primary.id} 0 {_heard_ms(peer, engine)} {engine.table.view.epoch}",
-        "connected" if peer is None or peer.is_open else "disconnected",
+        "connected" if peer is None or peer.is_up else "disconnected",
         *(str(first) if first == last else f"{first}-{last}" for first, last in led),
     ]
     return " ".join(words) + "\n"

@@ -151,7 +151,7 @@ def peer_of(node: Node, roster: Roster) -> Peer | None:
 def flag_of(node: Node, roster: Roster) -> str:
     """Return the health flag of CLUSTER NODES: "fail", "fail?" (disconnected) or ""."""
     peer = peer_of(node, roster)
-    if peer is None or peer.is_open:
+    if peer is None or peer.is_up:
         return ""
     return "fail" if peer.liveness is Liveness.DOWN else "fail?"
 

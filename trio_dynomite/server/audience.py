@@ -1,0 +1,105 @@
+"""Which nodes have subscribers, so that messages go only there.
+
+A node tells all others before it confirms its first subscription, and tells each again whenever it connects.
+So a message that is published after the confirmation is sent to it. A node that has told nothing, such as one
+of an older version, counts as having subscribers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.broadcast import Entries, Topic
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.broadcast import Common
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.protocol.calls import NodeCall
+
+AUDIENCE = b"audience"
+"""The topic under which a node tells its name, and whether it has subscribers."""
+_LINGER_S = 10.0
+"""How long a node still gets messages after its last subscriber has left. The next one then need not wait."""
+
+
+@define(eq=False)
+class Audience:
+    """What one node knows of the subscribers of all."""
+
+    roster: Roster
+    common: Common
+    _is_listening: bool = False
+    """What this node has told last."""
+    _subscribed_s: float = 0.0
+    """When it last had a subscriber."""
+    _waiting: list[Callable[[], None]] | None = None
+    """The confirmations that wait until all nodes know; None: they do."""
+    _listening: dict[str, None] = field(factory=dict)
+    _deaf: set[str] = field(factory=set)
+    """The peers that have told that they have subscribers, and that they have none."""
+
+    def __attrs_post_init__(self) -> None:
+        self.common.topics[AUDIENCE] = Topic(self._entries, self._merge)
+
+    def _entries(self) -> Entries:
+        return [self.roster.node.name, self._is_listening]
+
+    def _merge(self, entries: Entries) -> int:
+        name, is_listening = entries
+        if name in self.roster.peers and is_listening:
+            self._listening[name] = None
+            self._deaf.discard(name)
+        elif name in self.roster.peers:
+            self._listening.pop(name, None)
+            self._deaf.add(name)
+        return 0
+
+    # This node's subscribers
+
+    def listen(self, then: Callable[[], None]) -> None:
+        """Call `then` when the nodes that are up send their messages here."""
+        self._subscribed_s = self.roster.turn.mono_s
+        if not self._is_listening:
+            self._is_listening, self._waiting = True, [then]
+            self.common.send(AUDIENCE, self._entries(), self._told)
+        elif self._waiting is not None:
+            self._waiting.append(then)
+        else:
+            then()
+
+    def _told(self) -> None:
+        waiting, self._waiting = self._waiting, None
+        for then in waiting or ():
+            then()
+
+    def tick(self, *, has_subscribers: bool) -> None:
+        """Tell the others when this node has had no subscriber for a while."""
+        now_s = self.roster.turn.mono_s
+        if has_subscribers or self._waiting is not None:
+            self._subscribed_s = now_s
+        elif self._is_listening and now_s > self._subscribed_s + _LINGER_S:
+            self._is_listening = False
+            self.common.send(AUDIENCE, self._entries())
+
+    # The subscribers of peers
+
+    def send(self, call: NodeCall, answer: Callable[[list[Any]], None] = lambda answers: None) -> None:
+        """Send a call to the nodes that may have subscribers. `answer` is called with their answers."""
+        roster = self.roster
+        peers: dict[Peer, None] = {
+            roster.peers[name]: None for name in self._listening if name in roster.peers
+        }
+        heard_s = roster.turn.mono_s - roster.rhythm.lease_s
+        for peer in roster.awake:
+            if peer.name not in self._deaf:
+                peers[peer] = None
+            elif peer.is_open and peer.pinged_s < heard_s:
+                # It may have given up its connection to this node, and confirmed a subscription since.
+                roster.broadcasts.send(peer, call)
+        for peer in peers:
+            peer.use()
+        roster.broadcasts.send_each(peers, call, answer)
