@@ -331,7 +331,6 @@ class SimNode:
         ):
             return
         simulation = self.simulation
-        other = simulation.nodes.get(peer.name)
         cut = simulation.network.is_cut(self.name, peer.name) or simulation.network.is_cut(
             peer.name, self.name
         )
@@ -343,11 +342,10 @@ class SimNode:
             simulation.timeline.after(
                 _CONNECT_TIMEOUT_S, lambda: self._failed(peer, run_number, refused=False)
             )
-        elif other is None or not other.is_open:
-            simulation.timeline.after(0.001, lambda: self._failed(peer, run_number, refused=True))
-        else:
-            self._join(peer, other)
+        elif self._dial(peer):
             self._connect_later(peer, _RETRY_S)
+        else:
+            simulation.timeline.after(0.001, lambda: self._failed(peer, run_number, refused=True))
 
     def _ask_seeds(self, run_number: int) -> None:
         if self.is_up and self.run_number == run_number:
@@ -359,7 +357,11 @@ class SimNode:
             self.turn(lambda: self.engine.roster.connect_failed(peer, "not reached", refused=refused))
             self._connect_later(peer, _RETRY_S)
 
-    def _join(self, peer: Peer, other: SimNode) -> None:
+    def _dial(self, peer: Peer) -> bool:
+        """Open a link to a peer. False: the connection is refused."""
+        other = self.simulation.nodes.get(peer.name)
+        if other is None or not other.is_open:
+            return False
         near, far = self.simulation.network.pair(self.name, other.name, self.run_turn(), other.run_turn())
 
         def accept() -> None:
@@ -372,6 +374,7 @@ class SimNode:
 
         other.turn(accept)
         self.turn(open_link)
+        return True
 
     def run_turn(self) -> Turn:
         """A `turn` that does nothing after this run has ended."""
