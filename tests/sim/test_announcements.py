@@ -152,6 +152,7 @@ def test_messages_of_scripts_and_commands_keep_their_order(cluster: Simulation) 
     subscriber = Connection.open(cluster.nodes[THIRD], ONE, heard.append)
     subscriber.session.resp = 3
     send(subscriber, "SUBSCRIBE news", "", "", heard.append)
+    cluster.run_for(0.03)
 
     text = f"{WRITE_AND_PUBLISH}; PUBLISH QUEUE 2; {WRITE_AND_PUBLISH}"
     send(Connection.open(cluster.nodes[HERE], ONE), text, job, "news", lambda reply: None)

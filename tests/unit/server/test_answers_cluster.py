@@ -201,8 +201,7 @@ def test_a_hash_partitioner_has_no_cluster_commands(words: tuple[str, ...]) -> N
 
 def test_repair_is_asked_for_and_tells_what_it_does(subject: Subject, client: Client) -> None:
     client("HELLO", "3")
-    for peer in subject.engine.roster.peers.values():
-        peer.link = None  # there is nobody at its other end
+    subject.down(*subject.engine.roster.peers)  # there is nobody at the other end of their links
     peers = len(subject.engine.roster.peers)
 
     assert client("CLUSTER", "REPAIR", "NOW") == peers

@@ -131,7 +131,8 @@ class Neighbours(Generic[P]):
             if peer.is_used:
                 peer.is_used, peer.needed_until_s = False, now_s + self.settings.idle_s
         if self._visit_s is not None and now_s >= self._visit_s:
-            self.call(self.in_turn[int(chance() * len(self.in_turn))])
+            if asleep := [peer for peer in self.in_turn if peer.is_asleep]:
+                self.call(asleep[int(chance() * len(asleep))])
             self._visit_s = None
         if self._visit_s is None:
             self._visit_s = now_s + _VISIT_EVERY * self.settings.down_after_s
