@@ -30,6 +30,7 @@ _SECTIONS = {
 }
 """The nodes share a few processors, so they need patience with each other."""
 _START_S = 600.0
+_SVG = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 720 300" style="font: 12px sans-serif">'
 
 
 @frozen
@@ -76,7 +77,7 @@ def plot(found: Sequence[Idle]) -> str:
     parts = ['<rect width="720" height="300" fill="white"/>']
     for ratio in (0, 0.5, 1, 1.5, 2):
         parts.append(f'<path d="M60 {y(ratio)}H540" stroke="#ddd"/>')
-        parts.append(f'<text x="52" y="{y(ratio) + 4}" text-anchor="end">{ratio:g} ×</text>')
+        parts.append(f'<text x="52" y="{y(ratio) + 4}" text-anchor="end">{ratio:g}</text>')
     parts += [f'<text x="{x(row.nodes)}" y="268" text-anchor="middle">{row.nodes}</text>' for row in found]
     caption = f"nodes in the cluster: the cost of an idle node, over that among {first.nodes} (simulated)"
     parts.append(f'<text x="300" y="290" text-anchor="middle">{caption}</text>')
@@ -89,8 +90,7 @@ def plot(found: Sequence[Idle]) -> str:
         points = " ".join(f"{x(row.nodes)},{y(cost(row) / cost(first))}" for row in found)
         parts.append(f'<polyline fill="none" stroke="{colour}" stroke-width="2" points="{points}"/>')
         parts.append(f'<text x="570" y="{40 + 20 * at}" fill="{colour}">{name}</text>')
-    head = '<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 720 300" font-family="sans-serif" font-size="12">'
-    return "\n".join([head, *parts, "</svg>\n"])
+    return "\n".join([_SVG, *parts, "</svg>\n"])
 
 
 def operation_s(cluster: LocalCluster, command: str, rounds: int, *, is_plain: bool) -> float:

@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from trio_dynomite.protocol.calls import NodeCall
 
 AUDIENCE = b"audience"
-"""The topic under which a node tells its name, and whether it has subscribers."""
+"""The topic under which a node tells its name, its run, and whether it has subscribers."""
 _LINGER_S = 10.0
 """How long a node still gets messages after its last subscriber has left. The next one then need not wait."""
 
@@ -39,23 +39,24 @@ class Audience:
     _waiting: list[Callable[[], None]] | None = None
     """The confirmations that wait until all nodes know; None: they do."""
     _listening: dict[str, None] = field(factory=dict)
-    _deaf: set[str] = field(factory=set)
-    """The peers that have told that they have subscribers, and that they have none."""
+    """The peers that have told that they have subscribers."""
+    _deaf: dict[str, int] = field(factory=dict)
+    """Those that have none, with the run that has told so: the next may be of an older version."""
 
     def __attrs_post_init__(self) -> None:
         self.common.topics[AUDIENCE] = Topic(self._entries, self._merge)
 
     def _entries(self) -> Entries:
-        return [self.roster.node.name, self._is_listening]
+        return [self.roster.node.name, self.roster.identity.run, self._is_listening]
 
     def _merge(self, entries: Entries) -> int:
-        name, is_listening = entries
+        name, run, is_listening = entries
         if name in self.roster.peers and is_listening:
             self._listening[name] = None
-            self._deaf.discard(name)
+            self._deaf.pop(name, None)
         elif name in self.roster.peers:
             self._listening.pop(name, None)
-            self._deaf.add(name)
+            self._deaf[name] = run
         return 0
 
     # This node's subscribers
@@ -95,7 +96,7 @@ class Audience:
         }
         heard_s = roster.turn.mono_s - roster.rhythm.lease_s
         for peer in roster.awake:
-            if peer.name not in self._deaf:
+            if self._deaf.get(peer.name) != peer.run:
                 peers[peer] = None
             elif peer.is_open and peer.pinged_s < heard_s:
                 # It may have given up its connection to this node, and confirmed a subscription since.

@@ -60,7 +60,7 @@ class Extra:
         settings, node = self.crowd.engine.roster.settings, self.node
         who = (settings.cluster, settings.fingerprint, node.name, node.datacenter, node.rack)
         back.write(Hello(PROTOCOL, *who, **asdict(self._report())).encoded())
-        back.write(Run([Share(AUDIENCE, [node.name, False]).entry(1), AllShared().entry(2)]).encoded())
+        back.write(Run([Share(AUDIENCE, [node.name, 0, False]).entry(1), AllShared().entry(2)]).encoded())
         back.flush()
 
     def _report(self) -> Report:
