@@ -43,7 +43,7 @@ def are_serving(simulation: Simulation, *names: str) -> bool:
         and node.engine.own.has_all_data
         and all(
             peer.is_serving and peer.has_all_data and peer.has_same_ring
-            for peer in node.engine.roster.peers.values()
+            for peer in node.engine.roster.awake
         )
         and not any(route.formers or route.unsynced for route in node.engine.table.routes)
         for node in nodes

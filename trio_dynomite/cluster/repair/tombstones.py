@@ -185,7 +185,7 @@ class TombstoneCollection:
 
     def _begin(self) -> Round | None:
         roster, store = self.roster, self.roster.store
-        shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.awake}
+        shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]
         slowest_ms = roster.clocks.slowest_ms(others, roster.turn.now_ms, roster.turn.mono_s)
         cutoff = cutoff_at(slowest_ms - int(self.grace_s * 1000))
