@@ -21,7 +21,7 @@ from benchmarks.wire import Client, pack
 from trio_dynomite.testing.crowd import Crowd
 from trio_dynomite.testing.local import LocalCluster
 
-_SETTLING_S, _IDLE_S = 20.0, 120.0
+_SETTLING_S, _IDLE_S = 6.0, 60.0
 """Virtual seconds."""
 _CONNECTIONS, _PIPELINE, _KEYS = 48, 16, 4800
 _SECTIONS = {

@@ -20,6 +20,7 @@ from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import AllShared, Share
 from trio_dynomite.protocol.frames import PROTOCOL, Ability, FrameReader
 from trio_dynomite.protocol.messages import (
+    Claim,
     Hello,
     Ping,
     Pong,
@@ -37,6 +38,8 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.network import Nobody, SimPipe
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
+
+_IDENTITY = Claim(1, 1, frozenset([1]))
 
 
 @define(eq=False)
@@ -60,7 +63,9 @@ class Extra:
         settings, node = self.crowd.engine.roster.settings, self.node
         who = (settings.cluster, settings.fingerprint, node.name, node.datacenter, node.rack)
         back.write(Hello(PROTOCOL, *who, **asdict(self._report())).encoded())
-        back.write(Run([Share(AUDIENCE, [node.name, 0, False]).entry(1), AllShared().entry(2)]).encoded())
+        back.write(
+            Run([Share(AUDIENCE, [node.name, _IDENTITY.run, False]).entry(1), AllShared().entry(2)]).encoded()
+        )
         back.flush()
 
     def _report(self) -> Report:
@@ -77,7 +82,11 @@ class Extra:
         for kind, fields in self._reader.feed(data):
             match read_request(kind, fields):
                 case Hello():
-                    self._link.write(Welcome(self.node.name, **asdict(self._report())).encoded())
+                    self._link.write(
+                        Welcome(
+                            self.node.name, identity=_IDENTITY.packed(), **asdict(self._report())
+                        ).encoded()
+                    )
                 case Ping():
                     self._link.write(Pong.of(self._report()).encoded())
                     self._back.write(Ping.of(self._report(), None).encoded())
