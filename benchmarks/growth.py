@@ -15,10 +15,10 @@ from pathlib import Path
 
 from attrs import frozen
 
+from benchmarks.crowd import Crowd
 from benchmarks.proc import cpu_s
 from benchmarks.slots import primary_ports, slot_of
 from benchmarks.wire import Client, pack
-from trio_dynomite.testing.crowd import Crowd
 from trio_dynomite.testing.local import LocalCluster
 
 _SETTLING_S, _IDLE_S = 6.0, 60.0
