@@ -150,7 +150,7 @@ def test_changes_of_users_reach_sleeping_peers_before_the_reply() -> None:
 
 
 def test_visits_bring_what_a_node_could_not_spread_before_it_died(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(neighbours, "_VISIT_EVERY", 3)
+    monkeypatch.setattr(neighbours, "_VISIT_EVERY", 5)
     simulation = idle()
     simulation.isolate([HERE, *NEIGHBOURS])
     Client(simulation).send("ACL", "SETUSER", "ann", "on")
@@ -159,7 +159,7 @@ def test_visits_bring_what_a_node_could_not_spread_before_it_died(monkeypatch: p
     simulation.network.heal()
     simulation.run_for(0.5)
     assert not simulation.nodes[FAR].front.users.find(b"ann")
-    simulation.run_for(4.5)
+    simulation.run_for(7.5)
     assert simulation.nodes[FAR].front.users.find(b"ann")
 
 
