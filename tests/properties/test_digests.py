@@ -85,7 +85,7 @@ def assert_told_apart(here: Store, there: Store) -> None:
     assert (branch_digests([0] * 127 + ours) != branch_digests([0] * 127 + theirs)) is is_different
     assert (here.digest_of(NAMES) != there.digest_of(NAMES)) is bool(differing)
     assert {key for key in NAMES if here.digest_of([key]) != there.digest_of([key])} == differing
-    listed = [key_digests(store, SLOT, is_mixed=True) for store in (here, there)]
+    listed = [key_digests(store.digests(SLOT), is_mixed=True) for store in (here, there)]
     both = listed[0].keys() & listed[1].keys()
     assert {key for key in both if listed[0][key] != listed[1][key]} == differing & both
 

@@ -396,6 +396,8 @@ class SlotDifference(Fields):
     wanted: list[int]
     """The hashes of the keys whose records it needs."""
     is_complete: bool
+    parts: int = 0
+    """If not 0, the slot is too large here, and must be compared in this many parts."""
 
 
 class CompareKeys(Compare):
@@ -405,11 +407,26 @@ class CompareKeys(Compare):
     reads_records = True
     slots: list[SlotKeys]
 
+    @classmethod
+    def write_answer(cls, answer: list[SlotDifference] | None) -> Any:
+        """Pack an answer."""
+        return None if answer is None else [one.sent_fields() for one in answer]
+
 
 class CompareMixedKeys(CompareKeys):
     """The same with mixed digests."""
 
     name, is_mixed = b"mixed keys", True
+
+
+class ComparePart(CompareMixedKeys):
+    """The same for one part of one slot (`repair/parts.py`). It needs `Ability.PARTS`."""
+
+    name, has_rest = b"part", False
+    comparison: int
+    """Differs between the comparisons of one connection."""
+    part: int
+    parts: int
 
 
 class RaiseCutoff(NodeCall):

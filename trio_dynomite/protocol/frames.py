@@ -69,6 +69,7 @@ class Ability(enum.IntEnum):
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
     LOANS = 1 << 21  # loans, and the calls and commands of requests on keys of several primaries
     LOANS_IN_USE = 1 << 22  # the node has loans or may get more, so nodes without LOANS must wait
+    PARTS = 1 << 19  # the node compares a huge slot part by part
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
 
 

@@ -12,6 +12,8 @@ from trio_dynomite.topology.partitioner import SLOT_COUNT
 SLOTS = SLOT_COUNT
 SLOTS_OPEN = 16
 """How many slots are loaded together, if they must be loaded."""
+KEYS_A_STEP = 4000
+"""A slot with more records is **huge**: background work on it takes several turns."""
 hash_of = xxhash.xxh3_64_intdigest
 """The factor of a key's digest in the sum of its slot."""
 

@@ -80,6 +80,11 @@ class Listing(Dates):
         """Iterate over a copy of a slot's records."""
         return iter([*self.walk(slot)])
 
+    def found(self, slot: int, keys: Iterable[bytes]) -> list[tuple[bytes, Record]]:
+        """Return the records of those keys that a slot has."""
+        get = self.records[slot].get
+        return [(key, record) for key in keys if (record := get(key)) is not None]
+
     def living(self, slot: int, now_ms: int) -> Iterator[tuple[bytes, str]]:
         """Iterate over a slot's live keys and their types."""
         return iter([(key, kind_of(record)) for key, record in self.walk(slot) if is_live(record, now_ms)])

@@ -52,7 +52,7 @@ from trio_dynomite.data.record import (
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial
 from trio_dynomite.model import Capabilities
 from trio_dynomite.protocol.frames import decode_effects
-from trio_dynomite.storage.contract import SLOTS, hash_of
+from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS, hash_of
 from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.listing import Listing
@@ -211,6 +211,14 @@ class Store(Listing):
     def slots_at_once(self, most: int) -> int:
         """How many of `most` slots to read together."""
         return most
+
+    def is_huge(self, slot: int) -> bool:
+        """Whether a slot should be read in steps (`keys`). A remote store can only open it as a whole."""
+        return len(self.records[slot]) > KEYS_A_STEP and not self.capabilities.is_remote
+
+    def keys(self, slot: int) -> Iterator[bytes]:
+        """Iterate over a slot's keys, in any number of turns. New and removed ones may be included or not."""
+        return iter(self.records[slot] if self.capabilities.is_on_disk else [*self.records[slot]])
 
     def pin(self, keys: Iterable[bytes]) -> None:
         """Keep these records in memory until `unpin`."""

@@ -14,8 +14,8 @@ tombstones that are gone, so they take it only together with all records of the 
 Source: Riak reaps tombstones when all primaries have answered with them; ScyllaDB's `tombstone_gc = repair`.
 """
 
-from collections.abc import Iterable, Mapping
-from itertools import compress
+from collections.abc import Iterable, Iterator, Mapping
+from itertools import compress, islice
 
 from attrs import evolve, frozen
 
@@ -24,6 +24,7 @@ from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, Record, digest, newest, tombstone
 from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial, milliseconds
+from trio_dynomite.storage.contract import KEYS_A_STEP
 from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.store import Store
 
@@ -69,10 +70,19 @@ class Page:
     cursor: int = 0
 
 
-def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page]]:
+@frozen
+class Sweep:
+    """A huge slot that is being processed, and the keys that are left."""
+
+    slot: int
+    cutoff: int
+    keys: Iterator[bytes]
+
+
+def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page | Sweep]]:
     """Set the cutoff of `slot` and remove the tombstones up to it.
 
-    Return how many records and elements were removed, and the large collections that are left to `purge`."""
+    Return how many records and elements were removed, and what is left to `purge` and `sweep`."""
     if cutoff <= store.cutoffs[slot]:
         return 0, []
     is_clean = not has_garbage(store, slot) and not (store.usage is not None and store.dated[slot])
@@ -80,8 +90,23 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page]]
     if is_clean:
         return 0, []
     store.with_dead_cells.discard(slot)
-    gone, pages = 0, []
-    for key, record in [one for one in store.walk(slot) if _may_be_garbage(one[1], cutoff)]:
+    if store.is_huge(slot):
+        return 0, [Sweep(slot, cutoff, store.keys(slot))]
+    return _collect_all(store, slot, cutoff, store.walk(slot))
+
+
+def sweep(store: Store, left: Sweep) -> tuple[int, list[Page | Sweep]]:
+    """Process the next keys of a huge slot. The result is like that of `raise_cutoff`."""
+    keys = list(islice(left.keys, KEYS_A_STEP))
+    gone, rest = _collect_all(store, left.slot, left.cutoff, store.found(left.slot, keys))
+    return gone, [*rest, left] if keys else rest
+
+
+def _collect_all(
+    store: Store, slot: int, cutoff: int, records: Iterable[tuple[bytes, Record]]
+) -> tuple[int, list[Page | Sweep]]:
+    gone, pages = 0, list[Page | Sweep]()
+    for key, record in [one for one in records if _may_be_garbage(one[1], cutoff)]:
         if record[VALUE] is not None and 0 < record[EXPIRES] <= milliseconds(cutoff):
             expire_key(store, key, milliseconds(cutoff))  # other replicas collect what is left of it
             record = store.records[slot][key]

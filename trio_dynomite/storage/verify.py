@@ -4,22 +4,73 @@ One slot at a time is recomputed, and corrected if it differs. Otherwise replica
 by key forever. A difference means a bug or faulty memory.
 """
 
-from collections.abc import Callable
+from collections.abc import Iterable, Iterator
+from itertools import islice
 
 from attrs import define, field
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import SUM_MASK
-from trio_dynomite.data.record import COUNTS, VALUE, digest
-from trio_dynomite.storage.contract import hash_of
+from trio_dynomite.data.record import COUNTS, VALUE, Record, digest
+from trio_dynomite.storage.contract import KEYS_A_STEP, hash_of
 from trio_dynomite.storage.store import Store
 
-_RECORDS_MAX, _ELEMENTS_MAX = 20_000, 1000
-"""Larger slots and collections are not checked, because that would pause the node."""
+_ELEMENTS_MAX = 1000
+"""Larger collections are not checked, because that would pause the node."""
 _RECORDS_A_SEEK = 10
 """Finding a slot on disk costs as much as reading this many records."""
 _RECORDS_A_SECOND = 1000
 """The records and elements that are read from a disk, on average."""
+
+
+@define(eq=False)
+class Check:
+    """The check of one slot. That of a huge slot takes steps, and ends without a result if the slot changes
+    in between."""
+
+    store: Store
+    slot: int
+    is_right: bool = True
+    read: int = 0
+    """The number of records and elements that the last step has read."""
+    _keys: Iterator[bytes] | None = None
+    _stored: tuple[int, int] = (0, 0)
+    """What the store said of the slot at the first step."""
+    _total: int = 0
+    _dead: int = 0
+
+    def step(self) -> bool:
+        """Check some records, and correct what is wrong. Return whether the check is over."""
+        store, slot = self.store, self.slot
+        stored, self.read = (store.sums[slot], store.dead[slot]), 0
+        if self._keys is None and store.is_huge(slot):
+            self._keys, self._stored = store.keys(slot), stored
+        if self._keys is None:
+            self._count(store.walk(slot))
+        elif stored != self._stored:
+            return True
+        elif keys := list(islice(self._keys, KEYS_A_STEP // 4)):
+            self._count(store.found(slot, keys))
+            return False
+        if (self._total - stored[0]) & SUM_MASK or self._dead != stored[1]:
+            store.set_counted(slot, (self._total, self._dead))
+            self.is_right = False
+        return True
+
+    def _count(self, records: Iterable[tuple[bytes, Record]]) -> None:
+        wrong = []
+        for key, record in records:
+            body = record[COUNTS]
+            if isinstance(body, Cells) and len(body.cells) <= _ELEMENTS_MAX:
+                self.read += len(body.cells)
+                if not body.verify():
+                    wrong.append((key, record))
+            self._total += hash_of(key) * digest(record)
+            self._dead += record[VALUE] is None
+            self.read += 1
+        for key, record in wrong:
+            self.store.records[self.slot][key] = record  # with the sum that is right now
+            self.is_right = False
 
 
 @define(eq=False)
@@ -30,46 +81,34 @@ class Verifier:
     store: Store
     slot: int = 0
     """The next slot."""
+    _check: Check | None = None
     _next_s: float = 0.0
     _checked: dict[int, int] = field(factory=dict)
     """For slots on disk, the sum at their last check."""
 
     def step(self, now_s: float) -> int | None:
-        """Check the next slot, if that is due. Return its number if it had to be corrected."""
+        """Take the next step, if that is due. Return the number of a slot that had to be corrected."""
         store, slot = self.store, self.slot
         if store.capabilities.is_remote or now_s < self._next_s:
             return None  # a remote store would have to load everything again and again
-        self.slot = (slot + 1) % len(store.sums)
-        if not 0 < len(store.records[slot]) <= _RECORDS_MAX or self._checked.get(slot) == store.sums[slot]:
-            return None
-        read: list[int] = []
-        is_right = verify(store, slot, read.append)
+        if self._check is None:
+            self.slot = (slot + 1) % len(store.sums)
+            if not len(store.records[slot]) or self._checked.get(slot) == store.sums[slot]:
+                return None
+        check = self._check or Check(store, slot)
+        self._check = None if check.step() else check
         if store.capabilities.is_on_disk:
-            self._checked[slot], self._next_s = store.sums[slot], now_s + sum(read) / _RECORDS_A_SECOND
-        return None if is_right else slot
+            self._checked[check.slot] = store.sums[check.slot]
+            self._next_s = now_s + check.read / _RECORDS_A_SECOND
+        return None if self._check or check.is_right else check.slot
 
 
-def verify(store: Store, slot: int, on_read: Callable[[int], None] = lambda count: None) -> bool:
-    """Recompute a slot's digest sum. Return whether it was right, and correct it if not.
-
-    `on_read` is called with the number of records and elements that were read."""
-    wrong, total, dead, read = [], 0, 0, 0
-    for key, record in store.walk(slot):
-        body = record[COUNTS]
-        if isinstance(body, Cells) and len(body.cells) <= _ELEMENTS_MAX:
-            read += len(body.cells)
-            if not body.verify():
-                wrong.append((key, record))
-        total += hash_of(key) * digest(record)
-        dead += record[VALUE] is None
-        read += 1
-    for key, record in wrong:
-        store.records[slot][key] = record  # with the sum that is right now
-    is_right = (total - store.sums[slot]) & SUM_MASK == 0 and dead == store.dead[slot]
-    if not is_right:
-        store.set_counted(slot, (total, dead))
-    on_read(read)
-    return is_right and not wrong
+def verify(store: Store, slot: int) -> bool:
+    """Recompute a slot's digest sum in one turn. Return whether it was right, and correct it if not."""
+    check = Check(store, slot)
+    while not check.step():
+        pass
+    return check.is_right
 
 
 def complete_sums(store: Store, records_max: int) -> None:

@@ -139,6 +139,11 @@ class Peer(Contact):
         return bool(self.abilities & Ability.DELTAS)
 
     @property
+    def compares_parts(self) -> bool:
+        """Whether it compares a huge slot part by part (`repair/parts.py`)."""
+        return bool(self.abilities & Ability.PARTS)
+
+    @property
     def may_guard(self) -> bool:
         """Whether it knows guarded frames, or has not reported yet."""
         return self.ring == 0 or bool(self.abilities & _GUARDS)

@@ -11,7 +11,7 @@ Source: Dynamo, 4.7.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -19,6 +19,7 @@ from attrs import define, field, frozen
 
 from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison, key_digests
 from trio_dynomite.cluster.repair.handoff import Handoff
+from trio_dynomite.cluster.repair.parts import Parts, parts_for
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.data.effect import Flat, offer_effect, record_effect
 from trio_dynomite.data.stamp import pack, unpack
@@ -30,6 +31,7 @@ from trio_dynomite.protocol.calls import (
     CompareKeys,
     CompareMixedBranches,
     CompareMixedKeys,
+    ComparePart,
     Repair,
     SlotDifference,
 )
@@ -43,9 +45,13 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
 
+Sums = Callable[[int], Iterable[tuple[bytes, int]]]
+"""Like `Store.digests`."""
 _SHORT_SUMS = int(Ability.SHORT_SUMS)
 _RECORDS_A_TICK = 2000
 """About how many records are read in a tick to complete short sums."""
+_PARTS_S = 30.0
+"""For how long the parts of a slot are kept if the peer does not go on."""
 
 
 @frozen
@@ -80,6 +86,8 @@ class AntiEntropy:
     _asked_s: dict[str, float] = field(factory=dict)
     urgent: dict[str, Wanted] = field(factory=dict)
     """For each peer, the comparison that goes before all others."""
+    _parts: dict[tuple[Acceptor, int, int], Parts] = field(factory=dict)
+    """The slots that peers are comparing in parts, by connection, comparison and slot."""
     verifier: Verifier = field(init=False)
     drifted: int = 0
     """Slots whose digest did not match their records: a bug, or faulty memory."""
@@ -102,6 +110,9 @@ class AntiEntropy:
             broadcasts.listen_late(branches, self._on_branches)
             broadcasts.listen(slots, self._on_slots)
             broadcasts.listen_late(keys, self._on_keys)
+        if not self.roster.store.capabilities.is_remote:
+            broadcasts.listen_late(ComparePart, self._on_part)
+            self.roster.own.abilities |= int(Ability.PARTS)
         if self.roster.store.short_sums:
             self.roster.own.abilities |= _SHORT_SUMS
 
@@ -116,13 +127,15 @@ class AntiEntropy:
 
     def tick(self) -> None:
         """Continue the comparison, or begin the next one when it is due."""
+        now_s = self.roster.turn.mono_s
         if self._may_complete_sums:
             self._complete_sums()
         elif not self.roster.store.short_sums:
             self._verify()
         self.tombstones.tick()
         self.handoff.tick()
-        now_s = self.roster.turn.mono_s
+        if self._parts:
+            self._parts = {name: one for name, one in self._parts.items() if one.used_s > now_s - _PARTS_S}
         if self.comparison is not None:
             self.comparison.go_on()
         elif not self.tombstones.is_busy:
@@ -226,7 +239,26 @@ class AntiEntropy:
     def _on_slots(self, asked: AskSlotDigests) -> list[int]:
         return self.roster.store.slot_digests(asked.slots, is_mixed=asked.is_mixed)
 
-    def _on_keys(self, acceptor: Acceptor, call: CompareKeys, answer: Callable[[Any], None]) -> None:
+    def _on_part(self, acceptor: Acceptor, call: ComparePart, answer: Callable[[Any], None]) -> None:
+        """Like `_on_keys`. While this node sorts its keys or collects tombstones, the peer must ask again."""
+        store, (one,) = self.roster.store, call.slots
+        name = (acceptor, call.comparison, one.slot)
+        parts = self._parts.setdefault(name, Parts(store, one.slot, call.parts))
+        parts.used_s = self.roster.turn.mono_s
+        if self.tombstones.is_busy or not parts.sort():
+            answer([SlotDifference(one.slot, one.floor, one.cutoff, [], 0, [], is_complete=False)])
+            return
+        if call.part == call.parts - 1:
+            del self._parts[name]
+        self._on_keys(acceptor, call, answer, lambda slot: parts.digests(call.part))
+
+    def _on_keys(
+        self,
+        acceptor: Acceptor,
+        call: CompareKeys,
+        answer: Callable[[Any], None],
+        of_part: Sums | None = None,
+    ) -> None:
         """Return, for each slot, the records that differ, and the hashes of the keys that the peer should
         send.
 
@@ -254,10 +286,12 @@ class AntiEntropy:
             if store.cutoffs[slot] > cutoff:
                 answers.append(SlotDifference(*limits, [], 0, [], is_complete=False))
                 continue
+            if of_part is None and acceptor.peer.compares_parts and (count := parts_for(store, slot)):
+                answers.append(SlotDifference(*limits, [], 0, [], is_complete=False, parts=count))
+                break
             theirs = dict(zip(one.digests[::2], one.digests[1::2], strict=True))
-            effects, wanted, weight = differing(
-                self.roster, acceptor.peer, slot, theirs, room, is_mixed=call.is_mixed
-            )
+            ours = key_digests((of_part or store.digests)(slot), is_mixed=call.is_mixed)
+            effects, wanted, weight = differing(self.roster, acceptor.peer, slot, ours, theirs, room)
             room -= weight
             answers.append(SlotDifference(*limits, effects, weight, wanted, is_complete=room > 0))
             if room <= 0:
@@ -292,7 +326,7 @@ class AntiEntropy:
 
 
 def differing(
-    roster: Roster, peer: Peer, slot: int, theirs: dict[int, int], room: int, *, is_mixed: bool
+    roster: Roster, peer: Peer, slot: int, digests: dict[bytes, int], theirs: dict[int, int], room: int
 ) -> tuple[Flat, list[int], int]:
     """Return this node's records that differ from `theirs` (hash → digest), the hashes wanted, and the
     weight.
@@ -301,7 +335,7 @@ def differing(
     effects: Flat = []
     wanted: list[int] = []
     weight = 0
-    for key, ours in key_digests(roster.store, slot, is_mixed=is_mixed).items():
+    for key, ours in digests.items():
         hashed = hash_of(key)
         remote = theirs.pop(hashed, None)
         if remote != ours:

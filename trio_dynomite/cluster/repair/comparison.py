@@ -8,13 +8,14 @@ connection.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST
 from trio_dynomite.cluster.peers.pull import Pull
+from trio_dynomite.cluster.repair.parts import Parts, parts_for
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import pack, unpack
@@ -26,6 +27,7 @@ from trio_dynomite.protocol.calls import (
     CompareKeys,
     CompareMixedBranches,
     CompareMixedKeys,
+    ComparePart,
     NodeCall,
     SlotDifference,
     SlotKeys,
@@ -79,9 +81,9 @@ class Branches:
         return digests
 
 
-def key_digests(store: Store, slot: int, *, is_mixed: bool) -> dict[bytes, int]:
-    """Return the digest of every key in a slot."""
-    sums = dict(store.digests(slot))
+def key_digests(totals: Iterable[tuple[bytes, int]], *, is_mixed: bool) -> dict[bytes, int]:
+    """Return the digest of every key, given its sum."""
+    sums = dict(totals)
     return dict(zip(sums, digests_of(sums.values(), is_mixed=is_mixed), strict=True))
 
 
@@ -91,9 +93,9 @@ _SLOTS_A_PAGE, _KEYS_A_PAGE = 512, 2000
 """The most slots, and about the most keys, in one message."""
 _KEY_BYTES = 18
 """Bytes of a key's hash and digest in a frame."""
-_KEY_ON_DISK_BYTES = 400
-"""What a key counts that was read from a disk. Under many writes, some slots differ at every comparison, and
-reading their keys must not take all of the node's time."""
+_COSTLY_KEY_BYTES = 400
+"""What a key counts that is on disk or in a huge slot. Under many writes, some slots differ at every
+comparison, and reading their keys must not take all of the node's time."""
 
 
 @define(eq=False)
@@ -125,6 +127,9 @@ class Comparison:
     """Whether an answer is awaited."""
     _is_mixed: bool = False
     """Whether the digests of slots are mixed. Those of keys are whenever the peer can."""
+    _parts: Parts | None = None
+    """Of the last slot in `left`, if it is huge here or at the peer."""
+    _part: int = 0
 
     def start(self, branches: Branches | None = None) -> None:
         """Compare the digests of these groups, or those of the slots directly."""
@@ -146,7 +151,8 @@ class Comparison:
         if self._is_waiting or self.is_over or self.whole.roster.turn.mono_s < self._next_s:
             return
         if self.whole.tombstones.is_busy:
-            self._end()  # what the peer may have forgotten, and we have not yet, is no difference
+            if self._parts is None:  # or a huge slot might never get to its end
+                self._end()  # what the peer may have forgotten, and we have not yet, is no difference
             return
         if self._suspects:
             suspects, self._suspects = self._suspects, []
@@ -195,10 +201,33 @@ class Comparison:
     def _compare_keys(self) -> None:
         """Send the digests of the keys in some slots, one page."""
         roster = self.whole.roster
+        if self._parts is None and (count := self._parts_for(self.left[-1])):
+            self._parts = Parts(roster.store, self.left[-1], count)
+        if self._parts is not None:
+            self._send_part(self._parts)
+            return
         slots = self.left[-roster.store.slots_at_once(_SLOTS_A_PAGE) :]
         self._is_waiting = True
         if roster.store.when_open(slots, lambda: self._send_keys(slots), is_full=False):
             self._send_keys(slots)
+
+    def _parts_for(self, slot: int) -> int:
+        return parts_for(self.whole.roster.store, slot) if self.peer.compares_parts else 0
+
+    def _send_part(self, parts: Parts) -> None:
+        self._is_waiting = True
+        if not parts.sort():
+            self.whole.roster.turn.soon(lambda: self._send_part(parts))
+            return
+        keys = self._slot_keys(parts.slot, parts.digests(self._part), is_mixed=True)
+        self._pace((len(keys.digests) // 2 + 1) * _COSTLY_KEY_BYTES)
+        self._ask(ComparePart([keys], int(self.began_s * 1e6), self._part, parts.count), self._keys)
+
+    def _slot_keys(self, slot: int, totals: Iterable[tuple[bytes, int]], *, is_mixed: bool) -> SlotKeys:
+        store, known = self.whole.roster.store, list[int]()
+        for key, found in key_digests(totals, is_mixed=is_mixed).items():
+            known += (hash_of(key), found)
+        return SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known)
 
     def _send_keys(self, slots: list[int]) -> None:
         if self.is_over:
@@ -206,14 +235,13 @@ class Comparison:
         store, page, size = self.whole.roster.store, [], 0
         form = CompareMixedKeys if self.peer.mixes_digests else CompareKeys
         for slot in reversed(slots):
-            known: list[int] = []
-            for key, found in key_digests(store, slot, is_mixed=form.is_mixed).items():
-                known += (hash_of(key), found)
-            page.append(SlotKeys(slot, pack(store.floors[slot]), pack(store.cutoffs[slot]), known))
-            size += len(known) // 2
+            if self._parts_for(slot):
+                break
+            page.append(self._slot_keys(slot, store.digests(slot), is_mixed=form.is_mixed))
+            size += len(page[-1].digests) // 2
             if size > _KEYS_A_PAGE:
                 break
-        self._pace(size * (_KEY_ON_DISK_BYTES if store.capabilities.is_on_disk else _KEY_BYTES))
+        self._pace(size * (_COSTLY_KEY_BYTES if store.capabilities.is_on_disk else _KEY_BYTES))
         self._ask(form(page), self._keys)
 
     def _keys(self, answer: list[SlotDifference]) -> None:
@@ -258,13 +286,25 @@ class Comparison:
             self._pace(part.weight)
             if part.wanted:
                 self._send_records(slot, set(part.wanted))
-            if part.is_complete:
+            if part.parts:
                 self.left.remove(slot)
+                self.left.append(slot)
+                self._parts = Parts(self.whole.roster.store, slot, part.parts)
+            elif part.is_complete:
+                self._compared(slot)
+
+    def _compared(self, slot: int) -> None:
+        """Go on to the next part or slot."""
+        if self._parts is not None and self._part + 1 < self._parts.count:
+            self._part += 1
+        else:
+            self._parts, self._part = None, 0
+            self.left.remove(slot)
 
     def _send_records(self, slot: int, wanted: set[int]) -> None:
         """Send the peer the records that it lacks, as hints."""
-        roster = self.whole.roster
-        for key, record in roster.store.walk(slot):
+        roster, store, parts = self.whole.roster, self.whole.roster.store, self._parts
+        for key, record in store.walk(slot) if parts is None else store.found(slot, parts.keys(self._part)):
             if hash_of(key) in wanted:
                 self.peer.hints.add_whole(key)
                 self.records += 1

@@ -29,10 +29,12 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import RaiseCutoff
 from trio_dynomite.storage.tombstones import (
     Page,
+    Sweep,
     has_garbage,
     purge,
     raise_cutoff,
     slots_with_garbage,
+    sweep,
     worth_reading,
 )
 
@@ -139,6 +141,8 @@ class TombstoneCollection:
     """Those of them that are being processed."""
     _pages: deque[Page] = field(factory=deque)
     """Large collections that are processed step by step."""
+    _sweeps: deque[Sweep] = field(factory=deque)
+    """The same for huge slots."""
 
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen(RaiseCutoff, self._on_cutoff)
@@ -152,7 +156,12 @@ class TombstoneCollection:
     def is_busy(self) -> bool:
         """Whether tombstones are being removed, so that this node differs from replicas that have
         finished."""
-        return bool(self._slots or self._opening or self._pages)
+        return bool(self._slots or self._opening or self._pages or self._sweeps)
+
+    @property
+    def is_sweeping(self) -> bool:
+        """Whether a huge slot still has tombstones of keys below its cutoff."""
+        return bool(self._sweeps)
 
     @property
     def may_begin(self) -> bool:
@@ -240,9 +249,13 @@ class TombstoneCollection:
         store = self.roster.store
         if cutoff > store.cutoffs[slot]:
             self.roster.keyspace.clock.hear(cutoff)
-            gone, pages = raise_cutoff(store, slot, cutoff)
-            self.collected += gone
-            self._pages.extend(pages)
+            self._note(*raise_cutoff(store, slot, cutoff))
+            self._hurry()
+
+    def _note(self, gone: int, left: list[Page | Sweep]) -> None:
+        self.collected += gone
+        self._pages.extend([one for one in left if isinstance(one, Page)])
+        self._sweeps.extend([one for one in left if isinstance(one, Sweep)])
 
     def adopt_all(self, slots: list[int], cutoff: int) -> None:
         """Like `adopt`, for open slots and a cutoff that the clock has heard."""
@@ -261,7 +274,8 @@ class TombstoneCollection:
         return self.roster.node.name in view.range_at(position).placement.all
 
     def _hurry(self) -> None:
-        if self.is_hurried and self.is_busy and not self._goes_on:
+        is_awaited = self.is_sweeping and self.roster.store.capabilities.is_in_memory  # by early rounds
+        if (is_awaited or (self.is_hurried and self.is_busy)) and not self._goes_on:
             self._goes_on = True
             self.roster.turn.soon(self._go_on)
 
@@ -271,7 +285,9 @@ class TombstoneCollection:
         self._hurry()
 
     def _work(self) -> None:
-        if not self._opening and self._slots:
+        if self._sweeps:
+            self._note(*sweep(self.roster.store, self._sweeps.popleft()))
+        elif not self._opening and self._slots:
             self._opening = self._next_slots()
             store = self.roster.store
             if store.capabilities.is_in_memory or store.when_open(

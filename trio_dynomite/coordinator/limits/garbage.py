@@ -227,6 +227,14 @@ class EarlyCollection:
                 slots.append(left.pop())
                 looked += len(records[slots[-1]]) + 1
             self.tombstones.adopt_all(slots, cutoff)
+        self._tell(slots)
+
+    def _tell(self, slots: list[int]) -> None:
+        question, cutoff, left = self._steps[0]
+        if self.tombstones.is_sweeping:
+            self.roster.turn.soon(partial(self._tell, slots))
+            return
+        if slots:
             self.roster.coordinator.send_batches()
             for peer, equal in question.equal.items():
                 if peer.link is question.links[peer]:

@@ -1,0 +1,115 @@
+"""A hash tag with very many keys is compared, verified and collected in steps."""
+
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from trio_dynomite.cluster.repair import comparison, parts
+from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.storage import store, tombstones, verify
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+STEP = 40
+KEYS = [b"{queue}%d" % number for number in range(10 * STEP)]
+
+
+@pytest.fixture
+def simulation(monkeypatch: pytest.MonkeyPatch) -> Simulation:
+    for module in (store, tombstones, verify):
+        monkeypatch.setattr(module, "KEYS_A_STEP", STEP)
+    monkeypatch.setattr(parts, "_KEYS_A_PART", STEP // 4)
+    monkeypatch.setattr(parts, "_SORTED_A_TURN", STEP)
+    simulation = Simulation(layout([1, 1]), seed=1)
+    simulation.start()
+    for node in simulation.nodes.values():
+        node.engine.repair.interval_s = 0.0
+    write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
+    simulation.run_for(1.0)
+    return simulation
+
+
+def write(simulation: Simulation, *request: bytes) -> None:
+    simulation.call(min(simulation.nodes), Level.DC_QUORUM, list(request), lambda reply: None)
+
+
+@pytest.fixture
+def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
+    """The numbers of keys whose digests were computed together."""
+    found, digests_of = list[int](), comparison.digests_of  # type: ignore[attr-defined]
+
+    def counting(totals: Any, *, is_mixed: bool) -> list[int]:
+        found.append(len(totals))
+        return digests_of(totals, is_mixed=is_mixed)
+
+    monkeypatch.setattr(comparison, "digests_of", counting)
+    yield found
+    assert found
+
+
+@pytest.mark.parametrize("has_parts", [True, False])
+@pytest.mark.parametrize(
+    ("lost_here", "lost_there"),
+    [(KEYS[:30], KEYS[30:60]), (KEYS[5:], KEYS[:5]), ([], KEYS)],
+    ids=["few", "most", "all"],
+)
+def test_one_comparison_repairs_a_busy_slot(
+    simulation: Simulation, sizes: list[int], lost_here: list[bytes], lost_there: list[bytes], has_parts: bool
+) -> None:
+    here, there = (node.engine for node in simulation.nodes.values())
+    slot = here.store.slot_of(KEYS[0])
+    for engine, lost in ((here, lost_here), (there, lost_there)):
+        engine.own.abilities &= ~0 if has_parts else ~Ability.PARTS
+        for key in lost:
+            engine.store.forget(slot, key)
+    simulation.run_for(1.0)
+    compared = here.repair.compared
+
+    here.repair.repair(None)
+    for number in range(100):
+        write(simulation, b"SET", b"{queue}new%d" % (number % 5), b"v")
+        simulation.run_for(0.1)
+
+    assert here.repair.compared == compared + 1
+    assert dict(here.store.scan(slot)) == dict(there.store.scan(slot))
+    assert len(here.store.records[slot]) == len(KEYS) + 5
+    assert (max(sizes) <= STEP) == has_parts
+
+
+def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) -> None:
+    write(simulation, b"DEL", *KEYS[1:])
+    simulation.run_for(1.0)
+    engine = simulation.nodes[min(simulation.nodes)].engine
+    slot, collection = engine.store.slot_of(KEYS[0]), engine.repair.tombstones
+
+    collection.adopt(slot, cutoff_at(engine.turn.now_ms - 100))
+    collection.tick()
+    assert 0 < collection.collected <= STEP
+    write(simulation, b"MSET", *[word for key in KEYS[-STEP:] for word in (key, b"new")])
+    simulation.run_for(5.0)
+
+    assert not collection.is_busy
+    assert set(engine.store.records[slot]) == {KEYS[0], *KEYS[-STEP:]}
+    assert verify.verify(engine.store, slot)
+
+
+@pytest.mark.parametrize("is_written", [False, True])
+def test_the_verifier_tells_a_drift_from_a_write(simulation: Simulation, is_written: bool) -> None:
+    engine = simulation.nodes[min(simulation.nodes)].engine
+    check = verify.Check(engine.store, engine.store.slot_of(KEYS[0]))
+    right = engine.store.sums[check.slot]
+    engine.store.sums[check.slot] += not is_written
+
+    assert not check.step()
+    if is_written:
+        write(simulation, b"DEL", *KEYS)
+        simulation.run_for(0.5)
+        right = engine.store.sums[check.slot]
+    while not check.step():
+        assert check.read <= STEP
+
+    assert check.is_right == is_written
+    assert engine.store.sums[check.slot] == right
