@@ -1,11 +1,14 @@
-"""A hash tag with very many keys is compared, verified and collected in steps."""
+"""A hash tag with very many keys is compared, copied, verified and collected in steps."""
 
 from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
-from trio_dynomite.cluster.repair import comparison, parts
+from trio_dynomite.cluster.peers import parts
+from trio_dynomite.cluster.peers.replica import Replica
+from trio_dynomite.cluster.repair import comparison
+from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
@@ -50,11 +53,10 @@ def sizes(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
     assert found
 
 
-@pytest.mark.parametrize("has_parts", [True, False])
 @pytest.mark.parametrize(
-    ("lost_here", "lost_there"),
-    [(KEYS[:30], KEYS[30:60]), (KEYS[5:], KEYS[:5]), ([], KEYS)],
-    ids=["few", "most", "all"],
+    ("lost_here", "lost_there", "has_parts"),
+    [(KEYS[5:], KEYS[:5], True), (KEYS[:30], KEYS[30:], True), (KEYS[:30], KEYS[30:60], False)],
+    ids=["huge there", "huge here", "older nodes"],
 )
 def test_one_comparison_repairs_a_busy_slot(
     simulation: Simulation, sizes: list[int], lost_here: list[bytes], lost_there: list[bytes], has_parts: bool
@@ -69,14 +71,51 @@ def test_one_comparison_repairs_a_busy_slot(
     compared = here.repair.compared
 
     here.repair.repair(None)
-    for number in range(100):
+    for number in range(25):
         write(simulation, b"SET", b"{queue}new%d" % (number % 5), b"v")
-        simulation.run_for(0.1)
+        simulation.run_for(0.4)
 
     assert here.repair.compared == compared + 1
     assert dict(here.store.scan(slot)) == dict(there.store.scan(slot))
     assert len(here.store.records[slot]) == len(KEYS) + 5
     assert (max(sizes) <= STEP) == has_parts
+
+
+@pytest.mark.parametrize("lost", [KEYS, KEYS[::3]], ids=["all", "some"])
+def test_a_sync_copies_parts_and_then_takes_the_cutoff(
+    simulation: Simulation, monkeypatch: pytest.MonkeyPatch, lost: list[bytes]
+) -> None:
+    here, there = (node.engine for node in simulation.nodes.values())
+    slot, cutoff = here.store.slot_of(KEYS[0]), cutoff_at(here.turn.now_ms - 100)
+    there.repair.tombstones.adopt(slot, cutoff)
+    for key in lost:
+        here.store.forget(slot, key)
+    pages, merge = list[tuple[int, int]](), Replica.merge_records
+
+    def merging(replica: Replica, effects: Any, cutoffs: Any) -> int:
+        pages.append((len(effects) // FIELDS, replica.store.cutoffs[slot]))
+        return merge(replica, effects, cutoffs)
+
+    monkeypatch.setattr(Replica, "merge_records", merging)
+    here.roster.syncs.copy_again(*here.roster.peers.values(), [slot])
+    simulation.run_for(2.0)
+
+    assert dict(here.store.scan(slot)) == dict(there.store.scan(slot))
+    assert all(size <= STEP and not own for size, own in pages)
+    assert here.store.cutoffs[slot] == cutoff
+
+
+def test_an_outdated_copy_loses_its_deleted_keys(simulation: Simulation) -> None:
+    here, there = (node.engine for node in simulation.nodes.values())
+    slot = here.store.slot_of(KEYS[0])
+    there.store.forget(slot, KEYS[0])
+    there.repair.tombstones.adopt(slot, cutoff_at(here.turn.now_ms - 100))
+    here.roster.replica.regained.add(slot)
+
+    here.roster.syncs.copy_again(*here.roster.peers.values(), [slot])
+    simulation.run_for(2.0)
+
+    assert set(here.store.records[slot]) == set(KEYS[1:])
 
 
 def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) -> None:

@@ -420,7 +420,7 @@ class CompareMixedKeys(CompareKeys):
 
 
 class ComparePart(CompareMixedKeys):
-    """The same for one part of one slot (`repair/parts.py`). It needs `Ability.PARTS`."""
+    """The same for one part of one slot (`peers/parts.py`). It needs `Ability.PARTS`."""
 
     name, has_rest = b"part", False
     comparison: int

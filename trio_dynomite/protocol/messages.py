@@ -346,6 +346,8 @@ class SyncSlots(Message):
     """Otherwise they are truncated. Needs `Ability.DIGESTS`."""
     known: tuple[KnownKeys, ...] = ()
     """For each slot, if these were named."""
+    is_part: bool = False
+    """The only group in `known` is a part of the only slot (`peers/parts.py`). Needs `Ability.PARTS`."""
 
 
 class SlotLimits(Fields):
@@ -374,6 +376,8 @@ class Slots(Message):
     """Slots of this page that differ, and of which it has nothing. Needs `Ability.DELTAS`."""
     withheld: tuple[int, ...] = ()
     """Slots of which the sync lacks keys, because their writes are in doubt. Needs `Ability.GUARDS`."""
+    parts: tuple[tuple[int, int], ...] = ()
+    """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
 
 
 # Forwarded requests

@@ -15,7 +15,8 @@ from trio_dynomite.cluster.peers.gaps import Gaps
 from trio_dynomite.cluster.peers.joint_frames import JointFrames
 from trio_dynomite.cluster.peers.link import LENT
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
-from trio_dynomite.cluster.peers.sync_pages import SyncPage
+from trio_dynomite.cluster.peers.parts import Parts
+from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
@@ -106,6 +107,8 @@ class Acceptor:
     pinged_s: float = 0.0
     """Monotonic time of its last ping."""
     _reader: FrameReader = field(init=False)
+    _parts: Parts | None = None
+    """Of the huge slot that the peer's sync is reading."""
     _frames: int = 0
     """Number of received EFFECTS and RELAY frames."""
     _acked: int = 0
@@ -204,8 +207,20 @@ class Acceptor:
         self.pipe.close(f"{self.name} said: {goodbye.reason}")
 
     def _on_sync(self, asked: SyncSlots) -> None:
-        assert self.peer is not None
-        making = SyncPage(self.roster.store, self.roster.own, asked, self.peer.takes_deltas)
+        self._parts = parts_asked(self.roster.store, asked, self._parts)
+        self._make_page(asked, self._parts)
+
+    def _make_page(self, asked: SyncSlots, parts: Parts | None) -> None:
+        peer = self.peer
+        assert peer is not None
+        if parts is not None and not parts.sort():
+            self.roster.turn.soon(partial(self._make_page, asked, parts))
+            return
+        making = SyncPage(
+            self.roster.store, self.roster.own, asked, peer.takes_deltas, peer.compares_parts, parts
+        )
+        if parts is not None and asked.known[0].differing == [parts.count - 1]:
+            self._parts = None
         if self.roster.store.when_open(making.to_open(), lambda: self._send_slots(asked, making.answer())):
             self._send_slots(asked, making.answer())
 

@@ -266,9 +266,11 @@ class Link:
         known: tuple[KnownKeys, ...] = (),
         *,
         is_mixed: bool = False,
+        is_part: bool = False,
     ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
-        self.pipe.write(SyncSlots(self._ask(Asked(answer)), slots, digests, is_mixed, known).encoded())
+        number = self._ask(Asked(answer))
+        self.pipe.write(SyncSlots(number, slots, digests, is_mixed, known, is_part).encoded())
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""

@@ -140,7 +140,7 @@ class Peer(Contact):
 
     @property
     def compares_parts(self) -> bool:
-        """Whether it compares a huge slot part by part (`repair/parts.py`)."""
+        """Whether it compares a huge slot part by part (`peers/parts.py`)."""
         return bool(self.abilities & Ability.PARTS)
 
     @property

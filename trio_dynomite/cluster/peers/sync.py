@@ -14,8 +14,9 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST, Link
+from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
-from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys
+from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys, known_part
 from trio_dynomite.data.effect import FIELDS, unpack_record
 from trio_dynomite.data.stamp import is_partial, unpack
 from trio_dynomite.model import NodeState
@@ -63,6 +64,13 @@ class Sync:
     """Slots that differ, and whose keys are compared before the next slots."""
     _named_a_page: int = SLOTS_A_PAGE // 8
     """How many of them to ask for. It follows what the peer answers, since the rest is asked again."""
+    _huge: dict[int, int] = field(factory=dict)
+    """The named slots that are read in parts, and into how many they are divided."""
+    _parts: Parts | None = None
+    """Of the first named slot, while it is read in parts."""
+    _part: int = 0
+    _part_cutoff: int = 0
+    """The peer's cutoff at the first part. It applies when all parts are here."""
 
     @property
     def slots_left(self) -> int:
@@ -80,7 +88,13 @@ class Sync:
 
     def _next(self) -> None:
         store = self.roster.store
-        if self._named:
+        if self._named and (slot := self._named[0].slot) in self._huge:
+            self._parts = self._parts or Parts(store, slot, self._huge[slot])
+            if self._parts.sort():
+                self._ask([slot], (known_part(self._parts, self._part),))
+            else:
+                self.roster.turn.soon(self._next)
+        elif self._named:
             named = self._named[: store.slots_at_once(self._named_a_page)]
             if store.when_open([one.slot for one in named], lambda: self._ask_for_keys(named), is_full=False):
                 self._ask_for_keys(named)
@@ -92,6 +106,8 @@ class Sync:
     def _ask_for_keys(self, named: list[NamedSlot]) -> None:
         store, known, size = self.roster.store, [], 0
         for one in named:
+            if one.slot in self._huge:
+                break
             known.append(known_keys(store, one))
             size += len(store.records[one.slot])
             if size > SYNC_PAGE_KEYS:
@@ -101,7 +117,9 @@ class Sync:
     def _ask(self, slots: list[int], known: tuple[KnownKeys, ...] = ()) -> None:
         is_mixed = self.roster.replica.mixes_slots_with(self.peer)
         digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
-        self.link.sync(slots, digests, self._answered, known, is_mixed=is_mixed)
+        self.link.sync(
+            slots, digests, self._answered, known, is_mixed=is_mixed, is_part=self._parts is not None
+        )
 
     def _answered(self, answer: Any) -> None:
         if answer is LOST:
@@ -114,10 +132,30 @@ class Sync:
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
         self._unknown_until = unpack(page.unknown_until)
         self.withheld.update(page.withheld)
+        if self._parts is not None:
+            self._learn_part(page, self._parts.slot)
+            return
         store = self.roster.store
         higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
         if store.when_open(higher, lambda: self._learn_limits(page)):
             self._learn_limits(page)
+
+    def _learn_part(self, page: Slots, slot: int) -> None:
+        floor, cutoff = (
+            (unpack(page.limits[0].floor), unpack(page.limits[0].cutoff)) if page.limits else (0, 0)
+        )
+        if self._may_drop(slot, cutoff):  # that needs all of the peer's records in the same turn
+            self._end_parts(slot)
+            self._next()
+            return
+        if not self._part:
+            self._part_cutoff = cutoff
+        self.roster.replica.merge_floor(slot, floor)
+        self._learn(page, {slot: cutoff})
+
+    def _end_parts(self, slot: int) -> None:
+        self._parts, self._part = None, 0
+        del self._huge[slot]
 
     def _learn_limits(self, page: Slots) -> None:
         cutoffs: dict[int, int] = {}
@@ -145,12 +183,20 @@ class Sync:
         if not pull.is_complete:
             self.on_done(False)
             return
-        if self._named:
+        if self._parts is not None:
+            self._part += 1
+            if self._part == self._parts.count:
+                self.roster.raise_cutoff(self._parts.slot, self._part_cutoff)
+                self._end_parts(self._named.pop(0).slot)
+        elif self._named:
             del self._named[: page.compared]
             self._named_a_page = max(SLOTS_OPEN, 2 * page.compared)
         else:
             self._at += max(page.compared, 1)
             self._named = list(page.named)
+            own = [(one.slot, parts_for(self.roster.store, one.slot)) for one in page.named]
+            if self.peer.compares_parts:
+                self._huge = {slot: count for slot, count in sorted([*own, *page.parts]) if count}
         self.roster.turn.soon(self._next)
 
     def _raise_cutoff(self, slot: int, cutoff: int, packed: list[tuple[bytes, Any]]) -> None:
@@ -163,15 +209,20 @@ class Sync:
         A partial cutoff was decided without this node. A higher cutoff comes with all records of its slot,
         which are `packed`."""
         store = self.roster.store
-        is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
-        is_proof = cutoff > max(store.cutoffs[slot], self._unknown_until)
-        if is_proof and is_partial(cutoff) and (len(store.records[slot]) or store.cutoffs[slot]):
+        may_drop = self._may_drop(slot, cutoff)
+        if may_drop and is_partial(cutoff) and (len(store.records[slot]) or store.cutoffs[slot]):
             self.roster.keyspace.clock.hear(cutoff)
             theirs = {key: unpack_record(record) for key, record in packed}
             self.dropped += copy_afresh(store, slot, cutoff, theirs)
-        elif is_proof and is_old:
+        elif may_drop:
             self.dropped += drop_until(store, slot, cutoff)
         self.roster.raise_cutoff(slot, cutoff)
+
+    def _may_drop(self, slot: int, cutoff: int) -> bool:
+        """Whether the peer's cutoff may remove live records here."""
+        store = self.roster.store
+        is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
+        return cutoff > max(store.cutoffs[slot], self._unknown_until) and (is_old or is_partial(cutoff))
 
 
 @define(eq=False)

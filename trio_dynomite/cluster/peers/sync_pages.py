@@ -4,7 +4,7 @@ A slot that differs is sent whole if it is tiny, or empty at the asking node, or
 `Ability.DELTAS`. Any other is only named. The asking node then sends a **token** for each of its keys there,
 the digest of the key with its record, and gets the records whose tokens are missing. Large collections are
 only offered (`deltas.py`). A slot with many keys, as under a busy hash tag, is named with the digests of
-groups of its keys, and only groups that differ need tokens.
+groups of its keys, and only groups that differ need tokens. A huge slot is read part by part (`parts.py`).
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
+from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.data.digests import DIGEST_BYTES, packed_digest
 from trio_dynomite.data.effect import FIELDS, offer_effect, record_effect
 from trio_dynomite.data.record import Record, digest
@@ -45,6 +46,22 @@ def known_keys(store: Store, named: NamedSlot) -> KnownKeys:
     return KnownKeys(pack(store.cutoffs[named.slot]), count, sorted(differing), tokens)
 
 
+def known_part(parts: Parts, part: int) -> KnownKeys:
+    """Describe this node's keys in one part of a slot."""
+    tokens = b"".join([packed_digest(hash_of(key) * total) for key, total in parts.digests(part)])
+    return KnownKeys(pack(parts.store.cutoffs[parts.slot]), parts.count, [part], tokens)
+
+
+def parts_asked(store: Store, asked: SyncSlots, last: Parts | None) -> Parts | None:
+    """Return the parts that a question needs, given those of the last one."""
+    if not asked.is_part:
+        return None
+    slot, known = asked.slots[0], asked.known[0]
+    if last is not None and (last.slot, last.count) == (slot, known.groups) and known.differing != [0]:
+        return last
+    return Parts(store, slot, known.groups)
+
+
 def _terms(store: Store, slot: int) -> list[tuple[int, int]]:
     """Return the hash of each key, and its part of the slot's sum."""
     return [(hashed := hash_of(key), hashed * total) for key, total in store.digests(slot)]
@@ -70,6 +87,10 @@ class SyncPage:
     asked: SyncSlots
     may_name: bool
     """Whether the asking node has `Ability.DELTAS`."""
+    may_divide: bool = False
+    """Whether it has `Ability.PARTS`."""
+    parts: Parts | None = None
+    """Sorted, if it asks for a part."""
     _weight: int = 0
     _keys: int = 0
 
@@ -88,7 +109,10 @@ class SyncPage:
             if is_full or is_closed or self._keys > SYNC_PAGE_KEYS:
                 page.compared = at
                 break
-            if self._is_named(at):
+            if self.may_divide and not self.asked.known and (count := parts_for(self.store, slots[at])):
+                named.append(NamedSlot(slots[at], b""))
+                page.parts += ((slots[at], count),)
+            elif self._is_named(at):
                 named.append(self._named(slots[at]))
             else:
                 self._add(page, at)
@@ -128,7 +152,7 @@ class SyncPage:
         if store.absent_at[slot]:
             page.limits.append(SlotLimits(slot, pack(store.floors[slot]), pack(store.cutoffs[slot])))
         known = self.asked.known[at] if self.asked.known else None
-        if known is not None and unpack(known.cutoff) < store.cutoffs[slot]:
+        if known is not None and self.parts is None and unpack(known.cutoff) < store.cutoffs[slot]:
             known = None  # our cutoff may remove the peer's records, so it needs ours in the same turn
         self._keys += len(store.records[slot])
         for key, record in store.scan(slot) if known is None else self._unknown(slot, known):
@@ -140,7 +164,10 @@ class SyncPage:
 
     def _unknown(self, slot: int, known: KnownKeys) -> Iterator[tuple[bytes, Record]]:
         differing, tokens = set(known.differing), set(_split(known.tokens))
-        for key, record in self.store.walk(slot):
+        store, parts = self.store, self.parts
+        for key, record in (
+            store.walk(slot) if parts is None else store.found(slot, parts.keys(known.differing[0]))
+        ):
             hashed = hash_of(key)
             if hashed % known.groups in differing and packed_digest(hashed * digest(record)) not in tokens:
                 yield key, record

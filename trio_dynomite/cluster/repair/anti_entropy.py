@@ -17,9 +17,9 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field, frozen
 
+from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.repair.comparison import SLOTS_A_BRANCH, Branches, Comparison, key_digests
 from trio_dynomite.cluster.repair.handoff import Handoff
-from trio_dynomite.cluster.repair.parts import Parts, parts_for
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.data.effect import Flat, offer_effect, record_effect
 from trio_dynomite.data.stamp import pack, unpack

@@ -14,8 +14,8 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
-from trio_dynomite.cluster.repair.parts import Parts, parts_for
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import pack, unpack

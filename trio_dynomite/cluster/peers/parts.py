@@ -1,4 +1,4 @@
-"""Divide a slot with very many keys, as under a busy hash tag, so that replicas compare it part by part.
+"""Divide a slot with very many keys, as under a busy hash tag, for comparisons and syncs.
 
 Both replicas sort their keys into the same number of parts, by hash. They do so after the comparison has
 begun, so the parts have all keys that it must cover. The records of a part are read when it is compared.
@@ -13,7 +13,7 @@ from trio_dynomite.data.record import digest
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.store import Store
 
-_KEYS_A_PART, _SORTED_A_TURN = 1000, 10_000
+_KEYS_A_PART, _SORTED_A_TURN = 2000, 10_000
 
 
 def parts_for(store: Store, slot: int) -> int:
