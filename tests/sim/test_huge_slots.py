@@ -71,13 +71,16 @@ def test_one_comparison_repairs_a_busy_slot(
     compared = here.repair.compared
 
     here.repair.repair(None)
+    left = set[int]()
     for number in range(25):
         write(simulation, b"SET", b"{queue}new%d" % (number % 5), b"v")
         simulation.run_for(0.4)
+        left.add(here.repair.comparison.slots_left if here.repair.comparison else 0)
 
     assert here.repair.compared == compared + 1
     assert dict(here.store.scan(slot)) == dict(there.store.scan(slot))
     assert len(here.store.records[slot]) == len(KEYS) + 5
+    assert len(left) > 3 or not has_parts  # `repair now` waits while it sees progress
     assert (max(sizes) <= STEP) == has_parts
 
 

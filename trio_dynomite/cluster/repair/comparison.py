@@ -127,8 +127,10 @@ class Comparison:
     """Whether an answer is awaited."""
     _is_mixed: bool = False
     """Whether the digests of slots are mixed. Those of keys are whenever the peer can."""
+    huge: dict[int, int] = field(factory=dict)
+    """Those that were found to be huge, here or at the peer, and into how many parts they are divided."""
     _parts: Parts | None = None
-    """Of the last slot in `left`, if it is huge here or at the peer."""
+    """Of the last slot in `left`, if it is huge."""
     _part: int = 0
 
     def start(self, branches: Branches | None = None) -> None:
@@ -143,8 +145,9 @@ class Comparison:
 
     @property
     def slots_left(self) -> int:
-        """Number of slots still to be compared, as far as is known."""
-        return len(self._suspects) + len(self.left)
+        """Number of slots still to be compared, as far as is known. Each part counts as one, so that
+        progress shows."""
+        return len(self._suspects) + sum([self.huge.get(slot, 1) for slot in self.left]) - self._part
 
     def go_on(self) -> None:
         """Take the next step if it is due."""
@@ -197,11 +200,14 @@ class Comparison:
     def _slots(self, slots: list[int], theirs: list[int]) -> None:
         self.left = _unequal(slots, self._digests(slots), theirs)
         self.differing = len(self.left)
+        if self.peer.compares_parts:
+            store = self.whole.roster.store
+            self.huge = {slot: count for slot in self.left if (count := parts_for(store, slot))}
 
     def _compare_keys(self) -> None:
         """Send the digests of the keys in some slots, one page."""
         roster = self.whole.roster
-        if self._parts is None and (count := self._parts_for(self.left[-1])):
+        if self._parts is None and (count := self.huge.get(self.left[-1])):
             self._parts = Parts(roster.store, self.left[-1], count)
         if self._parts is not None:
             self._send_part(self._parts)
@@ -210,9 +216,6 @@ class Comparison:
         self._is_waiting = True
         if roster.store.when_open(slots, lambda: self._send_keys(slots), is_full=False):
             self._send_keys(slots)
-
-    def _parts_for(self, slot: int) -> int:
-        return parts_for(self.whole.roster.store, slot) if self.peer.compares_parts else 0
 
     def _send_part(self, parts: Parts) -> None:
         self._is_waiting = True
@@ -235,7 +238,7 @@ class Comparison:
         store, page, size = self.whole.roster.store, [], 0
         form = CompareMixedKeys if self.peer.mixes_digests else CompareKeys
         for slot in reversed(slots):
-            if self._parts_for(slot):
+            if slot in self.huge:
                 break
             page.append(self._slot_keys(slot, store.digests(slot), is_mixed=form.is_mixed))
             size += len(page[-1].digests) // 2
@@ -287,9 +290,7 @@ class Comparison:
             if part.wanted:
                 self._send_records(slot, set(part.wanted))
             if part.parts:
-                self.left.remove(slot)
-                self.left.append(slot)
-                self._parts = Parts(self.whole.roster.store, slot, part.parts)
+                self.huge[slot] = part.parts
             elif part.is_complete:
                 self._compared(slot)
 
