@@ -100,7 +100,7 @@ def test_a_sync_copies_parts_and_then_takes_the_cutoff(
         return merge(replica, effects, cutoffs)
 
     monkeypatch.setattr(Replica, "merge_records", merging)
-    here.roster.syncs.copy_again(*here.roster.peers.values(), [slot])
+    here.roster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
     simulation.run_for(2.0)
 
     assert dict(here.store.scan(slot)) == dict(there.store.scan(slot))
@@ -115,7 +115,7 @@ def test_an_outdated_copy_loses_its_deleted_keys(simulation: Simulation) -> None
     there.repair.tombstones.adopt(slot, cutoff_at(here.turn.now_ms - 100))
     here.roster.replica.regained.add(slot)
 
-    here.roster.syncs.copy_again(*here.roster.peers.values(), [slot])
+    here.roster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
     simulation.run_for(2.0)
 
     assert set(here.store.records[slot]) == set(KEYS[1:])
