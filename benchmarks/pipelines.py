@@ -62,6 +62,8 @@ class Pipelines:
     workload: Workload
     site: Site
     in_flight: int
+    each: int = _PREPARED
+    """The different operations of each connection."""
     prepared: list[tuple[int, list[Pipeline]]] = field(init=False)
     """The port and the pipelines of each connection."""
 
@@ -71,7 +73,7 @@ class Pipelines:
         self.prepared = []
         for port in itertools.islice(ports, self.workload.connections):
             tag = next(tag for tag in tags if self.site.port_of(tag) == port)
-            pipelines = [self._pipeline(chance, tag, port) for _ in range(_PREPARED // self.in_flight)]
+            pipelines = [self._pipeline(chance, tag, port) for _ in range(self.each // self.in_flight)]
             self.prepared.append((port, pipelines))
 
     def _pipeline(self, chance: Random, tag: str, port: int) -> Pipeline:

@@ -82,7 +82,7 @@ def main() -> None:
     options = parser.parse_args()
     print("load      written MiB: ours  Kvrocks  ratio   size MiB: ours  Kvrocks  ratio")
     for name in options.only or LOADS:
-        ours, theirs = [measured(server, name, options) for server in (_ours, _kvrocks)]
+        ours, theirs = [measured(server, name, options) for server in (_ours, kvrocks)]
         cells = [f"{a / MIB:17.1f} {b / MIB:8.1f} {a / b:6.2f}" for a, b in zip(ours, theirs, strict=True)]
         print(f"{name:9} {cells[0]}{cells[1]}", flush=True)
 
@@ -114,7 +114,8 @@ def _ours(folder: Path, cache_mib: int) -> Iterator[Any]:
 
 
 @contextlib.contextmanager
-def _kvrocks(folder: Path, cache_mib: int) -> Iterator[Any]:
+def kvrocks(folder: Path, cache_mib: int) -> Iterator[Any]:
+    """A Kvrocks with this cache."""
     with held_ports(1) as (port,):
         settings = {"bind": servers.HOST, "port": port, "dir": folder, "workers": 1}
         settings |= {"rocksdb.block_cache_size": cache_mib, "rocksdb.write_buffer_size": cache_mib // 8}

@@ -10,6 +10,7 @@ from trio_dynomite.data.record import newest
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.rocksdb.calendar import due
 from trio_dynomite.storage.rocksdb.figures import counters
 from trio_dynomite.storage.rocksdb.opening import Tuning
@@ -55,7 +56,7 @@ def keyspace(store: RocksStore) -> StoreKeyspace:
     clock = HybridClock(1)
     clock.advance(NOW)
     clock.observe(store.newest)
-    return StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))
+    return keyspace_class(store)(store, clock, origin=clock.next(), rng=Random(1))
 
 
 def opened(path: str, tuning: Tuning = BOTH_FORMS) -> RocksStore:

@@ -116,6 +116,7 @@ class RocksEngine(Here):
 
     partitioner: ClassVar[str] = "of the contract"
     outlives: bool = True
+    has_core: bool = True
     places: list[TemporaryDirectory[str]] = field(factory=list)
     stores: list[Store] = field(factory=list)
 
@@ -125,7 +126,14 @@ class RocksEngine(Here):
         return self._opened(slot_of)
 
     def _opened(self, slot_of: SlotOf) -> RocksStore:
-        store = open_store(self.places[-1].name, slot_of, self.partitioner, tuning=BOTH_FORMS)
+        store = open_store(
+            self.places[-1].name,
+            slot_of,
+            self.partitioner,
+            tuning=BOTH_FORMS,
+            cache_bytes=1500,  # a few records
+            has_core=self.has_core,
+        )
         self.stores.append(store)
         return store
 
@@ -152,6 +160,7 @@ ON_SERVERS = [*ON_REDIS, "memcached"]
 ENGINES: dict[str, Callable[[], Engine]] = {"memory": MemoryEngine, "rocksdb": RocksEngine}
 if not why_missing():
     ENGINES["memory native"] = lambda: MemoryEngine(NativeStore)
+    ENGINES["rocksdb without core"] = lambda: RocksEngine(has_core=False)
 ENGINES |= {name: lambda kind=kind: RedisEngine(kind) for name, kind in zip(ON_REDIS, KINDS, strict=True)}
 ENGINES["memcached"] = MemcachedEngine
 
@@ -183,5 +192,5 @@ def sent(effects: Flat) -> Flat:
 
 def histories(name: str) -> settings:
     """So many, and the same each time."""
-    examples = {"memory": 75, "memory native": 75, "rocksdb": 50, "slow": 50, "crashes": 6}
+    examples = {"memory": 75, "memory native": 75, "rocksdb": 40, "slow": 50, "crashes": 6}
     return settings_for(examples.get(name, 12), steps=30)

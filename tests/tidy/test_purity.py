@@ -26,6 +26,7 @@ NOT_PURE = {
     "storage.last_run": "the note on how a node's last run ended",
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
     "storage.rocksdb.tidying": "the task that compacts what was deleted, in a thread",
+    "storage.rocksdb.reading": "the threads that read records",
     "storage.rocksdb.syncing": "the task that syncs the database's log, in a thread",
     "storage.saving": "the task that makes copies, whatever kind",
     "storage.snapshotter": "the task that makes snapshots",
@@ -100,7 +101,8 @@ def test_the_simulator_lives_in_virtual_time() -> None:
     assert simulated
     for module in simulated:
         others = {name[1:].partition(".")[0] for name in module.imports() if name.startswith("!")}
-        assert others & IMPURE <= {"random"}, module.name
+        files = {"os", "tempfile"} if module.name == "testing.slow_disk" else set()  # for a real RocksDB
+        assert others & IMPURE <= {"random", *files}, module.name
 
 
 def test_the_simulator_draws_from_its_seed_only() -> None:

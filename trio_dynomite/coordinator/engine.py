@@ -223,7 +223,7 @@ class Engine:
         """Do the periodic work. Called a few times a second, inside a turn."""
         self.deadlines.tick(self.turn.mono_s)
         if self.store.expires_actively and self.roster.has_served:
-            self.expire_keys()
+            self.expiry.tick()
         self.disk.tick()
         self.eviction.tick()
         self.roster.tick()
@@ -237,10 +237,6 @@ class Engine:
         self.parking.retry()
         self.read_your_writes.expire(self.turn.mono_s)
         self.blocking.tick()
-
-    def expire_keys(self) -> None:
-        """Remove the values of expired keys."""
-        self.expiry.tick()
 
     @property
     def due_s(self) -> float:
@@ -608,6 +604,10 @@ class Engine:
     def send_batches(self) -> None:
         """Send all effects now."""
         self.sender.send_all()
+
+    def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
+        """Return the keys whose records should be in memory before a peer's requests are served."""
+        return self.serving.keys_to_fetch(groups)
 
     def takes(self, size: int) -> bool:
         """Whether to accept this many more bytes although storage cannot write them."""

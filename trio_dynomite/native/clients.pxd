@@ -96,6 +96,8 @@ cdef class Client:
     cdef bytes rest  # what it has sent behind the requests that the core has taken
     cdef readonly bint is_declined  # `rest` begins with a request that the core cannot run
     cdef readonly bint is_held  # its connection was not read while the core had work
+    cdef bint is_waiting  # `rest` waits for storage
+    cdef bint has_fetched  # it has waited for the records of its first request
     cdef list resumed  # the core's
     cdef Division division
     cdef readonly bint is_closed

@@ -324,17 +324,22 @@ cdef class Client:
             self.rest += data
             return
         self.rest, self.is_declined = data, False
-        if self.division is None:
+        if self.division is None and not self.is_waiting:
             self.resumed.append(self)
 
     def take_rest(self) -> bytes | None:
         """Return the bytes that were kept, after the earlier replies were given to the session's connection.
         Return None if there are none, or if they still have to wait."""
-        if self.rest is None or self.division is not None:
+        if self.rest is None or self.division is not None or self.is_waiting:
             return None
         self.hand_over()
         rest, self.rest = self.rest, None
         return rest
+
+    def go_on(self) -> None:
+        """End the wait for storage."""
+        self.is_waiting = False
+        self.resumed.append(self)
 
     def take_start(self) -> bytes:
         """Return the beginning of a request whose rest the core has waited for, since Python is to read that."""

@@ -23,7 +23,7 @@ cdef int64_t MONTH_S = 30 * 24 * 3600
 """For memcached, a larger number is a date."""
 
 
-cdef inline int _find(Keyspace ks, int slot, Request* request, Entry** entry) noexcept:
+cdef inline int _find(Keyspace ks, int slot, Request* request, Entry** entry) except -1:
     """Find the live string at the request's key; `entry` is NULL if there is none. Return 0 if the key has
     another type."""
     cdef Entry* found = ks.table.find(slot, request.args[1], request.sizes[1])

@@ -18,6 +18,9 @@ cdef class Core:
     cdef Runner runner
     cdef public bint is_on  # whether it may run the requests of clients
     cdef public bint pauses_writes  # CLIENT PAUSE WRITE
+    cdef public bint is_gated  # whether replies must wait for storage (`storage/gate.py`)
+    cdef public bint is_congested  # as in the store
+    cdef public object when_here, when_writable  # the store's
     cdef public bint is_wide  # whether quorum writes of several keys are for the borrower (`loans/spanning.py`)
     cdef public object show  # for MONITOR: called with a session and the requests that the core has taken; or None
     cdef list unshown  # the arguments for those calls
@@ -49,6 +52,9 @@ cdef class Core:
     cdef int receive(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int run(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1
+    cdef const uint8_t* _fetch(self, Client client, Request* request, list missing) except NULL
+    cdef bint _waits_to_write(self, Client client, Route route, Request* request) except -1
+    cdef list _missing(self, Request* request, list missing)
     cdef int _queue(self, Client client) except -1
     cdef int _need(self, Client client, Route route, Request* request) except? -100
     cdef bint _announces_too_early(self, Route route) except -1

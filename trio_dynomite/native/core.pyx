@@ -4,7 +4,7 @@ It has no socket and no clock. The loop (`poll.pyx`) or a session (`server/nativ
 time. Each request is placed (`placing.pyx`). Then it runs here (`running.pyx`), or joins a bundle that waits for
 other nodes (`clients.pyx`). If the core cannot take a request, it keeps that request and all later bytes of the
 client for Python, which goes on when all earlier replies are there. So a client's requests run in order, and only
-one of the two has requests of a client at a time.
+one of the two has requests of a client at a time. The same holds while a request waits for storage.
 
 The core works on copies of the node's clock and of a few settings: `enter` reads them, and `leave` writes them
 back. Only the core may start Python code that runs requests in between.
@@ -40,6 +40,7 @@ cdef enum:  # beside `clients.Wait`
 cdef enum:
     DC_QUORUM = 1
     UNKNOWN_BYTES = 1 << 12  # the size that is assumed for a reply that is not made yet
+    AHEAD = 64  # requests whose records are fetched together
     GROUP_BYTES = 4 * LONG_BYTES  # with more replies, the reads of a group go on one by one, within their limits
 
 cdef int _MESSAGE = MESSAGE, _TO_STREAM = TO_STREAM
@@ -103,7 +104,8 @@ cdef class Core:
         cdef Keyspace keyspace = self.keyspace
         return (
             self.runner.has_news or self.bundles or self.resumed or self.unshown or self.sampled
-            or keyspace.written or keyspace.events
+            or keyspace.written or keyspace.events or self.is_gated
+            or (keyspace.table.source is not None and keyspace.table.source.has_changes)
         )
 
     cpdef bint may_serve(self, Client client) noexcept:
@@ -121,6 +123,29 @@ cdef class Core:
             return True
         finally:
             self.leave()
+
+    def resume(self, list clients not None, fail) -> list[Client]:
+        """Go on with the clients whose records have come, if Python has had no part in them. Return the others.
+        `fail` takes a session whose request has raised an exception, and that exception."""
+        cdef Client client
+        cdef list others = []
+        cdef bytes rest
+        self.enter()
+        try:
+            for client in clients:
+                if not (client.has_fetched and client.is_free) or client.is_waiting or client.is_held:
+                    others.append(client)
+                elif client.rest is not None and client.division is None:
+                    rest, client.rest = client.rest, None
+                    try:
+                        self.run(client, rest, len(rest))
+                    except Exception as error:
+                        self.leave()
+                        fail(client.session, error)
+                        self.enter()
+        finally:
+            self.leave()
+        return others
 
     def deliver(self) -> None:
         """Give all replies to the clients' connections, where there is no loop that sends them."""
@@ -166,6 +191,11 @@ cdef class Core:
         cdef bint is_alone
         cdef Item item = ONE
         cdef size_t wanted = 0
+        cdef const uint8_t* fetched = data + size  # the records of the requests up to here were asked for
+        cdef list missing
+        if self.keyspace.table.source is not None:
+            fetched = data + <int>client.has_fetched
+        client.has_fetched = False
         self.end, self.last_write, self.unanswered = data + size, NULL, 0
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
         while at < self.end and _reply_bytes(client) <= LONG_BYTES:
@@ -180,6 +210,14 @@ cdef class Core:
             asked = self.placer.asked
             if asked is not None and asked.form == MULTI:
                 route = self.placer.place_transaction(client, &request, self.end)
+            if self.is_congested and route is not None and self._waits_to_write(client, route, &request):
+                break
+            missing = None if route is None or at < fetched else self._missing(&request, None)
+            if missing is not None:
+                fetched = self._fetch(client, &request, missing)
+                if client.is_waiting:
+                    break
+                continue
             if route is None:
                 need = DECLINED
             elif item == ONE:
@@ -230,8 +268,57 @@ cdef class Core:
             return add(&client.start, at, self.end - at)
         client.keep(at[:self.end - at])
         client.is_held = False
-        client.is_declined = client.division is None or (need != LATER and _reply_bytes(client) <= LONG_BYTES)
+        client.is_declined = not client.is_waiting and (
+            client.division is None or (need != LATER and _reply_bytes(client) <= LONG_BYTES)
+        )
         return 0
+
+    cdef bint _waits_to_write(self, Client client, Route route, Request* request) except -1:
+        """Let a write that would run here wait until storage has caught up."""
+        if (<Command>request.command).writes and not route.is_away:
+            client.is_waiting = not self.when_writable(client.go_on)
+        return client.is_waiting
+
+    cdef list _missing(self, Request* request, list missing):
+        """Add the keys of a placed request whose records this node needs and has not in memory. `missing` may be
+        None, and stays so if there are none."""
+        cdef bint writes = (<Command>request.command).writes
+        cdef int at = request.first
+        cdef Place place
+        cdef Route route
+        while at <= request.last:
+            self.placer.ring.locate(request.args[at], request.sizes[at], &place)
+            route = <Route>self.placer.routes[place.route]
+            if route.is_ready() if writes else route.asks[0] >= 0:
+                if self.keyspace.table.held(place.slot, request.args[at], request.sizes[at]) == NULL:
+                    if missing is None:
+                        missing = []
+                    missing.append(request.args[at][:request.sizes[at]])
+            at += request.step
+        return missing
+
+    cdef const uint8_t* _fetch(self, Client client, Request* request, list missing) except NULL:
+        """Ask storage for missing records, and for those of the client's next requests. Return where these end."""
+        cdef const uint8_t* at = request.end
+        cdef Item item = ONE
+        cdef size_t wanted = 0
+        cdef Route route
+        for _ in range(AHEAD):
+            if at >= self.end or len(missing) >= AHEAD:
+                break
+            if client.item_max is not None:
+                item = read_item(at, self.end, client.item_max, request, &wanted)
+                if item == OTHER:
+                    break
+            elif not read_request(at, self.end, request):
+                break
+            at = request.end
+            route = self.placer.place_items(client, request) if item == SEVERAL else self.placer.place(client, request)
+            if route is not None:
+                self._missing(request, missing)
+        if not self.when_here(missing, client.go_on):
+            client.is_waiting = client.has_fetched = self.runner.has_news = True
+        return at
 
     cdef int _queue(self, Client client) except -1:
         """Answer MULTI and the commands of the transaction that was placed, and count them."""
@@ -641,6 +728,16 @@ cdef class Core:
         return 0
 
     # Requests of other nodes
+
+    def missing(self, PackedList requests not None) -> list[bytes]:
+        """Return the keys of a peer's requests whose records must be fetched."""
+        cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
+        cdef Request request
+        cdef list missing = []
+        while read_packed(&data, &request):
+            if self.placer.place(None, &request) is not None:
+                self._missing(&request, missing)
+        return missing
 
     def run_group(
         self, Route route not None, PackedList requests not None, PackedList replies not None, int resp, int need

@@ -37,7 +37,7 @@ cdef class Keyspace:
     cdef int look_at_watchers(self, object store) except -1
     cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1
     cdef bint is_lent(self, const uint8_t* key, size_t size) except -1
-    cdef bint is_due(self, int slot, const uint8_t* key, size_t size) noexcept
+    cdef bint is_due(self, int slot, const uint8_t* key, size_t size) except -1
     cdef int note(self, const uint8_t* key, size_t size) except -1
     cdef int event(self, int event_class, str name, const uint8_t* key, size_t size) except -1
     cdef uint64_t _stamp(self, const uint8_t* key, size_t size) except 0

@@ -83,9 +83,10 @@ cdef int _digest_of_object(Table table, Entry* entry, Sum* total) except -1:
     return read_sum(digest_of_record(table.record(entry)), total)
 
 
-cdef inline void _add(Table table, int slot, const uint8_t* key, size_t size, Sum change) noexcept:
+cdef inline int _add(Table table, int slot, const uint8_t* key, size_t size, Sum change) except -1:
     """Update the sum of a slot after that of a key's record has changed."""
     table.sums[slot] = plus(table.sums[slot], times(change, weight_of(key, size)))
+    return 0 if table.source is None else table.source.touch(slot, key, size)
 
 
 cdef inline int _wrote(Keyspace keyspace, int slot, Entry* entry) except -1:
@@ -130,10 +131,11 @@ cdef class Keyspace:
         """Whether no command may read or write a key here now, because it is on loan."""
         return len(self.lent) and key[:size] in self.lent
 
-    cdef bint is_due(self, int slot, const uint8_t* key, size_t size) noexcept:
+    cdef bint is_due(self, int slot, const uint8_t* key, size_t size) except -1:
         """Whether a key may have expired without its event so far."""
-        cdef Entry* entry = self.table.find(slot, key, size) if self.table.dated[slot] else NULL
-        return entry != NULL and entry.form & (HAS_VALUE | IS_OBJECT) and not is_live(entry, self.now_ms)
+        cdef bint may_be_dated = self.table.dated[slot] or self.table.source is not None
+        cdef Entry* entry = self.table.find(slot, key, size) if may_be_dated else NULL
+        return entry != NULL and entry.form & (HAS_VALUE | IS_OBJECT) != 0 and not is_live(entry, self.now_ms)
 
     cdef int note(self, const uint8_t* key, size_t size) except -1:
         """Add a key to the store's written keys, if it is watched."""
@@ -390,6 +392,23 @@ cdef class Keyspace:
     def read_effects(self, body) -> tuple[int, Effects]:
         """Decode the origin and the effects in the body of a frame."""
         return read_effects(body)
+
+    def missing_in(self, Effects effects not None) -> list[bytes]:
+        """As `Store.missing_in`."""
+        cdef Packed data = Packed(effects.buffer.data, effects.buffer.data + effects.buffer.size)
+        cdef uint64_t slot = 0
+        cdef const uint8_t* key = NULL
+        cdef size_t size = 0
+        cdef list missing = []
+        while data.at < data.end:
+            skip(&data)
+            read_unsigned(&data, &slot)
+            read_bytes(&data, &key, &size)
+            for _ in range(3):
+                skip(&data)
+            if size and slot < <uint64_t>self.table.slot_count and self.table.held(<int>slot, key, size) == NULL:
+                missing.append(key[:size])
+        return missing
 
     def join(self, Effects effects not None, uint32_t origin, store, apply) -> list[bytes]:
         """Merge effects with timestamps of `origin` into `store`. Return the keys with a gap.

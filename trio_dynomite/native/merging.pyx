@@ -11,6 +11,7 @@ from cpython.ref cimport Py_INCREF, Py_XDECREF
 from libc.string cimport memcpy
 
 from trio_dynomite.data.sequence import LIST, ListBody
+from trio_dynomite.data.shelf import MemoryShelf
 from trio_dynomite.data.stream import StreamBody
 
 from trio_dynomite.native.body cimport (
@@ -43,8 +44,9 @@ cdef Sum _head_digest(tuple record) except *:
     return plus(total, times(_sum_of(record[2]), 0xC2B2AE3D27D4EB4FULL)) if record[2] else total
 
 
-cdef inline void _add(Table table, int slot, bytes key, Sum change) noexcept:
+cdef inline int _add(Table table, int slot, bytes key, Sum change) except -1:
     table.sums[slot] = plus(table.sums[slot], times(change, weight_of(key, len(key))))
+    return 0 if table.source is None else table.source.touch(slot, key, len(key))
 
 
 cdef inline bint _is_stamp(object packed) noexcept:
@@ -76,9 +78,11 @@ cdef int _check_cells(list payload, int kind, int type_) except -1:
 
 
 cdef bint is_collection(tuple record) noexcept:
-    """Whether a record has a value, and a list, a stream or a native body of cells."""
+    """Whether a record has a value, and a native body of cells, or a list or stream in memory."""
     body = record[4]
-    return record[1] is not None and (is_native(body) or type(body) is ListBody or type(body) is StreamBody)
+    if record[1] is None or is_native(body):
+        return record[1] is not None
+    return (type(body) is ListBody or type(body) is StreamBody) and isinstance(body.shelf, MemoryShelf)
 
 
 cdef object _operate(object body, object operation):

@@ -198,7 +198,7 @@ cdef class Loop:
         for client in answered:
             if not client.out.size:
                 continue
-            if client.is_free and client.fd >= 0:
+            if client.is_free and client.fd >= 0 and not self.core.is_gated:
                 is_all &= self._send(<Socket>self.sockets[client.fd])
             else:
                 client.hand_over()

@@ -19,7 +19,7 @@ cdef extern from *:
         uint32_t node  # of the value's timestamp
         uint32_t key_size
         uint32_t value_size
-        uint32_t listed  # its index in `Table.listed`, if that item points back
+        uint32_t listed  # its index in `Table.listed`, if that item points back; in a cache, its flags
         uint8_t form
         uint8_t* data  # the parts that `form` lists, then the key, then the value
 
@@ -68,6 +68,13 @@ cdef enum:
     IS_DATED = 2
     IS_COUNTED = 4
     IS_OBJECT = 8  # all other records are Python tuples
+    IS_ABSENT = 16  # in a cache: storage has no record of this key
+
+cdef enum:  # the flags of an entry in a cache
+    WAS_USED = 1
+    IS_CHANGED = 2
+    IS_KNOWN = 4  # it counts among the records of its slot
+    IS_DEAD = 8  # and among those without a value
 
 cdef struct Date:
     uint64_t clock
@@ -109,7 +116,13 @@ cdef enum:
     SLOT_MASK = 0xFFFF
     MOMENT_MS = 100  # as in `storage/expiry_index.py`
 
+cdef class Source:
+    cdef bint has_changes  # that storage has not taken
+    cdef int load(self, int slot, const uint8_t* key, size_t size) except -1
+    cdef int touch(self, int slot, const uint8_t* key, size_t size) except -1
+
 cdef class Table:
+    cdef Source source  # None if the table has all records
     cdef readonly int slot_count
     cdef Places* places
     cdef Sum* sums
@@ -127,7 +140,8 @@ cdef class Table:
     cdef int64_t next_moment  # the first one that has not been checked
 
     cdef int checked(self, int slot) except -1
-    cdef Entry* find(self, int slot, const uint8_t* key, size_t size) noexcept
+    cdef Entry* held(self, int slot, const uint8_t* key, size_t size) noexcept
+    cdef Entry* find(self, int slot, const uint8_t* key, size_t size) except? NULL
     cdef Entry* renew(
         self, int slot, const uint8_t* key, size_t size, Entry* old, uint8_t form, size_t value_size
     ) except NULL

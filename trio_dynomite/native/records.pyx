@@ -8,6 +8,9 @@ Python object. Any other record is stored as its tuple.
 Two arrays point to entries, and the entries know their indexes there: the keys that may be evicted, and those
 that expire. So a key leaves both in the moment in which it is deleted, and neither copies its name.
 
+With a `Source`, a table is a cache (`cache.pyx`). It reads a missing record when it is asked for it, so no code
+that finds keys needs to know the difference. Whoever changes a record calls `Source.touch`.
+
 The tables use Python's own hash of bytes. Its secret prevents attackers from choosing keys that collide.
 """
 
@@ -135,6 +138,18 @@ cdef inline uint8_t _tag(size_t hashed) noexcept nogil:
     return <uint8_t>((hashed >> 56) | 2)
 
 
+cdef class Source:
+    """The storage behind a table that has only some of the records."""
+
+    cdef int load(self, int slot, const uint8_t* key, size_t size) except -1:
+        """Give the table an entry for a key."""
+        raise NotImplementedError
+
+    cdef int touch(self, int slot, const uint8_t* key, size_t size) except -1:
+        """Note that the record of a key has changed."""
+        raise NotImplementedError
+
+
 @cython.final
 cdef class Table:
     """The records of all slots."""
@@ -172,12 +187,23 @@ cdef class Table:
             raise IndexError(slot)
         return slot
 
-    cdef Entry* find(self, int slot, const uint8_t* key, size_t size) noexcept:
-        """Return the entry of a key, or NULL."""
+    cdef Entry* held(self, int slot, const uint8_t* key, size_t size) noexcept:
+        """Return the entry of a key that is in memory, or NULL."""
         cdef Places* places = &self.places[slot]
         cdef uint32_t at
         at = _look_up(places, key, size, <size_t>hash_of_bytes(key, size))
         return NULL if at == places.size else places.entries[at]
+
+    cdef Entry* find(self, int slot, const uint8_t* key, size_t size) except? NULL:
+        """Return the entry of a key, or NULL if it has no record."""
+        cdef Entry* entry = self.held(slot, key, size)
+        if self.source is None:
+            return entry
+        if entry == NULL:
+            self.source.load(slot, key, size)
+            entry = self.held(slot, key, size)
+        entry.listed |= WAS_USED
+        return NULL if entry.form == IS_ABSENT else entry
 
     cdef Entry* renew(
         self, int slot, const uint8_t* key, size_t size, Entry* old, uint8_t form, size_t value_size
@@ -191,6 +217,8 @@ cdef class Table:
         cdef Entry* entry
         cdef size_t hashed
         cdef uint32_t at
+        if old == NULL and self.source is not None:
+            old = self.held(slot, key, size)
         if old != NULL and old.form == form and old.value_size == value_size:
             return old
         if value_size > 0xFFFFFFFF or size > 0xFFFFFFFF:
@@ -211,6 +239,8 @@ cdef class Table:
             at = _look_up(places, key, size, hashed)
             places.entries[at] = entry
             _take_over(self, old, entry)
+            if self.source is not None:
+                entry.listed = old.listed
             _count(self, entry, 1)
             _free(self, old)
             return entry
@@ -279,6 +309,8 @@ cdef class Table:
 
     cdef int plan(self, int slot, Entry* entry, int64_t expires_ms) except -1:
         """Check a key at this time, unless it is planned earlier: that check finds the new time."""
+        if self.source is not None:
+            return 0  # its storage has the calendar
         cdef Item item = Item(entry, word_of(max(expires_ms // MOMENT_MS + 1, self.next_moment), slot))
         cdef uint32_t planned = planned_at(entry)
         if not _may_expire(entry) or (planned and self.due.items[planned - 1].word <= item.word):

@@ -34,5 +34,5 @@ cdef class Runner:
     cdef int _run_transaction(self, Route route, Request* request, Buffer* out, int resp) except -1
     cdef int _run_natively(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1
     cdef int _run_for_each(self, Command command, Request* request, Buffer* out, int resp) except -1
-    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) noexcept
+    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1
     cdef int _call(self, Route route, Command command, Request* request, Buffer* out, int resp) except -1

@@ -195,7 +195,7 @@ cdef class Runner:
             add(out, b"+OK\r\n", 5)
         return 1
 
-    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) noexcept:
+    cdef bint _has_expiry_event(self, int slot, const uint8_t* key, size_t size) except -1:
         """Whether a key has expired unnoticed, and somebody wants to hear of that. Python publishes it."""
         return self.keyspace.event_classes & (EXPIRED | NEW) and self.keyspace.is_due(slot, key, size)
 

@@ -224,6 +224,7 @@ class NodeProcess:
             start_soon("snapshots", self.snapshots.run)
         if self.disk_tasks is not None:
             syncing, tidying, backups = self.disk_tasks
+            start_soon("disk reading", self._read_disk)
             start_soon("disk syncing", syncing.run)
             start_soon("disk tidying", tidying.run)
             start_soon("backups", backups.run)
@@ -241,6 +242,10 @@ class NodeProcess:
             await start("seeds", self._ask_seeds)
         await self.is_normal.wait()
         await start("client listener", self.listeners.serve_clients)
+
+    async def _read_disk(self) -> None:
+        """Let threads fetch the records that requests wait for."""
+        await store_factory.make_reading(self.engine, self._on_error).run(self.hub.add, self.hub.remove)
 
     async def _keep_storage(self, storage: StorageSession, *, task_status: trio.TaskStatus[None]) -> None:
         """Keep the connection to the storage server. A node cannot serve without it, so its end ends all."""

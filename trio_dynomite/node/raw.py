@@ -74,6 +74,8 @@ class RawNode:
             # A reply may let commands run that waited for it, and those have effects to send.
             server.end()
             engine.end()
+        if server.native is not None:
+            server.native.committed()
         if self.keeper is not None:
             self.keeper.commit()
 

@@ -30,6 +30,7 @@ from trio_dynomite.topology.partitioner import Partitioner
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.backups import Backups
+    from trio_dynomite.storage.rocksdb.reading import Reading
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
     from trio_dynomite.storage.snapshotter import Snapshotter
@@ -107,6 +108,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
             lambda: shutil.disk_usage(path).free,
             settings.storage.reserve,
             Tuning(**chosen),
+            cache_bytes=settings.storage.cache,
         )
 
     return on_disk
@@ -193,6 +195,15 @@ def make_snapshotter(
         turn=turn,
         log=log_event,
     )
+
+
+def make_reading(engine: Engine, on_error: Callable[[Exception], None]) -> Reading:
+    """Make the threads that read from the node's RocksDB."""
+    from trio_dynomite.storage.rocksdb.reading import Reading
+    from trio_dynomite.storage.rocksdb.store import RocksStore
+
+    assert isinstance(engine.store, RocksStore)
+    return Reading(engine.store.fetcher, on_error)
 
 
 def make_disk_tasks(

@@ -36,7 +36,7 @@ from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import TURN_BYTES, Paced
 from trio_dynomite.server.statistics.tallies import FAILURES
-from trio_dynomite.storage.memory import NativeStore
+from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
@@ -151,6 +151,7 @@ class NativeServer:
         core, modes, pause = self.core, self.server.modes, self.server.pause
         core.show = self._show if modes & MONITORED else None
         core.pauses_writes, core.placer.input_max = pause.is_on, self.server.limits.unfinished
+        core.is_congested = self.server.engine.store.is_congested
         core.tallies.times_each = bool(modes & TIMED)
         core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
         core.is_on = not ((pause.is_on and pause.is_for_all) or self._has_trouble())
@@ -174,6 +175,9 @@ class NativeServer:
         if resumed := self.core.resumed:
             clients = resumed[:]
             resumed.clear()
+            if not self.server.engine.store.capabilities.is_in_memory and self._learn_modes():
+                self._learn_ring()
+                clients = self.core.resume(clients, self.fail)
             for client in clients:
                 try:
                     if not client.is_closed:
@@ -183,6 +187,11 @@ class NativeServer:
         self.bundles.send()
         if self.core.sampled:
             self._repair_reads()
+
+    def committed(self) -> None:
+        """Let the core's replies wait with all others, if storage has not confirmed the turn's writes."""
+        gate = self.server.engine.store.gate
+        self.core.is_gated = gate is not None and gate.is_shut
 
     def _repair_reads(self) -> None:
         engine = self.server.engine
@@ -294,7 +303,7 @@ def native_server(server: Server) -> NativeServer | None:
     """Make the core for a server, where it can be of use."""
     engine = server.engine
     store = engine.store
-    if not isinstance(store, NativeStore) or type(engine) is not Engine:
+    if not isinstance(store, InCore) or type(engine) is not Engine:
         return None
     from trio_dynomite.native.core import Core  # compiled, or not
     from trio_dynomite.native.placing import Placer
@@ -307,6 +316,7 @@ def native_server(server: Server) -> NativeServer | None:
         placer, engine.executor, engine.sender, engine.eviction, engine.written_keys.notice, NOT_READ
     )
     core = Core(runner, Tallies(perf_counter_ns), engine.turn, partial(_log_slow, server), failure_of)
+    core.when_here, core.when_writable = store.when_here, store.when_writable
     core.script_announces = partial(of_script, engine)
     core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance
     native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
@@ -319,4 +329,4 @@ def core_of(server: Server) -> str:
     """Describe which core runs commands, and why, if it is not the native one."""
     if server.native is not None:
         return "native"
-    return f"Python: {why_missing() or 'the native core needs storage in memory'}"
+    return f"Python: {why_missing() or 'the native core needs storage in memory or RocksDB'}"

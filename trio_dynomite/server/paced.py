@@ -20,6 +20,8 @@ QUEUE_MAX = 2_000
 TURN_BYTES = 1 << 20
 """After this many bytes of replies, a client's other commands wait for the next turn, so that other clients
 are served."""
+_AHEAD = 64
+"""Commands whose records are fetched from the disk together."""
 BACKLOG_BYTES = 1 << 20
 """The bytes that are read from a client during a blocking command."""
 
@@ -37,6 +39,7 @@ class Paced(Outbox):
     _is_put_off: bool = field(default=False, init=False)
     _waits_for: Callable[[], object] | None = field(default=None, init=False)
     """Delayed commands wait while this returns something true."""
+    _waits_for_store: bool = field(default=False, init=False)
     _stall: Place | None = field(default=None, init=False)
     """Nothing more is run until this has its reply."""
 
@@ -75,6 +78,35 @@ class Paced(Outbox):
         """Run commands in their order, as far as they may."""
         raise NotImplementedError
 
+    def _needs_of(self, commands: list[Any]) -> tuple[list[bytes], bool]:
+        """Return the names whose records these commands need on this node, and whether any of them writes."""
+        raise NotImplementedError
+
+    def _run_fetched(self, commands: list[Any]) -> None:
+        """Run commands, some at a time, when the disk has delivered their records and keeps up."""
+        store = self.server.engine.store
+        if store.capabilities.is_in_memory or store.capabilities.is_remote:
+            self._run(commands)
+            return
+        for at in range(0, len(commands), _AHEAD):
+            names, writes = self._needs_of(some := commands[at : at + _AHEAD])
+            if not (
+                (not writes or store.when_writable(self._stored)) and store.when_here(names, self._stored)
+            ):
+                self._waits_for_store = True
+                self._put_off(commands[at:], lambda: self._waits_for_store)
+                return
+            self._run(some)
+            if self.is_closing:
+                return
+            if self._is_put_off:
+                self._backlog += commands[at + _AHEAD :]
+                return
+
+    def _stored(self) -> None:
+        self._waits_for_store = False
+        self.go_on()
+
     def _forget(self) -> None:
         """Clean up after the end of the connection."""
         raise NotImplementedError
@@ -82,7 +114,7 @@ class Paced(Outbox):
     def _run_or_wait(self, commands: list[Any], size: int) -> None:
         """Run parsed commands, or queue them behind others."""
         if not self._is_put_off:
-            self._run(commands)
+            self._run_fetched(commands)
             return
         self._backlog += commands
         self.backlog_bytes += size
@@ -113,7 +145,7 @@ class Paced(Outbox):
         self._waits_for = None
         self.pipe.hold(False)
         if commands:
-            self._run(commands)
+            self._run_fetched(commands)
         self._end_in_error()
 
     def drained(self) -> None:

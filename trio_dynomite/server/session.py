@@ -15,6 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.commands.table import QUICK, find, lookup
+from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
@@ -172,6 +173,13 @@ class Session(Paced):
         self.commands += len(commands)
         self.server.statistics.commands += len(commands)
         self._run_or_wait(commands, size)
+
+    def _needs_of(self, commands: list[list[bytes]]) -> tuple[list[bytes], bool]:
+        engine, rows = self.server.engine, filter(None, map(find, commands))
+        if self.user is self.server.users.stranger:
+            return [], False
+        names = [name for args in commands for name in keys_here(engine, args, self.database)]
+        return names, engine.store.is_congested and any([guards.writes(self, row) for row in rows])
 
     def _run(self, commands: list[list[bytes]]) -> None:
         goes_together = len(commands) > 1

@@ -12,9 +12,15 @@ from trio_dynomite.storage.store import Store
 def expire(store: Store, now_ms: int, limit: int) -> int:
     """Remove the values of up to `limit` expired records. Return how many keys were checked."""
     keys = list(store.expiry_index.take(now_ms, limit))
+    expire_keys(store, keys, now_ms)
+    return len(keys)
+
+
+def expire_keys(store: Store, keys: list[bytes], now_ms: int) -> None:
+    """Check the keys that were last taken from the calendar."""
     for key in keys:
         expire_key(store, key, now_ms)
-    return len(keys)
+    store.checked_expiry()
 
 
 def expire_key(store: Store, key: bytes, now_ms: int) -> None:

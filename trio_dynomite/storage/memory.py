@@ -6,19 +6,19 @@ not scan the slots' dictionaries either.
 
 import gc
 from collections.abc import Callable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, ClassVar
+from typing import TYPE_CHECKING, ClassVar
 
 from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.data.databases import HIDDEN
-from trio_dynomite.data.effect import Flat
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex
+from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Store
@@ -26,9 +26,6 @@ from trio_dynomite.storage.usage import Usage
 
 if TYPE_CHECKING:
     from trio_dynomite.native.expiry import Calendar
-    from trio_dynomite.native.keyspace import Keyspace
-    from trio_dynomite.native.merging import Merger
-    from trio_dynomite.native.records import Table
 
 
 @define(repr=False)
@@ -65,44 +62,20 @@ class MemoryStore(Store):
 
 
 @define(repr=False)
-class NativeStore(MemoryStore):
+class NativeStore(InCore, MemoryStore):
     """The same with the native core's table: a third of the memory, and no object for each record."""
 
-    strings: "Keyspace" = field(init=False)
-    """The native core's view of the store."""
-    merger: "Merger" = field(init=False)
-    """The same for its collections."""
-    _table: "Table" = field(init=False)
     _bodies: NativeBodies = field(factory=NativeBodies, init=False)
     _calendar: "Calendar" = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
         from trio_dynomite.native.expiry import Calendar  # compiled, or not
-        from trio_dynomite.native.keyspace import Keyspace  # compiled, or not
-        from trio_dynomite.native.merging import Merger  # compiled, or not
-        from trio_dynomite.native.records import (
-            AbsentAt,
-            Dated,
-            Dates,
-            Dead,
-            Slot,
-            Sums,
-            Table,
-        )  # compiled, or not
+        from trio_dynomite.native.records import Slot
 
-        self._table = table = Table(SLOTS)
-        self.records = [Slot(table, slot) for slot in range(SLOTS)]
-        self.sums, self.dead, self.absent_at = Sums(table), Dead(table), AbsentAt(table)
-        self.dated, self.dates = Dated(table), Dates(table)
-        self.strings = Keyspace(table)
-        self.merger = Merger(table, self, self._bodies, super()._apply)
+        self._make_table(self._bodies)
+        self.records = [Slot(self._table, slot) for slot in range(SLOTS)]
         self.expiry_index = self._calendar = Calendar(self.strings, self.slot_of)
-
-    @property
-    def is_numbered(self) -> bool:
-        """Whether a numbered database was ever used."""
-        return self._table.is_numbered
 
     def set(self, slot: int, key: bytes, new: Record, before: int | None = None) -> None:
         """As in `Store`. A new body is copied into the core's containers."""
@@ -111,10 +84,6 @@ class NativeStore(MemoryStore):
     def commit(self) -> None:
         """Free a part of the large bodies that were deleted."""
         self._bodies.free_garbage()
-
-    def count_as(self, origin: int) -> None:
-        """As in `Store`."""
-        self.strings.count_as(origin)
 
     def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
         """As in `Store`."""
@@ -143,33 +112,6 @@ class NativeStore(MemoryStore):
     def tally(self, slots: Sequence[int], now_ms: int) -> Mapping[int, Tally]:
         """Count the keys of each numbered database in some slots."""
         return {number: one for number, one in self._table.tally(slots, now_ms).items() if number < HIDDEN}
-
-    def digest_of(self, keys: list[bytes], *, is_mixed: bool = True) -> int:
-        """Return the joint digest of some keys, in order."""
-        if not is_mixed:
-            return super().digest_of(keys, is_mixed=False)
-        return self.strings.digest_of([*map(self.slot_of, keys)], keys)
-
-    def read_effects(self, body: memoryview) -> tuple[int, Flat]:
-        """Like `Store.read_effects`, but keep the effects as bytes."""
-        return self.strings.read_effects(body)
-
-    def mark(self) -> object:
-        """Return a value that changes when any slot's digest does."""
-        return self.sums.mark(), list(self.floors), list(self.cutoffs)  # type: ignore[attr-defined]
-
-    def apply(self, origin: int, effects: Flat) -> list[bytes]:
-        """Merge effects; those in bytes are merged by the native core."""
-        if type(effects) is list or self.on_new is not None:
-            return super().apply(origin, effects)
-        return self.strings.join(effects, origin, self, self.merger.apply)
-
-    def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
-        return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)
-
-    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
-        """Return the digest of each slot."""
-        return self.sums.digests(slots, self.floors, is_mixed)  # type: ignore[attr-defined, no-any-return]
 
     def freeze(self) -> None:
         """Hide all objects from the garbage collector: those that exist now will live long."""

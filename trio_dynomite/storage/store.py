@@ -126,6 +126,8 @@ class Store(Listing):
     """Why writes should be refused now."""
     shortage: str | None = None
     """Why writes that need memory should be refused now."""
+    is_congested: bool = False
+    """Whether writes should wait now (`when_writable`), since storage would hold up the whole turn."""
     has_unstored: bool = False
     """Whether some writes are only in memory, because storage refused them."""
     on_refused: Callable[[], None] = lambda: None
@@ -189,7 +191,15 @@ class Store(Listing):
     def close(self) -> None:
         """Write the remaining changes and close the storage."""
 
-    # Remote engines must fetch records before a turn uses them; here, all are available
+    # Other engines fetch records before a turn uses them; here, all are available
+
+    def missing_in(self, effects: Flat) -> list[bytes]:
+        """Return the keys of effects, or at least those whose records are not in memory. A flush has none."""
+        return [key for key in effects[2::FIELDS] if key]
+
+    def when_writable(self, then: Callable[[], None]) -> bool:
+        """Whether storage keeps up with writes. If not, `then` is called in a later turn, when it does."""
+        return True
 
     def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
         """Whether these records are in memory. If not, they are fetched, and `then` is called in a later
@@ -467,6 +477,9 @@ class Store(Listing):
         """Take keys that are due from the calendar. Return how many strings the native core has removed
         among them, and the keys that are left to `expiry.expire_key`."""
         return 0, list(self.expiry_index.take(now_ms, others_max))
+
+    def checked_expiry(self) -> None:
+        """Note that the keys that were last taken from the calendar have been checked."""
 
     def forget(self, slot: int, key: bytes) -> None:
         """Remove the record at `key` without a tombstone."""

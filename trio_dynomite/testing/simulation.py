@@ -63,6 +63,14 @@ class Simulation:
         for node in self.nodes.values():
             node.disk = node.disk or SimDisk(random.Random(f"disk of {node.name} {self.seed}"))
 
+    def give_slow_disks(self) -> None:
+        """Give each node a RocksDB whose reads take time. Call this before `start`."""
+        from trio_dynomite.testing.slow_disk import SlowDisk  # it needs rocksdict
+
+        for node in self.nodes.values():
+            rng = random.Random(f"disk of {node.name} {self.seed}")
+            node.disk = SlowDisk(rng, node=node, timeline=self.timeline)
+
     def give_servers(self) -> None:
         """Give each node a storage server that survives it. Call this before `start`."""
         for node in self.nodes.values():

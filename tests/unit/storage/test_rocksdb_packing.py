@@ -19,6 +19,7 @@ from trio_dynomite.data.record import COUNTS, Record, digest, with_body
 from trio_dynomite.data.sequence import unpack_list
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
 from trio_dynomite.storage.rocksdb.shelf import BODIES, bodies_of
@@ -28,7 +29,7 @@ from trio_dynomite.storage.undo import Undo
 from trio_dynomite.testing.storms.soundness import plain
 from trio_dynomite.topology.partitioner import redis_slot
 
-PACKINGS = [Packing()] if why_missing() else [Packing(), NativePacking()]
+PACKINGS = [Packing()] if why_missing() else [Packing(), NativePacking(NativeBodies())]
 KINDS = ("hash", "set", "zset", "list")
 USUAL = Tuning()
 
@@ -138,6 +139,7 @@ def test_a_list_that_has_shrunk_to_half_the_limit_is_packed_again(path: str) -> 
     store = opened(path, USUAL)
     ks = keyspace(store)
     add(ks, "list", range(200))
+    store.commit()
     for count, expected in ((135, False), (1, True)):
         ks.list_at(b"k").pop(count, left=True)
         assert is_packed(store) is expected

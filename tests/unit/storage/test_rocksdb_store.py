@@ -10,13 +10,12 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.engines import folder, litter
-from tests.rocks import act, keyspace, known, opened
+from tests.rocks import act, faults, keyspace, known, opened
 from tests.writes import NOW
 from trio_dynomite.data.effect import FLUSH
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.rocksdb import records
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -105,10 +104,11 @@ def test_what_is_lent_is_seen_and_nothing_of_it_is_kept(store: RocksStore) -> No
     assert not litter(store)
 
 
+@pytest.mark.parametrize("has_core", [False, True])
 def test_a_body_is_the_same_for_all_who_hold_it_and_is_read_again_when_none_does(
-    store: RocksStore, monkeypatch: pytest.MonkeyPatch
+    path: str, has_core: bool
 ) -> None:
-    monkeypatch.setattr(records, "_GENERATION_BYTES", 3000)
+    store = open_store(path, redis_slot, "slots", cache_bytes=3000, has_core=has_core)
     ks = keyspace(store)
     ks.hash_at(b"k").put([(b"f", b"1")])
     held = ks.hash_at(b"k")
@@ -117,27 +117,48 @@ def test_a_body_is_the_same_for_all_who_hold_it_and_is_read_again_when_none_does
     ks.hash_at(b"k").put([(b"f", b"2"), (b"g", b"3")])
     assert (held.get(b"f"), len(held)) == (b"2", 2)
     del held
+    store.commit()
+    store.commit()
     for number in range(100):
         assert ks.get(b"%d" % number) == b"v" * 100
     assert sorted(ks.hash_at(b"k").items()) == [(b"f", b"2"), (b"g", b"3")]
+    store.close()
 
 
-def test_what_is_in_memory_is_weighed_once_each(store: RocksStore) -> None:
-    ks, book = keyspace(store), store._book
+@pytest.mark.parametrize("has_core", [False, True])
+def test_what_is_in_memory_is_weighed_once_each(path: str, has_core: bool) -> None:
+    store = open_store(path, redis_slot, "slots", has_core=has_core)
+    ks, cache = keyspace(store), store._book.cache
     for _ in range(3):
         ks.put(b"s", b"v" * 1000)
         ks.put(b"lasting", b"v" * 1000, ks.now_ms + 10)
         ks.hash_at(b"h").put([(b"f", b"v")])
         store.commit()
-    before = book.bytes
+    before = cache.used
     assert 2000 < before < 20_000
     for size in (5000, 100_000, 10):
         store.set(SLOT, b"k", (ks.clock.next(), "type", 0, 0, OpaqueBody("type", b"v" * size)))
         store.commit()
-        assert size <= book.bytes - before < size + 20_000
+        assert size <= cache.used - before < size + 20_000
     for key in (b"s", b"lasting", b"h", b"k"):
         ks.delete(key)
-    assert book.bytes == 0
+    assert cache.used < 2000
+    store.close()
+
+
+@pytest.mark.parametrize("has_core", [False, True])
+def test_memory_does_not_grow_with_the_keys(path: str, has_core: bool) -> None:
+    store = open_store(path, redis_slot, "slots", cache_bytes=50_000, has_core=has_core)
+    ks = keyspace(store)
+    for number in range(2000):
+        ks.put(b"%d" % number, b"v" * 100, ks.now_ms + 1000 if number % 2 else 0)
+        assert ks.get(b"absent %d" % number) is None
+        if number % 10 == 9:
+            store.commit()
+            assert store._book.cache.used < 70_000
+    assert len(store._book.notes) < 300
+    assert not faults(store)
+    store.close()
 
 
 def test_a_header_is_written_once_a_turn(store: RocksStore) -> None:
@@ -211,6 +232,7 @@ def test_ranks_are_found_without_a_look_at_all(store: RocksStore) -> None:
         view.put([(b"%05d" % number, float(number)) for number in range(at, at + 500)])
     assert view.rank(b"12345") == 12345
     store.commit()
+    view = ks.sorted_set_at(b"k")
     asked: list[bytes] = []
     store.disk.database = Counting(store.disk.database, asked)
     assert view.rank(b"06789") == 6789

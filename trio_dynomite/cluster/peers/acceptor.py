@@ -45,6 +45,7 @@ from trio_dynomite.protocol.messages import (
     Fields,
     Gap,
     Goodbye,
+    GroupEntry,
     Groups,
     Hello,
     MemberList,
@@ -123,13 +124,13 @@ class Acceptor:
     _results: list[Result] = field(factory=list)
     _answers: list[AnswerEntry] = field(factory=list)
     _line: FrameQueue | None = field(init=False)
-    """Waiting frames, if storage is on a server."""
+    """Waiting frames, unless all records are in memory."""
     _result_bytes: int = 0
     """Bytes of both, plus the output that was unsent when the last requests arrived."""
 
     def __attrs_post_init__(self) -> None:
         self._gaps, self._joint = Gaps(self.roster.keyspace), JointFrames(self.roster.store)
-        self._line = frame_queue_of(self.roster.store, self.pipe, self._handle_late)
+        self._line = frame_queue_of(self.roster.store, self.pipe, self._handle_late, self._keys_of_groups)
         self._reader = FrameReader(HELLO_MAX, self.roster.store.read_effects, entries_reader())
 
     def received(self, data: bytes) -> None:
@@ -150,8 +151,13 @@ class Acceptor:
                     _HANDLERS[type(message)](self, message)
                 else:
                     self._line.take(message)
+            if self._line is not None:
+                self._line.received(len(data))
         except MISTAKES as mistake:
             self._broke(mistake)
+
+    def _keys_of_groups(self, groups: list[GroupEntry]) -> list[bytes]:
+        return self.roster.coordinator.keys_to_fetch(groups)
 
     def _handle_late(self, message: Fields) -> None:
         """Process a frame that had to wait."""

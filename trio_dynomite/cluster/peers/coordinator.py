@@ -52,6 +52,9 @@ class Coordinator(Protocol):
     def send_batches(self) -> None:
         """Send all effects now, including those that are held back."""
 
+    def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
+        """Return the keys whose records should be in memory before these requests are served."""
+
     def takes(self, size: int) -> bool:
         """Whether to accept this many more bytes although storage cannot write them."""
 

@@ -323,6 +323,8 @@ class Link:
                 message = read_answer(kind, fields)
                 if message is not None:
                     handle(message)
+            if self._line is not None:
+                self._line.received(len(data))
         except MISTAKES as error:
             self.close(f"{self.peer.name} broke the peer protocol: {reason_of(error)}")
 

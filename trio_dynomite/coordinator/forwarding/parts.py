@@ -9,9 +9,11 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch, nothing_done
 from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.table import QUICK, find
+from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.request import Inner, Request
+from trio_dynomite.data.databases import name_of
+from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 
@@ -28,6 +30,17 @@ def row_of(args: list[bytes]) -> Row:
     row = QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
     assert row is not None
     return row
+
+
+def keys_here(router: Router, args: list[bytes], database: int = 0) -> list[bytes]:
+    """Return the names of those keys of any request that it would read or write on this node."""
+    try:
+        row = INTERNAL.get(args[0]) or lookup(args)
+        names = [name_of(database, key) for key in row.keys(args)] if database else row.keys(args)
+    except (CommandError, IndexError):
+        return []  # it is refused when it runs
+    of_key = router.table.of_key
+    return [name for name in names if (of_key(name).is_ready if row.write else of_key(name).serves)]
 
 
 def undone(args: list[bytes], reason: str) -> bytes:

@@ -11,7 +11,7 @@ from attrs import define
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import find
-from trio_dynomite.coordinator.forwarding.parts import Here, Replies, route_of, row_of, undone
+from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import Request
@@ -82,6 +82,20 @@ class Serving:
     """This node's."""
     bundles: Callable[[], Bundles | None] = lambda: None
     """Returns what runs groups in the native core, if that may run any now."""
+
+    def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
+        """Return the keys of some groups, or at least those that this node must read from its disk."""
+        keys: list[bytes] = []
+        if self.router.keyspace.store.capabilities.is_remote:
+            return keys  # each request waits for its own
+        bundles = self.bundles()
+        for group in groups:
+            requests: Any = group.requests
+            if bundles is not None and type(requests) is not list:
+                keys += bundles.core.missing(requests)
+            else:
+                keys += [key for args in requests for key in keys_here(self.router, args)]
+        return keys
 
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve the groups of one GROUPS frame, if this node can do so alone now."""

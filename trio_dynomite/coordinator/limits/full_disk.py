@@ -72,7 +72,8 @@ class FullDisk:
         """Whether storage has a problem, or has just recovered."""
         store = self.roster.store
         known = self._had_unstored, self._logged_failure, self._logged_shortage
-        return (store.has_unstored, store.failure, store.shortage) != (False, None, None) or any(known)
+        is_well = (store.has_unstored, store.failure, store.shortage) == (False, None, None)
+        return not is_well or store.is_congested or any(known)
 
     def tick(self) -> None:
         """Check whether the store can write."""

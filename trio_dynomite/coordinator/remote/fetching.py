@@ -20,7 +20,6 @@ from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.replies import error
-from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.remote.store import RemoteStore
 
@@ -28,7 +27,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
 
-_EXPIRED_A_TICK = 2000
 _PLAIN_SET = 3
 """Number of arguments of a SET without options."""
 
@@ -70,26 +68,18 @@ class FetchingEngine(Engine):
         """Route a command to `route`, after fetching the records that are missing."""
         if row.has_one_key and args[row.first] in self.store.cache.young:  # type: ignore[attr-defined]
             return Engine.submit_to(self, route, row, args, caller)  # most of all requests
-        if self.lent and self._waits_for_loan(route, row, args, caller):
-            return None
-        if row.is_module:
-            return modules.submit_to(self, route, row, args, caller)
-        is_held = (lanes := caller.lanes) and lanes.hold(route)
-        if not is_held and (route.is_ready if row.write else route.serves):
-            store = self.store
-            assert isinstance(store, RemoteStore)
-            missing = store.missing([args[row.first]] if row.has_one_key else row.keys(args))
-            if not missing and row.more_keys is not None:
-                missing = store.missing(self._led_to(row, args))
-            if missing:
-                return self._submit_cold(store, route, row, args, caller, missing)
-        return Engine.submit_to(self, route, row, args, caller)
-
-    def _waits_for_loan(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
-        """Hold a command on lent keys before the server can get it."""
+        store = self.store
+        assert isinstance(store, RemoteStore)
         is_held = (lanes := caller.lanes) and lanes.hold(route)
         may_run = not is_held and (route.is_ready if row.write else route.serves)
-        return may_run and self.recalls.holds(route, row, args, caller)
+        missing = self._missing(store, row, args) if may_run and not row.is_module else []
+        if not (missing or row.is_module):
+            return Engine.submit_to(self, route, row, args, caller)
+        if may_run and self.lent and self.recalls.holds(route, row, args, caller):
+            return None  # before the server can get it
+        if row.is_module:
+            return modules.submit_to(self, route, row, args, caller)
+        return self._submit_cold(store, route, row, args, caller, missing)
 
     def _submit_cold(
         self,
@@ -117,24 +107,15 @@ class FetchingEngine(Engine):
             self.hold(store, route, row, args, caller, missing)
         return None
 
-    def _led_to(self, row: Row, args: list[bytes]) -> list[bytes]:
-        """Return the further keys that the command reads."""
-        assert row.more_keys is not None
+    def _missing(self, store: RemoteStore, row: Row, args: list[bytes]) -> list[bytes]:
+        """Return the keys that must be fetched next: the command's own, then those that they lead to."""
+        missing = store.missing(row.keys(args))
+        if missing or row.more_keys is None:
+            return missing
         try:
-            return row.more_keys(self.keyspace, args)
+            return store.missing(row.more_keys(self.keyspace, args))
         except CommandError:
             return []  # which the command will say, too
-
-    def expire_keys(self) -> None:
-        """Remove the values of expired keys, once their records are here."""
-        keys = list(self.store.expiry_index.take(self.keyspace.now_ms, _EXPIRED_A_TICK))
-
-        def strip() -> None:
-            for key in keys:
-                expire_key(self.store, key, self.keyspace.now_ms)
-
-        if self.store.when_here(keys, strip):
-            strip()
 
     def hold(
         self,

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 
 Answer = Callable[["MemcachedSession", Request], bytes | None]
 _END = b"END\r\n"
+_WITHOUT_KEYS = frozenset([b"flush_all", b"version", b"stats", b"config", b"quit"])
 _READS = frozenset([b"get", b"gets", b"bget", b"me", b"stats", b"version", b"config", b"quit"])
 
 
@@ -35,6 +36,15 @@ def writes(request: Request) -> bool:
     if request.verb == b"mg":
         return any(flag[0] in WRITING for flag in request.words[1:])
     return request.verb not in _READS
+
+
+def keys_of(request: Request) -> list[bytes]:
+    """Return the keys of a request."""
+    if request.verb in (b"get", b"bget", b"gets"):
+        return request.words
+    if request.verb in (b"gat", b"gats"):
+        return request.words[1:]
+    return [] if request.verb in _WITHOUT_KEYS else request.words[:1]
 
 
 def _getting(row: Row) -> Answer:

@@ -10,7 +10,6 @@ from typing import Any
 
 from trio_dynomite.data.cells import ShelvedCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
-from trio_dynomite.data.record import COUNTS, Record, has_body
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.storage.codec import signed, signed_in
@@ -73,16 +72,8 @@ def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
     return StreamBody(shelf.entries(), *ids, added, shelf.groups.load(), shelf=shelf)
 
 
-def share_shelf(one: Record, other: Record) -> bool:
-    """Whether two records have the same body on disk. A scan and the cache each make their own object."""
-    first, second = [record[COUNTS].shelf if has_body(record) else None for record in (one, other)]
-    return type(first) is DiskShelf and type(second) is DiskShelf and first.prefix == second.prefix
-
-
 def drop(body: Any) -> None:
-    """Delete all keys of a body, if it is on a `DiskShelf`."""
-    if type(body.shelf) is not DiskShelf:
-        return
+    """Delete all keys of a body, which is on a `DiskShelf`."""
     if body.kind == LIST:
         body.items.drop()
     elif body.kind == _STREAM:

@@ -42,6 +42,7 @@ class DiskExpiryIndex:
         """There are no entries below this."""
         self._first_ms = 0
         """No entry is due before this time."""
+        self._taken: set[bytes] = set()
         self.count = 0
         """The number of keys."""
 
@@ -60,7 +61,9 @@ class DiskExpiryIndex:
         """Move a record's entry from `before` to `after`; 0: no entry."""
         rest = slot.to_bytes(2) + key
         if before:
-            self._area.put(DATES + unsigned(before) + rest, None)
+            name = DATES + unsigned(before) + rest
+            self._area.put(name, None)
+            self._taken.discard(name)
             self.count -= 1
         if after:
             name = DATES + unsigned(after) + rest
@@ -69,18 +72,22 @@ class DiskExpiryIndex:
             self._low, self._first_ms = min(self._low, name), min(self._first_ms, after)
 
     def take(self, now_ms: int, limit: int) -> Iterator[bytes]:
-        """Remove and return up to `limit` keys that are due."""
+        """Return up to `limit` keys that are due. For a crash, their entries stay until `drop_taken`."""
         if now_ms < self._first_ms:
-            return
+            return iter(())
         end = DATES + unsigned(now_ms + 1)
         names = [name for name, _ in islice(self._area.walk(self._low, end, first=limit), limit)]
-        self._low = names[-1] if len(names) == limit else end
-        for name in names:
-            yield name[_KEY_AT:]
-            if self._area.get(name) is not None:
-                self._area.put(name, None)  # stale: a record's own entry is deleted with the record
+        self._low = names[-1] + b"\0" if len(names) == limit else end
+        self._taken.update(names)
         following = next(self._area.walk(self._low, first=1), None)
         self._first_ms = unsigned_in(following[0][1:_TIME_END]) if following else _NEVER
+        return (name[_KEY_AT:] for name in names)
+
+    def drop_taken(self) -> None:
+        """Delete the entries that were taken and are outdated. A record's own is deleted with the record."""
+        for name in self._taken:
+            self._area.put(name, None)
+        self._taken.clear()
 
     def has(self, key: bytes, slot: int, expires_ms: int) -> bool:
         """Whether `key` will be checked by `expires_ms`."""

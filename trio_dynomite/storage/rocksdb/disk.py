@@ -130,6 +130,19 @@ class Disk:
         pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=options)
         return pairs
 
+    @property
+    def would_stall(self) -> bool:
+        """Whether a commit may have to wait for RocksDB's flushes or compactions."""
+        if self.error is not None:
+            return False
+        number = self.database.property_int_value
+        is_behind = (
+            number("rocksdb.num-immutable-mem-table") >= max(1, self.tuning.write_buffers - 1)
+            or number("rocksdb.actual-delayed-write-rate")
+            or number("rocksdb.is-write-stopped")
+        )
+        return bool(is_behind) and not number("rocksdb.background-errors")  # then a commit gets the error
+
     def recover(self) -> None:
         """Reopen the database, which is necessary after a failed write. Pending changes stay pending.
 
@@ -221,6 +234,14 @@ class Area:
         if self._order is not None and key not in self.pending:
             self._order.add(key)
         self.pending[key] = value
+
+    def put_all(self, pairs: dict[bytes, bytes]) -> None:
+        """Like `put`, for many keys."""
+        if pairs:
+            self._disk.written[self.prefix] = self
+            if self._order is not None:
+                self._order.update(pairs.keys() - self.pending.keys())
+            self.pending.update(pairs)
 
     def committed(self) -> None:
         """Clear the pending changes."""

@@ -13,7 +13,7 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stamp import STAMP_BYTES
-from trio_dynomite.native import compiled, why_missing
+from trio_dynomite.native import compiled
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.rocksdb import packed_cells
 
@@ -72,8 +72,8 @@ class Packing:
 class NativePacking(Packing):
     """Encodes small bodies in the native core's containers, to the same format."""
 
-    def __init__(self) -> None:
-        self._bodies = NativeBodies()
+    def __init__(self, bodies: NativeBodies) -> None:
+        self._bodies = bodies
         self._encode_cells = compiled("packing", "encode_cells", None)
         self._decode_cells = compiled("packing", "decode_cells", None)
         self._encode_items = compiled("packing", "encode_items", None)
@@ -87,8 +87,3 @@ class NativePacking(Packing):
         body = ListBody(self._bodies)
         body.items = self._decode_items(data)
         return body
-
-
-def new_packing() -> Packing:
-    """Return the native packing, if there is a core."""
-    return Packing() if why_missing() else NativePacking()

@@ -4,39 +4,34 @@
 
 A small body is in memory, and is written whole. A body changes its form at a commit, when no view has it.
 
-The cache has two generations. A record that is read moves to the young one. When that has grown too large at
-the end of a turn, the old generation is dropped and the young one takes its place. No record is dropped while
-a command runs, so a command that reads a body twice gets the same object. A view may change that object in
-place and then set the record.
-
 A record is encoded once, at the end of the turn, however often the turn has set it. A scan encodes it
-earlier. Plain values are the majority and are kept apart, so that the loop that writes them needs no
-conditions.
+earlier. The native core changes records in the cache (`cache.py`) directly, and bodies change in place. So
+the book notes what else the disk has of a record, and compares that with the record when it is written.
 
     "N" → an upper bound of the numbers of all bodies
 
 Numbers are reserved in blocks, so that not each of them needs a write.
 """
 
-from collections import deque
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
-
-from rocksdict import WriteBatch
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.opaque import OpaqueBody
-from trio_dynomite.data.record import COUNTS, EXPIRES, EXPIRY, STAMP, VALUE, Record, has_body, newest
+from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, Record, has_body, newest
 from trio_dynomite.data.shelf import MEMORY
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import bodies
+from trio_dynomite.storage.rocksdb.cache import Cache, Owner
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
 from trio_dynomite.storage.rocksdb.disk import Disk, Pair
+from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.journal import Journal
-from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, count_of, new_packing
+from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing, count_of
 from trio_dynomite.storage.rocksdb.shelf import DiskShelf
+from trio_dynomite.storage.sizes import weight_of_any
 
 RECORDS, NUMBERS = b"R", b"N"
 _SLOT_BYTES = 2
@@ -44,13 +39,12 @@ _HEAD = len(RECORDS) + _SLOT_BYTES
 """The index at which the client's key begins."""
 HEADS = [RECORDS + slot.to_bytes(_SLOT_BYTES) for slot in range(SLOTS + 1)]
 """The start of all headers' keys."""
-_GENERATION_BYTES = 32 << 20
-_WEIGHT, _BODY_WEIGHT = 300, 12_000
-"""The estimated memory for a record, and for a body, beside the value."""
+CACHE_BYTES = 64 << 20
+_SHELF_WEIGHT = 12_000
+"""The estimated memory for a body on a shelf."""
 _STRETCH = 1024
 """How many numbers are reserved at a time."""
-UNKNOWN: Any = object()
-"""Marks a record that is not in the young generation."""
+_NO_NOTE = (0, None)
 
 
 def key_in(name: bytes) -> tuple[int, bytes]:
@@ -58,54 +52,60 @@ def key_in(name: bytes) -> tuple[int, bytes]:
     return int.from_bytes(name[len(RECORDS) : _HEAD]), name[_HEAD:]
 
 
+def _shelved_body(record: Record) -> Any:
+    """Return the body of a record if it is on a shelf; otherwise None."""
+    return record[COUNTS] if has_body(record) and type(record[COUNTS].shelf) is DiskShelf else None
+
+
 class Book:
     """The state that all slots share: the disk, the records in memory, and the numbers for bodies."""
 
-    def __init__(self, disk: Disk, calendar: DiskExpiryIndex, journal: Journal) -> None:
-        self._disk, self.journal = disk, journal
-        self.calendar = calendar
+    def __init__(
+        self,
+        disk: Disk,
+        calendar: DiskExpiryIndex,
+        journal: Journal,
+        packing: Packing,
+        make_cache: Callable[[Owner, int], Cache] = Cache,
+        cache_bytes: int = CACHE_BYTES,
+    ) -> None:
+        self._disk, self.journal, self.calendar = disk, journal, calendar
         self.headers = disk.area(RECORDS)
         self._numbers = disk.area(NUMBERS)
-        self.young: dict[bytes, Record | None] = {}
-        """The young generation, by header key; None: there is no such record."""
-        self._old: dict[bytes, Record | None] = {}
-        self.bytes = 0
-        """The estimated size of the young generation."""
-        self.plain: dict[bytes, Record] = {}
-        """Changed records that are just a value with a timestamp."""
-        self._others: dict[bytes, Record] = {}
-        """All other changed records."""
         self._misshapen: set[bytes] = set()
         """The records whose bodies may change their form at the commit."""
-        self.packing, self._packed_max = new_packing(), disk.tuning.packed_size
-        self.dates: dict[bytes, int] = {}
-        """The time in the calendar of the records in memory whose fields expire. Their bodies may have
-        changed since."""
+        self.packing, self.packed_max, self.elements_max = packing, disk.tuning.packed_size, ELEMENTS_MAX
+        self.notes: dict[bytes, tuple[int, Any]] = {}
+        """Of records in the cache: their time in the calendar and their body on a shelf, if they have any."""
+        self.cache = make_cache(self, cache_bytes)
+        self.fetcher = Fetcher(disk, self.headers, self.cache, {})
         self.replaced: dict[int, Any] | None = None
         """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
         reserved = self._numbers.get(NUMBERS)
         self.next_number = self._reserved = 1 if reserved is None else int.from_bytes(reserved)
 
-    def load(self, name: bytes) -> Record | None:
-        """Return a record that is not in the young generation."""
-        record: Record | None = self._old.get(name, UNKNOWN)
-        if record is UNKNOWN:
-            record = self.plain.get(name) or self._others.get(name)
-            data = self.headers.get(name) if record is None else None
-            if data is not None:
-                record = self._decode(name, data)
-                self.note_date(name, record)
-        self.keep(name, record)
+    def stored(self, name: bytes) -> bytes | None:
+        """As in `Owner`."""
+        self.fetcher.wanted.pop(name, None)
+        return self.headers.get(name)
+
+    def loaded(self, name: bytes, data: bytes) -> Record:
+        """As in `Owner`."""
+        record = self._decode(name, data)
+        if (note := (due(record), _shelved_body(record))) != _NO_NOTE:
+            self.notes[name] = note
         return record
 
-    def keep(self, name: bytes, record: Record | None) -> None:
-        """Add `record` to the young generation."""
-        self.bytes += _bytes(record) - _bytes(self.young.get(name))
-        self.young[name] = record
+    def weight(self, record: Record) -> int:
+        """As in `Owner`."""
+        body = _shelved_body(record)
+        if body is None:
+            return weight_of_any(b"", record)
+        return _SHELF_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)
 
     def read(self, name: bytes, data: bytes) -> Record:
         """Return the record `name` from memory, or decode it from `data` without keeping it."""
-        return self.young.get(name) or self._old.get(name) or self._decode(name, data)
+        return self.cache.peek(name) or self._decode(name, data)
 
     def _decode(self, name: bytes, data: bytes) -> Record:
         if data[0] == PACKED:
@@ -116,18 +116,7 @@ class Book:
             return record
         return (*record[:COUNTS], bodies.body_of(self._disk, key_in(name)[0], name, header))
 
-    def note_date(self, name: bytes, record: Record | None) -> None:
-        """Note that the calendar has the time of `record`."""
-        if record is not None and isinstance(record[COUNTS], Cells) and record[COUNTS].due_ms:
-            self.dates[name] = due(record)
-        elif self.dates:
-            self.dates.pop(name, None)
-
-    def date_of(self, name: bytes, record: Record | None) -> int:
-        """Return the time in the calendar of a record in memory."""
-        return 0 if record is None or record[VALUE] is None else self.dates.get(name, record[EXPIRES])
-
-    def adopted(self, name: bytes, record: Record) -> Record:
+    def _adopted(self, name: bytes, record: Record) -> Record:
         """Return `record` with a body that it may keep: a small one in memory, or one on its shelf."""
         body = record[COUNTS]
         if type(body.shelf) is DiskShelf:
@@ -147,14 +136,13 @@ class Book:
             return
         small = self.packing.adopted((*record[:COUNTS], body.on(MEMORY))) if is_shelved else record
         size = len(self.packing.encode(small))
-        if size > self._packed_max or count > ELEMENTS_MAX:
+        if size > self.packed_max or count > ELEMENTS_MAX:
             record = record if is_shelved else self._shelved(name, record)
             shelf = record[COUNTS].shelf
-            shelf.small_at = min(shelf.small_at, count * self._packed_max // (2 * size))
+            shelf.small_at = min(shelf.small_at, count * self.packed_max // (2 * size))
         elif is_shelved:
-            self.drop(body)
             record = small
-        self._others[name] = self.young[name] = record
+        self.set(name, record)
 
     def drop(self, body: Any) -> None:
         """Delete the body of a record that was replaced."""
@@ -181,33 +169,61 @@ class Book:
         self._reserved = number
         self._numbers.put(NUMBERS, number.to_bytes(6))
 
-    def set(self, name: bytes, old: Record | None, record: Record) -> None:
-        """Write this record at the end of the turn. Its body is adopted, and `old` is in the young
-        generation."""
-        if self.plain:
-            self.plain.pop(name, None)
-        self._others[name] = self.young[name] = record
-        if old is None or old[VALUE] is not record[VALUE] or old[COUNTS] is not record[COUNTS]:
-            self.bytes += _bytes(record) - _bytes(old)
+    def set(self, name: bytes, record: Record | None) -> None:
+        """Write this record at the end of the turn; None: delete it."""
+        old = self.cache.get(name)
+        if record is not None and has_body(record) and (old is None or old[COUNTS] is not record[COUNTS]):
+            record = self._adopted(name, record)
+        self._note(name, record)
+        self.cache.set(name, record)
 
-    def delete(self, name: bytes) -> None:
-        """Delete the record `name`."""
-        self.plain.pop(name, None)
-        self._others.pop(name, None)
-        self.headers.put(name, None)
-        self.keep(name, None)
+    def _note(self, name: bytes, record: Record | None) -> None:
+        """Move a record in the calendar, and delete the body that it had on a shelf."""
+        before_ms, former = self.notes.pop(name, _NO_NOTE)
+        due_ms, body = _NO_NOTE if record is None else (due(record), _shelved_body(record))
+        # A scan and the cache each make their own object for a body.
+        if former is not None and (body is None or body.shelf.prefix != former.shelf.prefix):
+            self.drop(former)
+        if due_ms != before_ms:
+            slot, key = key_in(name)
+            self.calendar.move(slot, key, before_ms, due_ms)
+            if not (due_ms and before_ms):
+                self.journal.counted[slot].volatile += 1 if due_ms else -1
+                self.journal.recounted.add(slot)
+        if due_ms or body is not None:
+            self.notes[name] = due_ms, body
 
     def write(self) -> None:
         """Write all changed headers to the pending changes, where scans find them."""
-        self._write_others()
-        for name, record in self.plain.items():
-            self.headers.put(name, encode_record(record))
-        self.plain.clear()
+        if not self.cache.is_changed:
+            return
+        encoded, others = self.cache.take()
+        self.headers.put_all(encoded)
+        data: bytes | None
+        for name, record in others.items():
+            if record is not None and has_body(record):
+                adopted = self._adopted(name, record)
+                if adopted is not record:
+                    self.cache.keep(name, record := adopted)
+                data = self._encode(name, record)
+            else:
+                data = None if record is None else encode_record(record)
+            self._note(name, record)
+            self._summarize(key_in(name)[0], record)
+            self.headers.put(name, data)
 
-    def _write_others(self) -> None:
-        for name, record in self._others.items():
-            self.headers.put(name, self._encode(name, record) if has_body(record) else encode_record(record))
-        self._others.clear()
+    def _summarize(self, slot: int, record: Record | None) -> None:
+        """Update the journal for a record that is written."""
+        journal = self.journal
+        journal.touched.add(slot)
+        if record is None:
+            return
+        body = record[COUNTS]
+        if isinstance(body, Cells) and body.dead:
+            journal.recounted.add(slot)
+        stamp = newest(record) if record[EXPIRY] or body is not None else record[STAMP]
+        if stamp > journal.newests[slot]:
+            journal.newests[slot] = stamp
 
     def _encode(self, name: bytes, record: Record) -> bytes:
         """Encode a record with its body in the present form, and note whether that should change."""
@@ -217,51 +233,38 @@ class Book:
             is_misshapen = count_of(body) <= body.shelf.small_at
         else:
             data = self.packing.encode(record)
-            is_misshapen = len(data) > self._packed_max or count_of(body) > ELEMENTS_MAX
+            is_misshapen = len(data) > self.packed_max or count_of(body) > ELEMENTS_MAX
         if is_misshapen:
             self._misshapen.add(name)
         return data
 
     def commit(self) -> None:
-        """Write the changes of the turn as one batch, and drop the old generation if the young one is
-        large."""
-        if self._others:
-            self._write_others()
+        """Write the changes of the turn as one batch, and make room in the cache."""
+        self.write()
         if self._misshapen:
             for name in sorted(self._misshapen):
-                if (record := self.young[name]) is not None and has_body(record):
+                if (record := self.cache.get(name)) is not None and has_body(record):
                     self._reshape(name, record)
-            self._write_others()
+            self.write()
             self._misshapen.clear()
-        if (self.plain or self.journal.touched or self._disk.is_pending) and self._disk.commit(
-            self._put_into
-        ):
+        if (self.journal.touched or self._disk.is_pending) and self._disk.commit(self.journal.put_into):
             self.journal.committed()
-            self.plain.clear()
-        if self.bytes + len(self.young) * _WEIGHT > _GENERATION_BYTES:
-            self._old, self.young, self.bytes = self.young, {}, 0
-            self.dates = {name: due_ms for name, due_ms in self.dates.items() if name in self._old}
-
-    def _put_into(self, batch: WriteBatch) -> None:
-        """Add the changed headers to the batch, after those that scans have written."""
-        records = self.plain.values()
-        values = [b"b" + record[0].to_bytes(12) + record[1] for record in records]  # as `encode_record` does
-        deque(map(batch.put, self.plain, values), 0)
-        self.journal.put_into(batch)
+        self.cache.trim()
 
     def forget(self) -> None:
         """Clear the memory."""
         self.commit()
-        self.young, self._old, self.dates, self.bytes = {}, {}, {}, 0
+        self.cache.clear()
+        self.fetcher.wanted.clear()
 
 
 class Slot:
     """Implements `store.Records` for one slot."""
 
-    __slots__ = ("_book", "_head", "_journal", "_slot", "size", "volatile")
+    __slots__ = ("_book", "_head", "_slot", "size", "volatile")
 
     def __init__(self, book: Book, slot: int) -> None:
-        self._book, self._journal, self._slot, self._head = book, book.journal, slot, HEADS[slot]
+        self._book, self._slot, self._head = book, slot, HEADS[slot]
         self.size = 0
         """The number of records."""
         self.volatile = 0
@@ -272,11 +275,7 @@ class Slot:
 
     def get(self, key: bytes, default: Any = None) -> Any:
         """Return the record of `key`."""
-        name = self._head + key
-        record = self._book.young.get(name, UNKNOWN)
-        if record is UNKNOWN:
-            record = self._book.load(name)
-        return default if record is None else record
+        return self._book.cache.get(self._head + key) or default
 
     def __contains__(self, key: object) -> bool:
         return isinstance(key, bytes) and self.get(key) is not None
@@ -288,78 +287,18 @@ class Slot:
         return record
 
     def __setitem__(self, key: bytes, record: Record) -> None:
-        name, book = self._head + key, self._book
-        old = book.young.get(name, UNKNOWN)
-        if old is UNKNOWN:
-            old = book.load(name)
-        if record[4] is None and is_plain(record) and (old is None or is_plain(old)):
-            self._put(name, old, record)
-        else:
-            self._set(key, name, old, record)
-
-    def _put(self, name: bytes, old: Record | None, record: Record) -> None:
-        """Write a plain value over nothing or another plain value: the usual write."""
-        journal, slot, stamp, book = self._journal, self._slot, record[0], self._book
-        journal.touched.add(slot)
-        if old is None:
-            self.size += 1
-            journal.recounted.add(slot)
-            book.bytes += len(record[VALUE])
-        else:
-            book.bytes += len(record[VALUE]) - len(old[VALUE])
-        if stamp > journal.newests[slot]:
-            journal.newests[slot] = stamp
-        book.plain[name] = book.young[name] = record
-
-    def _set(self, key: bytes, name: bytes, old: Record | None, record: Record) -> None:
-        body = record[COUNTS]
-        is_there = old is not None and body is not None and old[COUNTS] is body  # and was changed in place
-        if not is_there and has_body(record):
-            record = self._book.adopted(name, record)
-            is_there = old is not None and bodies.share_shelf(old, record)
-        if old is None:
-            self.size += 1
-        elif not is_there and has_body(old):
-            self._book.drop(old[COUNTS])
-        self.summarize(old, record)
-        self.schedule(key, old, record)
-        self._book.set(name, old, record)
-
-    def summarize(self, old: Record | None, record: Record) -> None:
-        """Update the journal for `record`, which replaces `old`."""
-        journal, slot, body = self._journal, self._slot, record[COUNTS]
-        journal.touched.add(slot)
-        has_dead_cells = isinstance(body, Cells) and body.dead
-        if has_dead_cells or old is None or (old[VALUE] is None) is not (record[VALUE] is None):
-            journal.recounted.add(slot)
-        stamp = newest(record) if record[EXPIRY] or body is not None else record[STAMP]
-        if stamp > journal.newests[slot]:
-            journal.newests[slot] = stamp
-
-    def schedule(self, key: bytes, old: Record | None, record: Record | None) -> None:
-        """Update the calendar for `record`, which replaces `old`."""
-        name = self._head + key
-        before, after = self._book.date_of(name, old), 0 if record is None else due(record)
-        if before != after:
-            self._book.calendar.move(self._slot, key, before, after)
-            if (after > 0) is not (before > 0):
-                self.volatile += 1 if after else -1
-                self._journal.recounted.add(self._slot)
-        self._book.note_date(name, record)
+        self._book.set(self._head + key, record)
 
     @property
     def newest(self) -> int:
         """At least the newest timestamp of a record."""
-        return self._journal.newests[self._slot]
+        self._book.write()
+        return self._book.journal.newests[self._slot]
 
     def __delitem__(self, key: bytes) -> None:
-        old = self[key]
-        if has_body(old):
-            self._book.drop(old[COUNTS])
-        self.size -= 1
-        self.schedule(key, old, None)
-        self._journal.touch((self._slot,))
-        self._book.delete(self._head + key)
+        if key not in self:
+            raise KeyError(key)
+        self._book.set(self._head + key, None)
 
     def __iter__(self) -> Iterator[bytes]:
         for name, _ in self._written():
@@ -390,17 +329,3 @@ class Slot:
         """Delete all records."""
         for key in list(self):
             del self[key]
-
-
-def is_plain(record: Record) -> bool:
-    """Whether the record is just a value with a timestamp."""
-    return record[COUNTS] is None and not record[EXPIRY] and type(record[VALUE]) is bytes
-
-
-def _bytes(record: Record | None) -> int:
-    """Estimate the size of a record's value or body."""
-    value = None if record is None else record[VALUE]
-    if type(value) is bytes or value is None:
-        return len(value or b"")
-    body = record[COUNTS] if record is not None else None
-    return _BODY_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)

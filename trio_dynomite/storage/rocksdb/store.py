@@ -16,7 +16,7 @@ A start reads the journal, the floors and the cutoffs, whatever the number of re
 end of the process in every case. `syncing.py` describes which writes survive a loss of power.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import ClassVar
 
@@ -27,14 +27,19 @@ from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError
 from trio_dynomite.model import ENGINES, Capabilities
-from trio_dynomite.storage.contract import SLOTS, hash_of
+from trio_dynomite.native import why_missing
+from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
+from trio_dynomite.storage.in_core import InCore
+from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
 from trio_dynomite.storage.rocksdb.disk import Area, Disk
+from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.figures import Syncs, figures
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.opening import ALWAYS, Tuning, open_database
-from trio_dynomite.storage.rocksdb.records import HEADS, Book, Slot, is_plain
+from trio_dynomite.storage.rocksdb.packing import NativePacking, Packing
+from trio_dynomite.storage.rocksdb.records import CACHE_BYTES, HEADS, Book, Slot
 from trio_dynomite.storage.rocksdb.shelf import bodies_of
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
@@ -59,11 +64,18 @@ class RocksStore(Store):
     """Returns the free bytes on the disk."""
     reserve: int = field(kw_only=True)
     """Bytes that should stay free: compaction and reopening need room."""
+    cache_bytes: int = field(default=CACHE_BYTES, kw_only=True)
+    """The memory for recently used records."""
     syncs: Syncs = field(factory=Syncs)
     on_commit: Callable[[], None] = lambda: None
     """Called when the gate has a commit to wait for."""
     _look_s: float = 0.0
     _has_hidden: bool = False
+    _has_numbered: bool = False
+    _writers: list[Callable[[], None]] = field(factory=list)
+    """What waits for the end of a congestion."""
+    _looked_at: int = 0
+    """The last commit after which congestion was checked."""
     records: list[Slot] = field(init=False)
     _book: Book = field(init=False)
     _calendar: DiskExpiryIndex = field(init=False)
@@ -76,9 +88,9 @@ class RocksStore(Store):
         if self.disk.tuning.durability == ALWAYS:
             self.gate = Gate(self.disk.commits, self.disk.commits)
         self.expiry_index = self._calendar = DiskExpiryIndex(self.disk)
-        self._journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
+        self._book = self._make_book()
+        self._journal = self._book.journal
         self.short_sums = self._journal.short_sums
-        self._book = Book(self.disk, self._calendar, self._journal)
         self._journal.counted = self.records = [Slot(self._book, slot) for slot in range(SLOTS)]
         self._floor_area = self.disk.area(_FLOORS)
         for key, stamp in self._floor_area.walk():
@@ -86,7 +98,7 @@ class RocksStore(Store):
         self._cutoff_area = self.disk.area(_CUTOFFS)
         for key, stamp in self._cutoff_area.walk():
             super().set_cutoff(int.from_bytes(key[1:]), unpack(stamp))
-        self._is_numbered = self.disk.area(_DATABASES).get(_DATABASES) is not None
+        self._is_numbered = self._has_numbered = self.disk.area(_DATABASES).get(_DATABASES) is not None
         self._journal.load()
         self._calendar.count = sum([records.volatile for records in self.records])
         self.is_restored = any(records.size for records in self.records)
@@ -101,34 +113,29 @@ class RocksStore(Store):
                 record = self.records[slot][name]
                 self.note_marked(slot, name, record[STAMP], has_value=record[VALUE] is not None)
 
+    def _make_book(self) -> Book:
+        journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
+        return Book(self.disk, self._calendar, journal, Packing(), cache_bytes=self.cache_bytes)
+
+    @property
+    def fetcher(self) -> Fetcher:
+        """Fetches the missing records, once it has a reader."""
+        return self._book.fetcher
+
+    def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
+        """As in `Store`."""
+        slot_of = self.slot_of
+        return not keys or self._book.fetcher.when_here([HEADS[slot_of(key)] + key for key in keys], then)
+
+    def when_writable(self, then: Callable[[], None]) -> bool:
+        """As in `Store`."""
+        if self.is_congested:
+            self._writers.append(then)
+        return not self.is_congested
+
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
             self.floors[slot] = self.absent_at[slot] = max(self.floors[slot], stamp)
-
-    def put(self, slot: int, key: bytes, stamp: int, value: bytes | None, expires_ms: int) -> None:
-        """As in `Store`, with a shorter way for a plain value that replaces another, as most writes do."""
-        book, name = self._book, HEADS[slot] + key
-        old = None if value is None or expires_ms else book.young.get(name)
-        if value is None or old is None or not is_plain(old):
-            super().put(slot, key, stamp, value, expires_ms)
-            return
-        was, former, _, _, _ = old
-        book.plain[name] = book.young[name] = (stamp, value, 0, 0, None)
-        book.bytes += len(value) - len(former)
-        self.sums[slot] += hash_of(key) * (stamp - was)
-        journal = book.journal
-        journal.touched.add(slot)
-        if stamp > journal.newests[slot]:
-            journal.newests[slot] = stamp
-        if self.written is not None:
-            self.written.append(key)
-
-    def note_numbered(self, name: bytes) -> None:
-        """As in `Store`. The turn's commit also writes that there is such a name."""
-        was_numbered = self._is_numbered
-        super().note_numbered(name)
-        if self._is_numbered and not was_numbered:
-            self.disk.area(_DATABASES).put(_DATABASES, b"")
 
     def note_marked(self, slot: int, name: bytes, stamp: int, *, has_value: bool) -> None:
         """As in `Store`. The turn's commit also writes that the next start must look for hidden names."""
@@ -168,7 +175,7 @@ class RocksStore(Store):
 
     def flush(self, first: int, last: int, stamp: int) -> None:
         """Delete everything older than `stamp` in the slots `first` to `last`, without tombstones."""
-        self._book.commit()
+        self._commit()
         slots = self.records[first : last + 1]
         may_wipe = self.disk.error is None and all(records.newest < stamp for records in slots)
         if may_wipe and any(records.size for records in slots):
@@ -176,7 +183,7 @@ class RocksStore(Store):
         super().flush(first, last, stamp)
         key = _FLOORS + first.to_bytes(2) + last.to_bytes(2)
         self._floor_area.put(key, max(self._floor_area.get(key) or b"", pack(stamp)))
-        self._book.commit()
+        self._commit()
 
     def _wipe(self, first: int, last: int) -> None:
         """Delete all keys of some slots with the next commit."""
@@ -196,6 +203,10 @@ class RocksStore(Store):
         else:
             self.sums[slot] = self.dead[slot] = 0
             self.with_dead_cells.discard(slot)
+
+    def checked_expiry(self) -> None:
+        """As in `Store`."""
+        self._calendar.drop_taken()
 
     def set_counted(self, slot: int, counted: tuple[int, int]) -> None:
         """As in `Store`. The turn's commit writes it."""
@@ -219,21 +230,31 @@ class RocksStore(Store):
     def lend(self, slot: int, key: bytes, record: Record) -> Record | None:
         """As in `Store`. Nothing is written."""
         own: Record | None = self.records[slot].get(key)
-        self._book.keep(HEADS[slot] + key, record)
+        self._book.cache.keep(HEADS[slot] + key, record)
         return own
 
     def take_back(self, slot: int, key: bytes, own: Record | None) -> None:
         """As in `Store`."""
-        self._book.keep(HEADS[slot] + key, own)
+        self._book.cache.keep(HEADS[slot] + key, own)
 
     def commit(self) -> None:
-        """Write the changes of the turn in one batch, without syncing."""
-        self._book.commit()
+        """Write the changes of the turn in one batch, without syncing, and begin to fetch what it lacked."""
+        self._commit()
+        self._book.fetcher.send()
+        if self.disk.commits != self._looked_at:
+            self._looked_at = self.disk.commits
+            self.is_congested = self.is_congested or self.disk.would_stall
         if self.disk.error is not None:
             self.failure, self.has_unstored = self.disk.error, True
         elif self.gate is not None and self.gate.made != self.disk.commits:
             self.gate.made = self.disk.commits
             self.on_commit()
+
+    def _commit(self) -> None:
+        if not self._has_numbered and self.is_numbered:
+            self._has_numbered = True
+            self.disk.area(_DATABASES).put(_DATABASES, b"")
+        self._book.commit()
 
     def unsynced(self) -> int | None:
         """The newest commit, if it must still be synced."""
@@ -255,6 +276,10 @@ class RocksStore(Store):
 
     def recover(self, now_s: float) -> None:
         """Check now and then whether the disk has room, and then write the pending changes."""
+        if self.is_congested and not self.disk.would_stall:
+            self.is_congested, writers, self._writers = False, self._writers, []
+            for go_on in writers:
+                go_on()
         if now_s < self._look_s:
             return
         self._look_s = now_s + _LOOK_EVERY_S
@@ -265,7 +290,7 @@ class RocksStore(Store):
             and free >= max(self.reserve, _REOPENING_TAKES)
         ):
             self.disk.recover()
-            self._book.commit()
+            self._commit()
             self._recovered()
         self.failure, self.has_unstored = self.disk.error, self.disk.error is not None
         if self.failure is None and free < self.reserve:
@@ -280,13 +305,37 @@ class RocksStore(Store):
 
     def figures(self) -> dict[str, object]:
         """As in `Store`."""
-        return {**self.syncs.figures(self.disk.commits), **figures(self.disk)}
+        own = {
+            "rocksdb_records_bytes": self._book.cache.used,
+            "rocksdb_records_fetched": self.fetcher.fetched,
+        }
+        return {**self.syncs.figures(self.disk.commits), **figures(self.disk), **own}
 
     def close(self) -> None:
         """Write everything and close the database."""
         self._journal.close()
-        self._book.commit()
+        self._commit()
         self.disk.close()
+
+
+@define(repr=False)
+class NativeRocksStore(InCore, RocksStore):
+    """The same with the native core, whose table is the cache."""
+
+    _bodies: NativeBodies = field(factory=NativeBodies, init=False)
+
+    def _make_book(self) -> Book:
+        from trio_dynomite.native.cache import Cache  # compiled, or not
+
+        self._make_table(self._bodies)
+        journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
+        packing, make_cache = NativePacking(self._bodies), partial(Cache, self._table)
+        return Book(self.disk, self._calendar, journal, packing, make_cache, self.cache_bytes)
+
+    def commit(self) -> None:
+        """As in `RocksStore`. Also free a part of the large bodies that were deleted."""
+        super().commit()
+        self._bodies.free_garbage()
 
 
 def open_store(
@@ -296,8 +345,12 @@ def open_store(
     room: Callable[[], int] = lambda: 1 << 40,
     reserve: int = 0,
     tuning: Tuning | None = None,
+    *,
+    cache_bytes: int = CACHE_BYTES,
+    has_core: bool = True,
 ) -> RocksStore:
     """Open the store in the directory `path`, or make it. `room` returns the free bytes on the disk.
+    It uses the native core if that is compiled, and `has_core`.
 
     Raises ConfigError if the data is damaged, or of another version or `partitioner`, or the directory cannot
     be used; NoRoomError if the disk is full."""
@@ -311,7 +364,8 @@ def open_store(
     disk = Disk(opened, tuning)
     _claim(disk, path, partitioner)
     try:
-        return RocksStore(slot_of, disk=disk, room=room, reserve=reserve)
+        kind = NativeRocksStore if has_core and not why_missing() else RocksStore
+        return kind(slot_of, disk=disk, room=room, reserve=reserve, cache_bytes=cache_bytes)
     except Exception as why:
         disk.close()
         problem = f"is damaged: {reason_of(why)}; move it away, and the node copies its data from the others"

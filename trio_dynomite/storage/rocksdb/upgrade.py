@@ -14,6 +14,7 @@ from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex, due
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.journal import Journal
+from trio_dynomite.storage.rocksdb.packing import Packing
 from trio_dynomite.storage.rocksdb.records import Book, key_in
 from trio_dynomite.storage.rocksdb.summaries import ROW, SUMMARIES, packed_rows
 
@@ -49,7 +50,7 @@ class _Tally:
 def upgrade_first(disk: Disk) -> None:
     """Write everything that is kept beside the records. The caller marks it as complete."""
     calendar = DiskExpiryIndex(disk)
-    book = Book(disk, calendar, Journal(disk, [], [], set()))
+    book = Book(disk, calendar, Journal(disk, [], [], set()), Packing())
     tallies: dict[int, _Tally] = defaultdict(_Tally)
     number = 0
     for count, (name, data) in enumerate(book.headers.walk(), 1):

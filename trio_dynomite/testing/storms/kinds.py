@@ -8,7 +8,7 @@ from trio_dynomite.testing.storms.collecting import CollectingStorm, ServedStorm
 from trio_dynomite.testing.storms.evicting import EvictingStorm
 from trio_dynomite.testing.storms.forgetting import ForgettingStorm
 from trio_dynomite.testing.storms.growing import GrowingStorm, RestartingStorm
-from trio_dynomite.testing.storms.pipelining import PipelinedStorm
+from trio_dynomite.testing.storms.pipelining import PipelinedStorm, SlowStorm
 from trio_dynomite.testing.storms.spanning import SpanningStorm, SpreadingStorm
 from trio_dynomite.testing.storms.storm import (
     FlushedStorm,
@@ -36,6 +36,7 @@ _KINDS = (
     EvictingStorm,
     SpanningStorm,
     SpreadingStorm,
+    SlowStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

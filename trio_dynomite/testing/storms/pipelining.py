@@ -171,3 +171,14 @@ class PipelinedStorm(Storm):
         node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
         self.simulation.run_for(self.rng.uniform(0.05, 0.3))
         self._crash(victim)
+
+
+@define(eq=False)
+class SlowStorm(PipelinedStorm):
+    """The nodes have RocksDB on slow disks, and tiny caches."""
+
+    kind: ClassVar[str] = "slow"
+
+    def __attrs_post_init__(self) -> None:
+        PipelinedStorm.__attrs_post_init__(self)
+        self.simulation.give_slow_disks()

@@ -6,10 +6,13 @@ simulations run. The code under test is otherwise unchanged.
 
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.remote import unlisted  # noqa: F401 - imported late otherwise
+
+with suppress(ImportError):  # rocksdict is an extra
+    from trio_dynomite.storage.rocksdb import store  # noqa: F401 - the same
 
 FEW = 64
 _HASH_BITS = 32

@@ -1,0 +1,251 @@
+"""Measure nodes on RocksDB: their CPU time beside Kvrocks and redis-server, and reads from a slow disk.
+
+    python -m benchmarks.on_disk [--only strings] [--scale 0.25]
+
+`strings` and `collections` have ten times as much data as RocksDB's cache, and need `kvrocks` on the PATH.
+The operating system may cache the files. `quorum` has three racks at DC_QUORUM, beside a redis-server with an
+append-only file. `slow` delays each read of a table by 1 ms, and needs a C compiler.
+"""
+
+import argparse
+import contextlib
+import os
+import statistics
+import subprocess
+import tempfile
+import threading
+import time
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from pathlib import Path
+from random import Random
+from typing import Any
+from unittest.mock import patch
+
+from attrs import define
+
+from benchmarks import servers
+from benchmarks.load import Words
+from benchmarks.pipelines import Pipelines, Site
+from benchmarks.proc import cpu_s
+from benchmarks.rocksdb_bytes import MIB, kvrocks, sections, wait_quiet
+from benchmarks.slots import primary_ports
+from benchmarks.wire import Client
+from benchmarks.workloads import Workload
+from trio_dynomite.testing.local import LocalCluster
+
+Draw = Callable[[Random], Words]
+_CACHE_MIB, _STRINGS, _HASHES, _BOARDS, _HOT_KEYS = 16, 320_000, 32_000, 1000, 20_000
+_IN_FLIGHT, _OPERATIONS = 16, 48_000
+_NOISE = Random(1).randbytes(1 << 19).hex()
+_SLOW_READS = """
+#define _GNU_SOURCE
+#include <dlfcn.h>
+#include <stdlib.h>
+#include <unistd.h>
+ssize_t pread64(int fd, void *to, size_t size, off64_t at) {
+    static ssize_t (*real)(int, void *, size_t, off64_t);
+    if (!real) real = dlsym(RTLD_NEXT, "pread64");
+    if (!access(getenv("SLOW_WHILE"), F_OK)) usleep(1000);
+    return real(fd, to, size, at);
+}
+ssize_t pread(int fd, void *to, size_t size, off_t at) { return pread64(fd, to, size, at); }
+"""
+
+
+def _value(rng: Random) -> str:
+    at = rng.randrange(len(_NOISE) - 500)
+    return _NOISE[at : at + 500]
+
+
+@define
+class _Side:
+    """A server, or the nodes of a cluster."""
+
+    processes: Sequence[Any]
+    site: Site
+
+    def cost(self, draw: Draw, operations: int, seed: int) -> float:
+        """CPU microseconds for an operation, with the compactions that it causes."""
+        load = _load(draw, self.site, _IN_FLIGHT, operations, seed)
+        before = self._quiet_s()
+        load.run((), operations)
+        return (self._quiet_s() - before) * 1e6 / operations
+
+    def _quiet_s(self) -> float:
+        for process in self.processes:
+            wait_quiet(process.pid)
+        return sum(cpu_s(process.pid) for process in self.processes)
+
+
+def _load(draw: Draw, site: Site, in_flight: int, operations: int, seed: int) -> Pipelines:
+    """A load in which no operation is sent twice, so that caches help only as much as they would."""
+    rng = Random(seed)
+    workload = Workload(name="", operation=lambda *_: [draw(rng)], target=0)
+    return Pipelines(workload, site, in_flight, operations // workload.connections)
+
+
+def _compare(
+    sides: Sequence[_Side], data: Callable[[], Iterable[Words]], draws: dict[str, Draw], rounds: int
+) -> None:
+    for side in sides:
+        side.site.fill(data())
+    for name, draw in draws.items():
+        costs = [[side.cost(draw, _OPERATIONS, seed) for side in sides] for seed in range(rounds)]
+        ours, theirs = map(statistics.median, zip(*costs, strict=True))
+        ratio = statistics.median(one / other for one, other in costs)
+        print(f"  {name:8} {ours:7.1f} µs, theirs {theirs:7.1f} µs: {ratio:.2f}", flush=True)
+
+
+@contextlib.contextmanager
+def _node(scale: float) -> Iterator[Any]:
+    """A node with as much memory as Kvrocks gets: a quarter for its records, and the rest for RocksDB."""
+    with tempfile.TemporaryDirectory() as folder:
+        chosen, total = sections(Path(folder), _cache_mib(scale)), _cache_mib(scale) * MIB
+        chosen["storage"]["cache"], chosen["rocksdb"]["cache"] = total // 4, total - total // 4
+        chosen["rocksdb"]["write_buffers"] = 3
+        with LocalCluster({"dc1": [1]}, chosen) as cluster:
+            yield cluster["node1"]
+
+
+def _cache_mib(scale: float) -> int:
+    return max(8, int(_CACHE_MIB * scale))
+
+
+@contextlib.contextmanager
+def _beside_kvrocks(scale: float) -> Iterator[list[_Side]]:
+    with (
+        _node(scale) as ours,
+        tempfile.TemporaryDirectory() as folder,
+        kvrocks(Path(folder), _cache_mib(scale)) as theirs,
+    ):
+        yield [_Side([server], Site([server.port])) for server in (ours, theirs)]
+
+
+def _strings(count: int) -> Iterator[Words]:
+    rng = Random(2)
+    for first in range(0, count, 20):
+        yield (
+            "MSET",
+            *[word for number in range(first, first + 20) for word in (f"app:{number}", _value(rng))],
+        )
+
+
+def strings(scale: float, rounds: int) -> None:
+    """Random values of 500 bytes."""
+    count = int(_STRINGS * scale)
+    draws: dict[str, Draw] = {
+        "SET": lambda rng: ("SET", f"app:{rng.randrange(count)}", _value(rng)),
+        "GET": lambda rng: ("GET", f"app:{rng.randrange(count)}"),
+    }
+    with _beside_kvrocks(scale) as sides:
+        _compare(sides, lambda: _strings(count), draws, rounds)
+
+
+def collections(scale: float, rounds: int) -> None:
+    """Hashes with ten such values, and sorted sets of 100 members."""
+    count = int(_HASHES * scale)
+
+    def data() -> Iterator[Words]:
+        rng = Random(2)
+        for number in range(count):
+            yield (
+                "HSET",
+                f"user{number}",
+                *[word for at in range(10) for word in (f"field{at}", _value(rng))],
+            )
+        for number in range(_BOARDS):
+            yield ("ZADD", f"z{number}", *[word for at in range(100) for word in (str(at), f"e{at}")])
+
+    draws: dict[str, Draw] = {
+        "HSET": lambda rng: ("HSET", f"user{rng.randrange(count)}", f"field{rng.randrange(10)}", _value(rng)),
+        "HGETALL": lambda rng: ("HGETALL", f"user{rng.randrange(count)}"),
+        "ZADD": lambda rng: (
+            "ZADD",
+            f"z{rng.randrange(_BOARDS)}",
+            str(rng.randrange(10**9)),
+            f"e{rng.randrange(100)}",
+        ),
+    }
+    with _beside_kvrocks(scale) as sides:
+        _compare(sides, data, draws, rounds)
+
+
+def quorum(scale: float, rounds: int) -> None:
+    """Values of 100 bytes that fit into the caches. Clients send each request to its primary."""
+    count, value = int(_HOT_KEYS * scale), "v" * 100
+    draws: dict[str, Draw] = {
+        "SET": lambda rng: ("SET", f"app:{rng.randrange(count)}", value),
+        "GET": lambda rng: ("GET", f"app:{rng.randrange(count)}"),
+    }
+    chosen = {"storage": {"engine": "rocksdb"}, "consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"}}
+    with LocalCluster({"dc1": [1, 1, 1]}, chosen) as cluster, servers.redis() as redis:
+        with Client(redis.port) as client:
+            client.call("CONFIG", "SET", "appendonly", "yes")
+        nodes = list(cluster)
+        sides = [_Side(nodes, Site(primary_ports(nodes[0].port))), _Side([redis], Site([redis.port]))]
+        _compare(sides, lambda: [("SET", f"app:{number}", value) for number in range(count)], draws, rounds)
+
+
+def slow(scale: float, rounds: int) -> None:
+    """50 clients read the strings, each one at a time. Another sends PING."""
+    count = int(_STRINGS * scale)
+    with tempfile.TemporaryDirectory() as folder:
+        library, switch = Path(folder, "slow.so"), Path(folder, "slow")
+        compiler = ["cc", "-shared", "-fPIC", "-o", str(library), "-x", "c", "-", "-ldl"]
+        subprocess.run(compiler, input=_SLOW_READS, text=True, check=True)
+        with patch.dict(os.environ, LD_PRELOAD=str(library), SLOW_WHILE=str(switch)), _node(scale) as node:
+            site = Site([node.port])
+            site.fill(_strings(count))
+            wait_quiet(node.pid)
+            switch.touch()
+            for seed in range(rounds):
+                load = _load(lambda rng: ("GET", f"app:{rng.randrange(count)}"), site, 1, 10_000, seed)
+                before_s = cpu_s(node.pid)
+                with _pinging(node.port) as waits:
+                    rate = load.run((), 10_000).rps
+                cpu_us, wait_ms = (cpu_s(node.pid) - before_s) * 100, statistics.median(waits) * 1000
+                print(f"  {rate:.0f} reads a second, {cpu_us:.0f} µs each; a PING waits {wait_ms:.1f} ms")
+            switch.unlink()
+
+
+@contextlib.contextmanager
+def _pinging(port: int) -> Iterator[list[float]]:
+    """Collect the seconds that a PING waits."""
+    waits: list[float] = []
+    ended = threading.Event()
+
+    def ping() -> None:
+        with Client(port) as client:
+            while not ended.wait(0.01):
+                began_s = time.perf_counter()
+                client.call("PING")
+                waits.append(time.perf_counter() - began_s)
+
+    thread = threading.Thread(target=ping)
+    thread.start()
+    try:
+        yield waits
+    finally:
+        ended.set()
+        thread.join()
+
+
+LOADS = {load.__name__: load for load in (strings, collections, quorum, slow)}
+
+
+def main() -> None:
+    """Print some lines for each load."""
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("--only", choices=LOADS, action="append", help="may be repeated; default: all")
+    parser.add_argument("--scale", type=float, default=1.0, help="multiplies the data and the caches")
+    parser.add_argument("--rounds", type=int, default=3)
+    options = parser.parse_args()
+    for name in options.only or LOADS:
+        print(name, flush=True)
+        LOADS[name](options.scale, options.rounds)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,109 @@
+"""A node on RocksDB serves others while a client waits for the disk, with the native core and without."""
+
+from typing import Any
+
+import pytest
+
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.model import Level
+from trio_dynomite.storage.rocksdb.disk import Disk
+from trio_dynomite.storage.rocksdb.store import RocksStore
+from trio_dynomite.testing import slow_disk
+from trio_dynomite.testing.connection import Connection
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+
+HOME, READ_S = "d1r1n1", 0.05
+
+
+@pytest.fixture(params=[True, False], ids=["core", "python"])
+def has_core(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> bool:
+    for name, value in {"_CACHES": [1 << 20], "_READS_S": [READ_S], "_AT_HAND": 0, "_FAILS": 0}.items():
+        monkeypatch.setattr(slow_disk, name, value)
+    monkeypatch.setattr(slow_disk, "_CONGESTS", 0)
+    return bool(request.param)
+
+
+def a_cluster(racks: list[int], has_core: bool) -> Simulation:
+    simulation = Simulation(layout(racks, repair=Repair(interval=0)), seed=1)
+    for node in simulation.nodes.values():
+        node.has_core = has_core
+    simulation.give_slow_disks()
+    simulation.start()
+    return simulation
+
+
+def store_of(simulation: Simulation, name: str = HOME) -> RocksStore:
+    store = simulation.nodes[name].engine.store
+    assert isinstance(store, RocksStore)
+    return store
+
+
+def sent(simulation: Simulation, *requests: str, level: Level = Level.DC_ONE) -> list[Any]:
+    """The list that gets the replies to one pipeline."""
+    replies: list[Any] = []
+    connection = Connection.open(simulation.nodes[HOME], level)
+    connection.send([request.encode().split() for request in requests], [replies.append] * len(requests))
+    return replies
+
+
+def test_a_pipeline_waits_once_and_in_order_while_others_are_served(has_core: bool) -> None:
+    simulation = a_cluster([1], has_core)
+    sent(simulation, "MSET a 1 b 2 hot 3", "HSET h f 4")
+    simulation.run_for(0.2)
+    store_of(simulation)._book.forget()
+    sent(simulation, "GET hot")
+    simulation.run_for(0.2)
+
+    cold = sent(simulation, "GET a", "INCR hot", "INCR b", "HGET h f", "GET hot")
+    other = sent(simulation, "GET hot", "PING")
+    simulation.run_for(READ_S / 2)
+    assert (cold, other) == ([], [b"3", b"PONG"])
+
+    simulation.run_for(READ_S)
+    assert cold == [b"1", 4, 3, b"4", b"4"]
+
+
+@pytest.mark.parametrize(("words", "expected"), [("SET k new", b"new"), ("DEL k", None), ("FLUSHALL", None)])
+def test_a_read_that_a_write_has_overtaken_is_dropped(has_core: bool, words: str, expected: Any) -> None:
+    simulation = a_cluster([1], has_core)
+    simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"old")
+    store_of(simulation)._book.forget()
+    replies = sent(simulation, "GET k")
+    simulation.run_for(READ_S / 5)
+
+    simulation.ask(HOME, Level.DC_ONE, *words.encode().split())  # without a session, it reads in its turn
+    store_of(simulation)._book.cache.clear()
+    simulation.run_for(2 * READ_S)
+
+    assert replies == [expected]
+
+
+def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = a_cluster([1, 1, 1], has_core)
+    keys = [f"k{number}" for number in range(9)]
+    sent(simulation, *[f"SET {key} old" for key in keys], level=Level.DC_QUORUM)
+    simulation.run_for(0.5)
+    store, route_of = store_of(simulation), simulation.nodes[HOME].engine.table.of_key
+    own = next(key for key in keys if route_of(key.encode()).is_primary)
+    foreign = next(key for key in keys if not route_of(key.encode()).is_primary)
+    stalled, notes = {store.disk}, len(simulation.notes)
+    monkeypatch.setattr(Disk, "would_stall", property(lambda disk: disk in stalled))
+    sent(simulation, f"SET {own} last")
+    simulation.run_for(0.1)
+    commits = store.disk.commits
+
+    written = sent(simulation, f"SET {own} new")
+    simulation.ask(route_of(foreign.encode()).primary_name, Level.DC_QUORUM, b"SET", foreign.encode(), b"new")
+    simulation.run_for(3 * simulation.settings.timeouts.down_after)
+    read = sent(simulation, f"GET {own}")
+    simulation.run_for(0.01)
+    assert (written, read, store.disk.commits) == ([], [b"last"], commits)
+    assert simulation.notes[notes:] == []
+
+    stalled.clear()
+    simulation.run_for(0.2)
+    assert written == [b"OK"]
+    assert simulation.ask(HOME, Level.DC_ONE, b"GET", foreign.encode()) == b"$3\r\nnew\r\n"

@@ -1,0 +1,6 @@
+from trio_dynomite.native.records import Table
+from trio_dynomite.storage.rocksdb.cache import Cache as _Cache
+from trio_dynomite.storage.rocksdb.cache import Owner
+
+class Cache(_Cache):
+    def __init__(self, table: Table, book: Owner, bytes_max: int) -> None: ...

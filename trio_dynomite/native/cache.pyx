@@ -1,0 +1,275 @@
+"""The records of a store on disk that are in memory, in the core's table (`storage/rocksdb/cache.py`).
+
+Strings without an expiry time, their tombstones and small collections of cells are encoded and decoded here.
+Everything else is left to the book (`storage/rocksdb/records.py`). Records leave as in a clock cache: a hand goes
+round the slots, and removes those that were not used since it last came by.
+"""
+
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
+from libc.stdint cimport int64_t, uint8_t, uint32_t
+from libc.string cimport memcpy
+
+from trio_dynomite.native.records import Slot
+
+from trio_dynomite.native.body cimport SORTED_SET, Body, dead_count, due_ms, live_count, size_of
+from trio_dynomite.native.cell cimport is_before, read_stamp
+from trio_dynomite.native.cells cimport is_native, kind_of
+from trio_dynomite.native.packing cimport cells_size, read_cells, write_cells
+from trio_dynomite.native.records cimport (
+    DELETED, HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_DEAD, IS_KNOWN, IS_OBJECT, WAS_USED, Entry, Places, Source,
+    Stamp, Table, key_of, stamp_as_int, stamp_from_int, value_of,
+)
+from trio_dynomite.native.varints cimport Text
+
+cdef enum:  # as in `storage/codec.py` and `storage/rocksdb/packing.py`
+    KEY_AT = 3
+    VALUE_AT = 13
+    BODY_AT = 14
+    IS_FILLED = 4
+
+cdef enum:
+    RECORD_BYTES = 250  # of a tuple with its timestamp, its entry and the head of its body
+
+
+cdef bytes _name_of(int slot, const uint8_t* key, size_t size):
+    cdef bytes name = PyBytes_FromStringAndSize(NULL, KEY_AT + size)
+    cdef uint8_t* to = <uint8_t*>PyBytes_AS_STRING(name)
+    to[0], to[1], to[2] = c"R", slot >> 8, slot & 0xFF
+    memcpy(to + KEY_AT, key, size)
+    return name
+
+
+cdef inline int _slot_in(bytes name) noexcept:
+    return (<const uint8_t*>name)[1] << 8 | (<const uint8_t*>name)[2]
+
+
+cdef void _write_stamp(uint8_t* to, Stamp stamp) noexcept:
+    cdef int at
+    for at in range(8):
+        to[at] = <uint8_t>(stamp.clock >> (56 - 8 * at))
+    for at in range(4):
+        to[8 + at] = <uint8_t>(stamp.node >> (24 - 8 * at))
+
+
+@cython.final
+cdef class Cache(Source):
+    """As Python's `Cache`."""
+
+    cdef Table table
+    cdef object book, journal
+    cdef dict notes
+    cdef list slots, changed
+    cdef int64_t bytes_max
+    cdef size_t packed_max, elements_max
+    cdef int hand
+    cdef Stamp newest  # of the records that were encoded here
+
+    def __init__(self, Table table not None, book, int64_t bytes_max) -> None:
+        self.table, self.book, self.journal, self.notes, self.bytes_max = table, book, book.journal, book.notes, bytes_max
+        self.packed_max, self.elements_max = book.packed_max, book.elements_max
+        self.slots, self.changed = [Slot(table, slot) for slot in range(table.slot_count)], []
+        table.source = self
+
+    @property
+    def used(self) -> int:
+        return self.table.used + self.table.garbage
+
+    @property
+    def is_changed(self) -> bool:
+        return self.has_changes
+
+    cdef Entry* _held(self, bytes name) except? NULL:
+        if len(name) < KEY_AT:
+            raise ValueError(name)
+        return self.table.held(self.table.checked(_slot_in(name)), <const uint8_t*>name + KEY_AT, len(name) - KEY_AT)
+
+    cdef Entry* _renew(self, bytes name, uint8_t form, size_t size) except NULL:
+        return self.table.renew(_slot_in(name), <const uint8_t*>name + KEY_AT, len(name) - KEY_AT, NULL, form, size)
+
+    cdef uint32_t _state_of(self, Entry* entry) except? 0:
+        """Return the flags that say how an entry counts for its slot."""
+        if entry.form == IS_ABSENT:
+            return 0
+        if entry.form & IS_OBJECT:
+            return IS_KNOWN | (IS_DEAD if (<tuple>self.table.record(entry))[1] is None else 0)
+        return IS_KNOWN | (0 if entry.form & HAS_VALUE else IS_DEAD)
+
+    # Reading
+
+    cdef int load(self, int slot, const uint8_t* key, size_t size) except -1:
+        name = _name_of(slot, key, size)
+        return self._fill(name, self.book.stored(name))
+
+    def get(self, bytes name not None):
+        return self.slots[_slot_in(name)].get(name[KEY_AT:])
+
+    def peek(self, bytes name not None):
+        cdef Entry* entry = self._held(name)
+        return None if entry == NULL or entry.form == IS_ABSENT else self.table.record(entry)
+
+    def missing(self, names) -> list[bytes]:
+        return [name for name in names if self._held(name) == NULL]
+
+    def fill(self, names, values) -> None:
+        for name, data in zip(names, values):
+            if self._held(name) == NULL:
+                self._fill(name, data)
+
+    cdef int _fill(self, bytes name, bytes data) except -1:
+        cdef Py_ssize_t size = 0 if data is None else len(data)
+        cdef const uint8_t* at = NULL if data is None else <const uint8_t*>data
+        cdef Entry* entry
+        cdef Stamp stamp
+        if data is None:
+            entry = self._keep(name, None)
+        elif size >= VALUE_AT and (at[0] == c"b" or (at[0] == c"-" and size == VALUE_AT)):
+            entry, stamp = self._renew(name, HAS_VALUE if at[0] == c"b" else 0, size - VALUE_AT), read_stamp(at + 1)
+            entry.clock, entry.node = stamp.clock, stamp.node
+            memcpy(value_of(entry), at + VALUE_AT, size - VALUE_AT)
+        else:
+            is_cells = size >= BODY_AT and at[0] == c"p" and IS_FILLED <= at[1] <= IS_FILLED + SORTED_SET
+            entry = self._keep(name, (is_cells and self._cells_in(at, size)) or self.book.loaded(name, data))
+        entry.listed = WAS_USED | self._state_of(entry)
+        return 0
+
+    cdef tuple _cells_in(self, const uint8_t* data, size_t size):
+        """Decode a small collection, unless the book must know when its fields expire."""
+        cdef Body body = read_cells(data[1] - IS_FILLED, Text(data + BODY_AT, size - BODY_AT))
+        cdef Stamp stamp = read_stamp(data + 2)
+        return None if due_ms(body) else (stamp_as_int(stamp.clock, stamp.node), kind_of(body), 0, 0, body)
+
+    def keep(self, bytes name not None, tuple record) -> None:
+        self.get(name)
+        self._keep(name, record)
+
+    cdef Entry* _keep(self, bytes name, tuple record) except NULL:
+        cdef Entry* entry = self._held(name)
+        if entry == NULL or record is None:
+            entry = self._renew(name, IS_ABSENT, 0)
+        if record is not None:
+            self.slots[_slot_in(name)][name[KEY_AT:]] = record
+            entry = self._held(name)
+            if entry.form & IS_OBJECT:
+                self._weigh(entry, record)
+        return entry
+
+    cdef int _weigh(self, Entry* entry, tuple record) except -1:
+        size = RECORD_BYTES + size_of(<Body>record[4]) if is_native(record[4]) else self.book.weight(record)
+        self.table.resize(entry, entry.key_size + size, 0)
+        return 0
+
+    # Writing
+
+    def set(self, bytes name not None, tuple record) -> None:
+        self.keep(name, record)
+        self.touch(_slot_in(name), <const uint8_t*>name + KEY_AT, len(name) - KEY_AT)
+
+    cdef int touch(self, int slot, const uint8_t* key, size_t size) except -1:
+        cdef Entry* entry = self.table.held(slot, key, size)
+        cdef uint32_t state = self._state_of(entry), former = entry.listed & (IS_KNOWN | IS_DEAD)
+        if not entry.listed & IS_CHANGED:
+            self.changed.append(_name_of(slot, key, size))
+            self.has_changes = True
+        entry.listed = WAS_USED | IS_CHANGED | state
+        if state != former:
+            self.journal.recounted.add(slot)
+            self.journal.counted[slot].size += (state != 0) - (former != 0)
+        return 0
+
+    def take(self) -> tuple[dict, dict]:
+        cdef dict encoded = {}, others = {}
+        cdef set slots = set()
+        cdef Entry* entry
+        cdef bytes name
+        cdef list newests
+        for name in self.changed:
+            entry = self._held(name)
+            entry.listed &= ~IS_CHANGED
+            data = None if self.notes and name in self.notes else self._encode(entry)
+            if data is None:
+                others[name] = None if entry.form == IS_ABSENT else self.table.record(entry)
+            else:
+                encoded[name] = data
+                slots.add(_slot_in(name))
+        self.changed, self.has_changes = [], False
+        if slots:
+            self.journal.touched.update(slots)
+            newests, newest = self.journal.newests, stamp_as_int(self.newest.clock, self.newest.node)
+            self.newest = Stamp(0, 0)
+            for slot in slots:
+                if newests[slot] < newest:
+                    newests[slot] = newest
+        return encoded, others
+
+    cdef bytes _encode(self, Entry* entry):
+        """Encode a record that needs nothing else on disk. Return None for any other."""
+        cdef Stamp stamp = Stamp(entry.clock, entry.node)
+        if entry.form & IS_OBJECT:
+            return self._encode_cells(entry, self.table.record(entry))
+        if entry.form & ~HAS_VALUE:
+            return None
+        cdef bytes data = PyBytes_FromStringAndSize(NULL, VALUE_AT + <size_t>entry.value_size)
+        cdef uint8_t* to = <uint8_t*>PyBytes_AS_STRING(data)
+        to[0] = c"b" if entry.form else c"-"
+        _write_stamp(to + 1, stamp)
+        memcpy(to + VALUE_AT, value_of(entry), entry.value_size)
+        self._saw(stamp)
+        return data
+
+    cdef bytes _encode_cells(self, Entry* entry, tuple record):
+        self._weigh(entry, record)
+        if not is_native(record[4]) or record[1] is None or record[2] or record[3]:
+            return None
+        cdef Body body = <Body>record[4]
+        if dead_count(body) or due_ms(body) or live_count(body) > self.elements_max:
+            return None
+        cdef size_t size = BODY_AT + cells_size(body)
+        if size > self.packed_max:
+            return None
+        cdef Stamp stamp = stamp_from_int(record[0])
+        cdef bytes data = PyBytes_FromStringAndSize(NULL, size)
+        cdef uint8_t* to = <uint8_t*>PyBytes_AS_STRING(data)
+        to[0], to[1] = c"p", IS_FILLED + body.type
+        _write_stamp(to + 2, stamp)
+        write_cells(to + BODY_AT, body)
+        self._saw(stamp)
+        self._saw(Stamp(body.made_clock, body.made_node))
+        return data
+
+    cdef inline void _saw(self, Stamp stamp) noexcept:
+        if is_before(self.newest, stamp):
+            self.newest = stamp
+
+    # Memory
+
+    def trim(self) -> None:
+        cdef int _
+        for _ in range(2 * self.table.slot_count):
+            if self.table.used + self.table.garbage <= self.bytes_max:
+                return
+            self.hand = (self.hand + 1) % self.table.slot_count
+            self._sweep(self.hand, WAS_USED | IS_CHANGED)
+
+    def clear(self) -> None:
+        cdef int slot
+        for slot in range(self.table.slot_count):
+            self._sweep(slot, IS_CHANGED)
+
+    cdef int _sweep(self, int slot, uint32_t kept) except -1:
+        """Remove the entries of a slot that have none of the flags `kept`."""
+        cdef Places* places = &self.table.places[slot]
+        cdef uint32_t at = 0
+        cdef Entry* entry
+        while at < places.size:  # which is 0 after the last entry has gone
+            entry = places.entries[at]
+            if places.tags[at] <= DELETED:
+                pass
+            elif entry.listed & kept:
+                entry.listed &= ~WAS_USED
+            else:
+                if self.notes and entry.form & (IS_DATED | IS_OBJECT):
+                    self.notes.pop(_name_of(slot, key_of(entry), entry.key_size), None)
+                self.table.forget_at(slot, at)
+            at += 1
+        return 0

@@ -1,0 +1,82 @@
+"""What all stores have in common whose records are in the native core's table: all of them, or a cache."""
+
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.data.effect import Flat
+from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.native_bodies import NativeBodies
+from trio_dynomite.storage.store import Store
+
+if TYPE_CHECKING:
+    from trio_dynomite.native.keyspace import Keyspace
+    from trio_dynomite.native.merging import Merger
+    from trio_dynomite.native.records import Table
+
+
+@define(repr=False, slots=False)  # so that it can be mixed with an engine's class
+class InCore(Store):
+    """A store on which the native core runs requests and merges effects."""
+
+    strings: "Keyspace" = field(init=False)
+    """The native core's view of the store."""
+    merger: "Merger" = field(init=False)
+    """The same for its collections."""
+    _table: "Table" = field(init=False)
+
+    def _make_table(self, bodies: NativeBodies) -> None:
+        """Make the table, which also has the figures of the slots."""
+        from trio_dynomite.native import records  # compiled, or not
+        from trio_dynomite.native.keyspace import Keyspace
+        from trio_dynomite.native.merging import Merger
+
+        self._table = table = records.Table(SLOTS)
+        self.sums, self.dead, self.absent_at = (
+            records.Sums(table),
+            records.Dead(table),
+            records.AbsentAt(table),
+        )
+        self.dated, self.dates = records.Dated(table), records.Dates(table)
+        self.strings = Keyspace(table)
+        self.merger = Merger(table, self, bodies, super()._apply)
+
+    @property
+    def is_numbered(self) -> bool:
+        """Whether a numbered database was ever used."""
+        return self._table.is_numbered or self._is_numbered
+
+    def count_as(self, origin: int) -> None:
+        """As in `Store`."""
+        self.strings.count_as(origin)
+
+    def digest_of(self, keys: list[bytes], *, is_mixed: bool = True) -> int:
+        """Return the joint digest of some keys, in order."""
+        if not is_mixed:
+            return super().digest_of(keys, is_mixed=False)
+        return self.strings.digest_of([*map(self.slot_of, keys)], keys)
+
+    def read_effects(self, body: memoryview) -> tuple[int, Flat]:
+        """Like `Store.read_effects`, but keep the effects as bytes."""
+        return self.strings.read_effects(body)
+
+    def missing_in(self, effects: Flat) -> list[bytes]:
+        """As in `Store`."""
+        return super().missing_in(effects) if type(effects) is list else self.strings.missing_in(effects)
+
+    def mark(self) -> object:
+        """Return a value that changes when any slot's digest does."""
+        return self.sums.mark(), list(self.floors), list(self.cutoffs)  # type: ignore[attr-defined]
+
+    def apply(self, origin: int, effects: Flat) -> list[bytes]:
+        """Merge effects; those in bytes are merged by the native core."""
+        if type(effects) is list or self.on_new is not None:
+            return super().apply(origin, effects)
+        return self.strings.join(effects, origin, self, self.merger.apply)
+
+    def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
+        return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)
+
+    def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
+        """Return the digest of each slot."""
+        return self.sums.digests(slots, self.floors, is_mixed)  # type: ignore[attr-defined, no-any-return]

@@ -1,0 +1,144 @@
+"""Fetch missing records in batches, while the node serves other requests.
+
+Whoever needs records asks for them before it runs, and is called when they are in the cache. The names of a
+turn are read by a `Reader`: threads (`reading.py`), or the simulator. This only saves waiting: a record
+that is still missing when it is used is read within the turn.
+
+A thread reads the names of its batch one after the other. So batches are large while the operating system has
+the files in memory, and shrink to single names on a slow disk.
+"""
+
+from collections.abc import Callable, Collection
+from contextlib import suppress
+from functools import partial
+from typing import Protocol
+
+from attrs import define, field
+
+from trio_dynomite.storage.rocksdb.cache import Cache
+from trio_dynomite.storage.rocksdb.disk import Area, Disk
+
+_BATCH_MAX = 256
+_BATCH_S = 0.002
+"""How long a batch should take."""
+_SLOW_S = 0.0001
+"""A read that takes longer has waited for the disk."""
+
+
+@define(eq=False)
+class _Waiter:
+    names: list[bytes]
+    then: Callable[[], None]
+    batches: int
+
+
+@define(eq=False)
+class Batch:
+    """Names that are read together."""
+
+    names: list[bytes] = field(factory=list)
+    waiters: list[_Waiter] = field(factory=list)
+
+
+class Reader(Protocol):
+    """Reads from the database without holding up a turn."""
+
+    def peek(self, name: bytes) -> tuple[bool, bytes | None]:
+        """Return whether a key may exist, and its value if that is known without the disk."""
+
+    def read(self, batch: Batch) -> None:
+        """Read a batch, and call `Fetcher.arrived` in a later turn."""
+
+
+@define(eq=False)
+class Fetcher:
+    """The records that one store waits for."""
+
+    disk: Disk
+    headers: Area
+    cache: Cache
+    wanted: dict[bytes, Batch]
+    """The book removes a name that is read or deleted meanwhile: its batch may bring an outdated value."""
+    reader: Reader | None = None
+    """None: all records are read when they are used."""
+    fetched: int = 0
+    _batch_size: int = 1
+    _unsent: list[Batch] = field(factory=list)
+    _served: Collection[bytes] = ()
+    """The names of the waiter that is being called. It waits no more, even if they have left the cache."""
+
+    def when_here(self, names: list[bytes], then: Callable[[], None]) -> bool:
+        """As `Store.when_here`."""
+        if self.reader is None or self.disk.error is not None:
+            return True
+        missing = self.cache.missing(names)
+        if missing and (self._served or self.headers.pending):
+            served, pending = set(self._served), self.headers.pending
+            missing = [name for name in missing if name not in served and name not in pending]
+        for at, name in enumerate(missing):
+            may_exist, data = (True, None) if name in self.wanted else self.reader.peek(name)
+            if may_exist and data is None:
+                batches = self._want(missing[at:])
+                waiter = _Waiter(names, then, len(batches))
+                for batch in batches:
+                    batch.waiters.append(waiter)
+                return False
+            self._fill([name], [data])
+        return True
+
+    def _want(self, names: list[bytes]) -> dict[Batch, None]:
+        """Return the batches that bring these names."""
+        wanted, unsent = self.wanted, self._unsent
+        batches: dict[Batch, None] = {}
+        for name in names:
+            batch = wanted.get(name)
+            if batch is None:
+                if not unsent or len(unsent[-1].names) >= self._batch_size:
+                    unsent.append(Batch())
+                batch = wanted[name] = unsent[-1]
+                batch.names.append(name)
+            batches[batch] = None
+        return batches
+
+    def send(self) -> None:
+        """Begin to read what the turn has asked for."""
+        if self._unsent:
+            assert self.reader is not None
+            unsent, self._unsent = self._unsent, []
+            for batch in unsent:
+                self.disk.users += 1
+                self.reader.read(batch)
+
+    def arrived(
+        self, batch: Batch, values: list[bytes | None] | None, took_s: float
+    ) -> list[Callable[[], None]]:
+        """Take the values of a batch; None if they could not be read. Return what must be called now."""
+        self.disk.users -= 1
+        self.fetched += len(batch.names)
+        self._adapt(len(batch.names), took_s)
+        wanted = self.wanted
+        valid = [at for at, name in enumerate(batch.names) if wanted.get(name) is batch and wanted.pop(name)]
+        if values is not None and len(valid) == len(values):
+            self._fill(batch.names, values)
+        elif values is not None:
+            self._fill([batch.names[at] for at in valid], [values[at] for at in valid])
+        for waiter in batch.waiters:
+            waiter.batches -= 1
+        return [partial(self._serve, waiter) for waiter in batch.waiters if not waiter.batches]
+
+    def _fill(self, names: list[bytes], values: list[bytes | None]) -> None:
+        with suppress(Exception):  # a damaged record fails the request that reads it again
+            self.cache.fill(names, values)
+
+    def _serve(self, waiter: _Waiter) -> None:
+        self._served = waiter.names
+        try:
+            waiter.then()
+        finally:
+            self._served = ()
+
+    def _adapt(self, count: int, took_s: float) -> None:
+        if took_s > 2 * _BATCH_S and took_s > count * _SLOW_S:
+            self._batch_size = max(1, int(count * _BATCH_S / took_s))
+        elif took_s < max(_BATCH_S, count * _SLOW_S / 2):
+            self._batch_size = min(max(self._batch_size, 2 * count), _BATCH_MAX)

@@ -1,0 +1,113 @@
+"""The threads that read batches of records (`fetching.py`).
+
+They are not Trio's: the hub stays in its loop for milliseconds, and would hear of a result only then. A
+socket in the hub's set wakes it instead. Of rocksdict's reads, only that of a list lets other threads run.
+"""
+
+from __future__ import annotations
+
+import resource
+import socket
+import threading
+import time
+from collections import deque
+from collections.abc import Callable
+from contextlib import suppress
+from queue import SimpleQueue
+
+import trio
+from attrs import define, field
+
+from trio_dynomite.storage.rocksdb.fetching import Batch, Fetcher
+
+THREADS_MAX = 64
+"""As many reads at a time keep an SSD busy."""
+_WAITS_MAX = 3
+"""A batch that has slept so often has waited for the disk, and not only for Python's lock."""
+
+
+def _waits() -> int:
+    """Return how often this thread has slept."""
+    return resource.getrusage(getattr(resource, "RUSAGE_THREAD", resource.RUSAGE_SELF)).ru_nvcsw
+
+
+@define(eq=False)
+class Reading:
+    """The reader of one store. It is one of the hub's sockets."""
+
+    fetcher: Fetcher
+    on_error: Callable[[Exception], None]
+    """Called with an exception of somebody who has waited."""
+    fd: int = -1
+    _bell: tuple[socket.socket, socket.socket] = field(init=False)
+    _threads: list[threading.Thread] = field(factory=list)
+    _asked: SimpleQueue[Batch | None] = field(factory=SimpleQueue)
+    _read: deque[tuple[Batch, list[bytes | None] | None, float]] = field(factory=deque)
+    _under_way: int = 0
+    _is_rung: bool = False
+    _is_closed: bool = False
+
+    async def run(self, watch: Callable[[Reading], None], forget: Callable[[Reading], None]) -> None:
+        """Read until cancelled. `watch` adds the socket to the hub's set, and `forget` removes it."""
+        self._bell = socket.socketpair()
+        with self._bell[0], self._bell[1]:
+            self._bell[0].setblocking(False)
+            self.fd, self.fetcher.reader = self._bell[0].fileno(), self
+            watch(self)
+            try:
+                await trio.sleep_forever()
+            finally:
+                forget(self)
+                self.fetcher.send()
+                self.fetcher.reader, self._is_closed = None, True
+                for _ in self._threads:
+                    self._asked.put(None)
+                for thread in self._threads:
+                    thread.join()  # the database is closed next
+
+    def peek(self, name: bytes) -> tuple[bool, bytes | None]:
+        """As in `Reader`."""
+        found: tuple[bool, bytes | None] = self.fetcher.disk.database.key_may_exist(name, True)
+        return found
+
+    def read(self, batch: Batch) -> None:
+        """As in `Reader`."""
+        self._under_way += 1
+        self._asked.put(batch)
+        if len(self._threads) < min(self._under_way, THREADS_MAX):
+            thread = threading.Thread(target=self._work, name="disk reading", daemon=True)
+            try:
+                thread.start()
+            except RuntimeError:  # the system's limit of threads
+                if not self._threads:
+                    raise
+            else:
+                self._threads.append(thread)
+
+    def _work(self) -> None:
+        while (batch := self._asked.get()) is not None and not self._is_closed:
+            began_s, waits, values = time.perf_counter(), _waits(), None
+            with suppress(Exception):  # the request reads again, and gets the error
+                values = self.fetcher.disk.database.get(batch.names)
+            # A thread also loses time to other threads and processes, which smaller batches would not help.
+            has_waited = _waits() - waits >= min(len(batch.names), _WAITS_MAX)
+            self._read.append((batch, values, time.perf_counter() - began_s if has_waited else 0.0))
+            if not self._is_rung:
+                self._is_rung = True
+                self._bell[1].send(b"!")
+
+    def on_ready(self, event: int) -> None:
+        """Pass on what was read."""
+        with suppress(BlockingIOError):
+            self._bell[0].recv(THREADS_MAX)
+        self._is_rung = False
+        for _ in range(len(self._read)):
+            self._under_way -= 1
+            for go_on in self.fetcher.arrived(*self._read.popleft()):
+                try:
+                    go_on()
+                except Exception as error:
+                    self.on_error(error)
+
+    def close(self, reason: str = "") -> None:
+        """Do nothing: `run` owns the socket."""

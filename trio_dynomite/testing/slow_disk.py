@@ -1,0 +1,93 @@
+"""A slow disk: a real RocksDB in a temporary directory, whose reads take simulated time.
+
+The node's cache is so small that records leave it all the time. Now and then, a read fails, or writes must
+wait as they do before RocksDB would stall.
+"""
+
+from __future__ import annotations
+
+import os
+import shutil
+import tempfile
+import weakref
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Protocol
+
+from attrs import define, field
+
+from trio_dynomite.storage.rocksdb.opening import Tuning
+from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
+from trio_dynomite.testing.disk import SimDisk
+
+if TYPE_CHECKING:
+    from trio_dynomite.storage.rocksdb.fetching import Batch
+    from trio_dynomite.testing.network import Timeline
+    from trio_dynomite.topology.partitioner import Partitioner
+
+_FOLDER = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
+_TUNING = Tuning(cache=4 << 20, write_buffer=1 << 20, write_buffers=2, packed_size=120)
+_CACHES = (0, 2000, 20_000)
+_READS_S = (0.0001, 0.001, 0.001, 0.005, 0.03)
+_AT_HAND, _FAILS, _CONGESTS = 0.2, 0.01, 0.01
+
+
+class Owner(Protocol):
+    """The node of a disk."""
+
+    has_core: bool
+
+    def run_turn(self) -> Callable[[Callable[[], None]], None]:
+        """Return what runs a function in a turn, unless this run has ended."""
+
+
+@define(eq=False)
+class SlowDisk(SimDisk):
+    """The disk of one node, and the reader of its store."""
+
+    node: Owner = field(kw_only=True)
+    timeline: Timeline = field(kw_only=True)
+    reads: int = 0
+    """The batches that were read."""
+    _path: str = field(factory=lambda: tempfile.mkdtemp(prefix="trio-dynomite-", dir=_FOLDER))
+    _rocks: RocksStore | None = None
+
+    def __attrs_post_init__(self) -> None:
+        weakref.finalize(self, shutil.rmtree, self._path, ignore_errors=True)
+
+    def open_store(self, make: Callable[[Partitioner], object], partitioner: Partitioner) -> RocksStore:
+        """Open what the previous run has committed."""
+        if self._rocks is not None:
+            self._rocks.disk.database.close()
+        self._store = self._rocks = store = open_store(
+            self._path,
+            partitioner.slot,
+            partitioner.fingerprint,
+            tuning=_TUNING,
+            cache_bytes=self.rng.choice(_CACHES),
+            has_core=self.node.has_core,
+        )
+        store.fetcher.reader = self
+        return store
+
+    def peek(self, name: bytes) -> tuple[bool, bytes | None]:
+        """As in `Reader`."""
+        assert self._rocks is not None
+        if self.rng.random() >= _AT_HAND:
+            return True, None
+        data = self._rocks.disk.database.get(name)
+        return data is not None, data
+
+    def read(self, batch: Batch) -> None:
+        """As in `Reader`. The values are read first, so they may be outdated when they arrive."""
+        store, rng, turn = self._rocks, self.rng, self.node.run_turn()
+        assert store is not None
+        values = None if rng.random() < _FAILS else store.disk.database.get(batch.names)
+        took_s = rng.choice(_READS_S)
+        self.reads += 1
+
+        def arrive() -> None:
+            store.is_congested |= rng.random() < _CONGESTS
+            for go_on in store.fetcher.arrived(batch, values, took_s):
+                go_on()
+
+        self.timeline.after(took_s, lambda: turn(arrive))
