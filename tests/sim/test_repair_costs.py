@@ -242,6 +242,19 @@ def test_storms_find_nothing_if_every_collection_and_slot_is_large(
     assert not STORMS[kind](seed, SHORT).run()
 
 
+def test_a_conflict_at_the_very_start_of_a_cut_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = Cluster(monkeypatch, [1], [1])
+    simulation, nodes = cluster.simulation, (cluster.primary, cluster.away)
+    simulation.isolate([cluster.away.name])
+    for node in nodes:
+        simulation.call(node.name, Level.DC_ONE, [b"RPUSH", b"new", node.name.encode()], lambda reply: None)
+        simulation.run_for(0.002)
+    simulation.run_for(5.0)
+    simulation.network.heal()
+    simulation.run_for(3.0)
+    assert any(node.engine.roster.conflicts.count for node in nodes)
+
+
 def test_a_large_list_that_both_sides_wrote_is_replaced_and_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     cluster = Cluster(monkeypatch, [1], [1])
     simulation = cluster.simulation

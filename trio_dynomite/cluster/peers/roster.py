@@ -55,6 +55,9 @@ if TYPE_CHECKING:
 
 _NO_NEED = int(Ability.NO_NEED)
 
+_STAMPED_S = 0.01
+"""A write gets its timestamp up to this long before its frame is sent."""
+
 
 @define(eq=False, repr=False)
 class Roster:
@@ -216,7 +219,10 @@ class Roster:
         if peer.liveness is Liveness.UP:
             self._become(peer, Liveness.LIMBO, reason)
             # Until its next heartbeat was due, writes may have reached it.
-            self.conflicts.parted(peer.node.id, link.heard_s + self.settings.heartbeat_s)
+            since_s = link.heard_s + self.settings.heartbeat_s
+            if peer.node.datacenter != self.node.datacenter:  # it writes without waiting for ours
+                since_s = min(since_s, self.turn.mono_s - link.lag_s(self.turn.mono_s) - _STAMPED_S)
+            self.conflicts.parted(peer.node.id, since_s)
             self.coordinator.routes_changed(peer)
 
     def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:
