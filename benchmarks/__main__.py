@@ -62,7 +62,6 @@ _NAMES = (*HELD, *[workload.name for workload in WORKLOADS])
 """What `--only` takes beside scenarios."""
 QUICK_KEYS = 100_000
 """The number of keys for recovery with `--quick`."""
-OUTPUT = Path("docs/performance.md")
 
 
 def parser() -> argparse.ArgumentParser:
@@ -77,8 +76,7 @@ def parser() -> argparse.ArgumentParser:
         "--only", metavar="NAME", help=f"a workload, scenarios whose name contains NAME, or one part: {parts}"
     )
     options.add_argument("--list", action="store_true", help="print the names that --only takes and stop")
-    where = f"Markdown file (default {OUTPUT}; none with --only)"
-    options.add_argument("--output", type=Path, metavar="FILE", help=where)
+    options.add_argument("--output", type=Path, metavar="FILE", help="also write the tables as Markdown")
     options.add_argument("--json", action="store_true", help="print JSON instead of the tables")
     return options
 
@@ -277,6 +275,14 @@ def complaint(options: argparse.Namespace) -> str | None:
     return None
 
 
+def prepare_process() -> None:
+    """Set up the environment of the servers, and stop them on SIGTERM."""
+    # Without this, nodes compile the package at each start where the environment disables bytecode files.
+    os.environ.update(PYTHONDONTWRITEBYTECODE="", PYTHONPYCACHEPREFIX=str(Path(sys.prefix, "pycache")))
+    # Exit through the context managers, which stop the servers.
+    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+
+
 def main(arguments: list[str] | None = None) -> int:
     """Run the command line. Returns 0 on success, 1 after failures, 2 for wrong usage."""
     options = parser().parse_args(arguments)
@@ -287,17 +293,11 @@ def main(arguments: list[str] | None = None) -> int:
     if problem := complaint(options):
         say(problem)
         return 2
-    # Without this, nodes compile the package at each start where the environment disables bytecode files.
-    os.environ.update(PYTHONDONTWRITEBYTECODE="", PYTHONPYCACHEPREFIX=str(Path(sys.prefix, "pycache")))
-    # Exit through the context managers, which stop the servers.
-    signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
+    prepare_process()
     results = run(options)
     print(report.as_json(results) if options.json else report.terminal(results))
-    output = options.output or (None if options.only else OUTPUT)
-    if output is not None:
-        page = output.read_text(encoding="utf-8") if output.exists() else ""
-        output.write_text(report.placed(page, report.markdown(results)), encoding="utf-8")
-        say(f"written to {output}")
+    if options.output is not None:
+        options.output.write_text(report.markdown(results), encoding="utf-8")
     return 1 if results.failures else 0
 
 

@@ -31,8 +31,6 @@ HEADINGS = (
     "redis op/s",
     "our op/s",
 )
-BEGIN = "<!-- results begin: python -m benchmarks -->"
-END = "<!-- results end -->"
 _TITLES = {
     Part.STRINGS: "Strings and counters",
     Part.MESSAGES: "Messages to 50 subscribers",
@@ -205,18 +203,10 @@ def terminal(results: Results) -> str:
 
 
 def markdown(results: Results) -> str:
-    """The results as Markdown. `docs/performance.md` explains them."""
+    """The results as Markdown."""
     facts = [f"- {fact}" for fact in (results.machine, results.versions, results.date, results.plan)]
     tables = [table.markdown() for table in _tables(results)]
     return "\n\n".join(["\n".join(facts), *tables, *_endings(results)]) + "\n"
-
-
-def placed(page: str, text: str) -> str:
-    """`page` with `text` between its markers, or `text` alone if the page has none."""
-    begin, end = page.find(BEGIN), page.find(END)
-    if begin < 0 or end < begin:
-        return text
-    return f"{page[:begin]}{BEGIN}\n\n{text}\n{page[end:]}"
 
 
 def as_json(results: Results) -> str:

@@ -1,4 +1,4 @@
-"""Measure storage on Redis, with and without timestamps, beside redis-server under the same load.
+"""Measure the storage engines beside redis-server under the same load.
 
 The load uses 100,000 random keys with values of 32 bytes, on one node, or on three racks where the asked node
 is primary for all keys. The CPU times of the node and of its storage server are listed separately.
@@ -14,18 +14,22 @@ from attrs import frozen
 from benchmarks import servers
 from benchmarks.load import RANDOM, RANDOM_KEYS, Load, Words
 from benchmarks.measure import Plan, Round, Side, take_turns
+from benchmarks.rocksdb_bytes import kvrocks
 from benchmarks.servers import Server
 from benchmarks.slots import primary_tag
 from trio_dynomite.testing.local import LocalCluster, LocalNode
 
 MODES: Mapping[str, Mapping[str, Mapping[str, object]]] = {
     "memory": {},
+    "rocksdb": {"storage": {"engine": "rocksdb"}},
     "redis": {"storage": {"engine": "redis"}, "redis": {"append_only": "no"}},
     "redis, no stamps": {"storage": {"engine": "redis"}, "redis": {"stamps": False}},
 }
 """The storage modes by their name in the table, with their sections of the configuration."""
 SHAPES = (("memory", 1), ("redis", 1), ("redis, no stamps", 1), ("redis, no stamps", 3))
 """The measured modes, with the number of racks."""
+CACHE_MIB = 256
+"""For Kvrocks: the default of `rocksdb.cache`."""
 VALUE = "x" * 32
 COMMANDS: Mapping[str, Words] = {
     "SET": ("SET", f"{{key}}:{RANDOM}", VALUE),
@@ -77,8 +81,7 @@ def loads(tag: str) -> Iterator[tuple[str, Load]]:
 def measure(plan: Plan) -> Iterator[Stored]:
     """Measure every row, on servers started for it."""
     for storage, racks in SHAPES:
-        with TemporaryDirectory(prefix="benchmark-stored-") as path:
-            yield from _measure_mode(storage, racks, _at(MODES[storage], Path(path)), plan)
+        yield from measure_mode(storage, racks, plan)
 
 
 def _at(sections: Mapping[str, Mapping[str, object]], path: Path) -> dict[str, dict[str, object]]:
@@ -88,16 +91,26 @@ def _at(sections: Mapping[str, Mapping[str, object]], path: Path) -> dict[str, d
     return made
 
 
-def _measure_mode(
-    storage: str, racks: int, sections: Mapping[str, Mapping[str, object]], plan: Plan
-) -> Iterator[Stored]:
-    with servers.redis() as theirs, LocalCluster({"dc1": [1] * racks}, sections) as cluster:
-        node = cluster["node1"]
-        tag = primary_tag(node.port) if racks > 1 else "t0"
+def measure_mode(storage: str, racks: int, plan: Plan) -> Iterator[Stored]:
+    """Measure the rows of one of `MODES`."""
+    with (
+        TemporaryDirectory(prefix="benchmark-stored-") as path,
+        LocalCluster({"dc1": [1] * racks}, _at(MODES[storage], Path(path))) as cluster,
+    ):
+        yield from _compare(storage, racks, _processes(cluster["node1"]), plan)
+
+
+def measure_kvrocks(plan: Plan) -> Iterator[Stored]:
+    """Measure Kvrocks, which must be on the PATH, in the place of a node."""
+    with TemporaryDirectory(prefix="benchmark-stored-") as path, kvrocks(Path(path), CACHE_MIB) as server:
+        yield from _compare("kvrocks", 1, [server], plan)
+
+
+def _compare(storage: str, racks: int, processes: Sequence[Server], plan: Plan) -> Iterator[Stored]:
+    tag = primary_tag(processes[0].port) if racks > 1 else "t0"
+    with servers.redis() as theirs:
         for op, work in loads(tag):
-            sides = [
-                Side(servers=some, work=work, prepare=lambda _: None) for some in ([theirs], _processes(node))
-            ]
+            sides = [Side(servers=some, work=work, prepare=lambda _: None) for some in ([theirs], processes)]
             yield Stored(
                 storage=storage, racks=racks, op=op, in_flight=work.in_flight, rounds=take_turns(sides, plan)
             )

@@ -1,8 +1,7 @@
 """`python -m trio_dynomite.testing.gossip [quick | figures | large] [FILE.svg]`: measure simulated gossip.
 
 The simulation uses virtual time and fixed seeds, so that the figures are the same on every machine. `quick`
-takes seconds, `figures` minutes, and `large` (a thousand nodes) longer. `docs/performance.md` contains the
-last two.
+takes seconds, `figures` minutes, and `large` (a thousand nodes) longer.
 """
 
 from __future__ import annotations

@@ -1,4 +1,4 @@
-"""Draw the plot of `docs/performance.md` as SVG: the share of nodes that know of a failure, over time."""
+"""Draw a plot as SVG: the share of nodes that know of a failure, over time."""
 
 from __future__ import annotations
 

@@ -123,14 +123,6 @@ def test_the_page_names_the_machine_and_has_a_table_of_each_kind() -> None:
     assert page.endswith("|\n")
 
 
-def test_a_page_keeps_what_stands_around_the_results() -> None:
-    page = f"# Title\n\n{report.BEGIN}\n\nold\n\n{report.END}\n\n## After\n"
-    placed = report.placed(page, "new\n")
-    assert placed == f"# Title\n\n{report.BEGIN}\n\nnew\n\n{report.END}\n\n## After\n"
-    assert report.placed(placed, "new\n") == placed
-    assert report.placed("", "new\n") == "new\n"
-
-
 def test_what_failed_is_named_with_the_first_line_of_its_reason() -> None:
     found = results(quorum(20.0, 3.0, 4.0))
     assert "Not measured" not in report.markdown(found)
