@@ -1,6 +1,7 @@
 """`docs/admin.md` lists every path of the admin port, and OpenAPI describes each of them."""
 
 import re
+import textwrap
 
 from tests.tidy import pages
 from trio_dynomite.admin.application import ENDPOINTS
@@ -9,22 +10,19 @@ from trio_dynomite.admin.openapi import openapi
 
 
 def asked(one: Endpoint) -> str:
-    """Method and path, with the fields of a query."""
+    """The path, with the fields of a query, and a lock if it needs an operator's token."""
     fields = [
         field.name for field in one.fields if one.method == "GET" and f"{{{field.name}}}" not in one.path
     ]
     query = "?" + "&".join([f"{name}={name.upper()}" for name in fields]) if fields else ""
-    lock = " 🔒" if one.changes else ""
     path = re.sub(r"{(\w+)}", lambda found: found[1].upper(), one.path)
-    return f"`{one.method} {path}{query}`{lock}"
+    return f"`{path}{query}`{'🔒' if one.changes else ''}"
 
 
 def test_the_page_lists_every_path() -> None:
-    parts = [
-        f"**{heading}**\n\n{pages.table(['Path', ''], [[asked(one), one.summary] for one in endpoints])}\n"
-        for heading, endpoints in ENDPOINTS.items()
-    ]
-    pages.check("admin.md", "paths", "".join(parts))
+    lines = [f"* **{title}**: {', '.join(map(asked, endpoints))}" for title, endpoints in ENDPOINTS.items()]
+    items = [textwrap.fill(line, 120, subsequent_indent="  ", break_on_hyphens=False) for line in lines]
+    pages.check("admin.md", "paths", "\n".join(items) + "\n")
 
 
 def test_openapi_describes_every_path() -> None:

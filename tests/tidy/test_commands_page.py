@@ -1,81 +1,42 @@
 """`docs/commands.md` lists every command there is, with what the table of commands says of it."""
 
+import textwrap
 from collections.abc import Iterable
 
 from tests.tidy import pages
-from tests.tidy.syntax import syntax
 from trio_dynomite.commands.reference import docs
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.commands.table import FAMILIES, ROWS, SUBCOMMANDS
 
-CONFLICTS = {
-    "strings": "the newer value",
-    "hashes": "the newer value of each field",
-    "sets": "the newer change of each member",
-    "sorted sets": "the newer change of each member",
-    "geo": "the newer change of each member",
-    "lists": "the newer list",
-    "sort": "the newer list",
-    "streams": "the newer stream",
-    "bits": "the newer value",
-    "hyperloglogs": "the newer value",
-    "scripts": "those of their commands",
+TITLES = {
+    "generic": "Keys",
+    "hyperloglogs": "HyperLogLog",
+    "keyspace": "All keys",
+    "pubsub": "Pub/sub",
+    "acl": "Users",
+    "session": "Connection and server",
+    "tools": "Administration",
 }
-"""What remains of concurrent writes to one key, by family."""
-COUNTED = {"incr", "decr", "incrby", "decrby", "hincrby", "zincrby"}
-RUNS = {
-    Spread.KEY: "one node",
-    Spread.SUM: "divided",
-    Spread.GATHER: "divided",
-    Spread.SCATTER: "divided",
-    Spread.KEYSPACE: "all keys",
-    Spread.SESSION: "own node",
-}
-SHORT = {"client|kill": "ip:port | filter value [filter value ...]", "client|list": "[filter value ...]"}
-"""The syntax of commands whose filters would take half a page."""
+"""The families whose names do not suit as titles."""
 
 
-def commands_table(family: str, rows: Iterable[Row]) -> str:
-    """Without the columns that say nothing in this family."""
-    lines = [
-        (usage(row), runs(row), conflict(family, row), docs(row.name).get("since", ""))
-        for row in rows
-        if row.name not in SUBCOMMANDS or row.name == "command"
-    ]
-    columns = [
-        0,
-        *([1] if {line[1] for line in lines} != {"own node"} else []),
-        *([2] if any(line[2] for line in lines) else []),
-        3,
-    ]
-    head = ("Command", "Runs", "Conflicts", "Since")
-    return pages.table([head[at] for at in columns], [[line[at] for at in columns] for line in lines])
+def item(title: str, rows: Iterable[Row]) -> str:
+    """An item of a list, with the names of the commands. Subcommands count as their command."""
+    names = dict.fromkeys(row.name.partition("|")[0].upper() for row in rows)
+    line = f"* **{title}**: " + ", ".join(f"`{name}`" for name in names)
+    return textwrap.fill(line, 120, subsequent_indent="  ", break_on_hyphens=False) + "\n"
 
 
-def usage(row: Row) -> str:
-    """The command as one types it."""
-    words = [row.name.replace("|", " ").upper(), SHORT.get(row.name, syntax(row.name))]
-    return f"`{' '.join(words).strip()}`".replace("|", "\\|")
+def test_the_page_lists_every_command() -> None:
+    items = [item(TITLES.get(name, name.capitalize()), rows) for name, rows in FAMILIES.items()]
+    pages.check("commands.md", "families", "".join(items))
 
 
-def runs(row: Row) -> str:
-    if row.gather is not Gather.NO and row.spread is Spread.KEY:
-        return "one node, any keys"
-    return "one node, waits" if row.blocking is not None else RUNS[row.spread]
-
-
-def conflict(family: str, row: Row) -> str:
-    """What remains of concurrent writes; nothing where nothing is written."""
-    if not row.write or row.spread is Spread.SESSION:
-        return ""
-    if row.name.endswith("store"):
-        return "the newer value"
-    return "the sum" if row.name in COUNTED else CONFLICTS.get(family, "the newer write")
-
-
-def test_the_page_tells_every_command() -> None:
-    for name, rows in FAMILIES.items():
-        pages.check("commands.md", name, commands_table(name, rows))
+def test_the_page_lists_the_commands_that_are_split_or_fetch_keys() -> None:
+    rows = [row for family in FAMILIES.values() for row in family]
+    split = [row for row in rows if row.spread in (Spread.SUM, Spread.GATHER, Spread.SCATTER)]
+    fetching = [row for row in rows if row.spread is Spread.KEY and row.gather is not Gather.NO]
+    pages.check("commands.md", "routing", item("Split", split) + item("Fetching", fetching))
 
 
 def test_the_families_are_all_commands() -> None:
