@@ -12,10 +12,7 @@ from trio_dynomite.client.testing import FakeCluster
 def test_the_first_example_runs() -> None:
     page = (ROOT / "docs" / "client.md").read_text(encoding="utf-8")
     lines = page.split("```python\n")[1].partition("```")[0]
-    endless = "async for message in news:\n            print(message.data)"
-    assert endless in lines
-    heard = 'await db.publish("news", "hello"); message = await news.next_message()'
-    program = "async def main():\n" + textwrap.indent(lines.replace(endless, heard), "    ")
+    program = "async def main():\n" + textwrap.indent(lines, "    ")
     program = program.replace("print(held.token)", "token = held.token")
     program += "    return name, replies, message.data, token\n"
     with FakeCluster() as cluster:
