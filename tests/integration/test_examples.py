@@ -19,10 +19,17 @@ LAST_WORDS = {
         "needs 2 replicas in dc1, 1 alive",
         "DC_ONE at node1                    GET key",
     ],
+    "grow_and_shrink.py": [
+        "node1 8192, node4 8192",
+        "[5000, 5000, 5000, 0]",
+        "had 0 errors and 0 wrong values",
+    ],
     "client_script.py": ["  10 words", "151 words, 92 different ones"],
     "client_service.py": ["20 jobs done, 3 reports"],
     "client_fastapi.py": ["leads to https://example.org/long", "unknown: 404"],
 }
+ARGUMENTS = {"grow_and_shrink.py": ["--nodes", "4", "--timeout", "30"]}
+"""Fewer processes, and no timeouts on a busy machine."""
 
 
 def run(*command: str, path: str = "") -> subprocess.CompletedProcess[str]:
@@ -30,7 +37,7 @@ def run(*command: str, path: str = "") -> subprocess.CompletedProcess[str]:
         [sys.executable, "-W", "error", *command],
         capture_output=True,
         text=True,
-        timeout=60,
+        timeout=200,
         check=False,
         env={**os.environ, "PYTHONPATH": os.pathsep.join(filter(None, [path, str(TOP)]))},
     )
@@ -38,7 +45,7 @@ def run(*command: str, path: str = "") -> subprocess.CompletedProcess[str]:
 
 @pytest.mark.parametrize("name", sorted(path.name for path in EXAMPLES.glob("[!_]*.py")))
 def test_an_example_runs_as_it_is(name: str) -> None:
-    done = run(str(EXAMPLES / name))
+    done = run(str(EXAMPLES / name), *ARGUMENTS.get(name, ()))
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr == ""
     for words in LAST_WORDS[name]:

@@ -169,7 +169,7 @@ def test_an_old_rumour_does_not_bring_back_who_was_forgotten_and_a_new_life_does
 
 def test_a_newcomer_with_a_token_that_is_taken_is_refused_and_does_not_serve() -> None:
     simulation = three_racks()
-    simulation.add(a_node("d", "rack-b"), seeds=["a"]).start()
+    simulation.add(evolve(a_node("d", "rack-b"), tokens=(16383,)), seeds=["a"]).start()
     simulation.run_for(6.0)
 
     assert simulation.nodes["d"].engine.own.state is NodeState.JOINING

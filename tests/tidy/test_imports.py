@@ -37,7 +37,7 @@ FOLDERS = {
         {"execute"},
         {"forwarding"},
         {"replication", "multi_key", "limits"},
-        {"blocking", "all_keys", "loans"},
+        {"blocking", "all_keys", "loans", "moves"},
         {""},
         {"remote"},
     ),

@@ -226,6 +226,26 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "There were too many, or they were kept for too long.",
             "Anti-entropy repairs the missed writes when the nodes are reachable again.",
         ),
+        "slots_moving": Advice(
+            NOTICE,
+            "{name} reports that slots are moving",
+            "{reason} Their owners serve them until the new ones have copied them.",
+            "To follow it (--cancel ends it):",
+            "trio-dynomite rebalance --wait",
+        ),
+        "move_stuck": Advice(
+            WARNING,
+            "{name} reports a stuck move of slots",
+            "{raw_reason}.",
+            "It goes on by itself afterwards. To leave the slots where they are:",
+            "trio-dynomite rebalance --cancel",
+        ),
+        "share_refused": Advice(
+            WARNING,
+            "{name} has got no slots",
+            "{reason}",
+            "It asks again by itself, and forwards its clients' requests meanwhile.",
+        ),
         "rings_differ": Advice(
             WARNING,
             "{everybody} have different rings",

@@ -22,7 +22,7 @@ def why_not_ready(engine: Engine) -> str:
     """Why the node does not serve; "" when it does."""
     state = engine.own.state
     if state is NodeState.NORMAL:
-        return ""
+        return "" if engine.table.routes[0].order else "its datacenter has no copy of the keys yet"
     if state is NodeState.INIT:
         return "starting: the node is opening its storage"
     if state is NodeState.JOINING and engine.roster.identity.is_refused:

@@ -80,7 +80,7 @@ async def status(site: Site, request: Request) -> Response:
             "storageAlive": is_stored,
             "Overall": is_stored and not why_not_ready(engine),
         },
-        "tokens": ",".join(map(str, engine.node.tokens)),
+        "tokens": ",".join(map(str, engine.table.view.nodes[engine.node.name].tokens)),
         "storage engine": server.settings.storage.engine,
     }
     tag = server.settings.cluster.hash_tag

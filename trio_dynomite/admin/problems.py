@@ -23,11 +23,11 @@ STATUS = {CRITICAL: "critical", WARNING: "warning"}
 """By the worst severity; notices go away by themselves, and all is ok."""
 _ORDER = (CRITICAL, WARNING, NOTICE)
 _SYNCING = frozenset({"WRITES_ONLY", "RESUMING"})
-_GRACE_S = {"link_down": 10.0, "rings_differ": 30.0, "tombstones_held": 86_400.0}
+_GRACE_S = {"link_down": 10.0, "move_stuck": 5.0, "rings_differ": 30.0, "tombstones_held": 86_400.0}
 """These problems are reported only after this many seconds."""
-_SHARED = frozenset({"rings_differ", "peers_behind"})
+_SHARED = frozenset({"rings_differ", "peers_behind", "slots_moving", "move_stuck"})
 """Several nodes report the same problem: the worst is shown."""
-_OF_OTHERS = frozenset({"hints_lost", "tombstones_held", "peers_behind"})
+_OF_OTHERS = frozenset({"hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"})
 """These are not about the node that reports them."""
 _STORAGE = frozenset({"disk_full", "storage_fails", "memory_full"})
 _JOINING_S = 60.0

@@ -15,6 +15,8 @@ def title(job: Document) -> str:
     """The title of a job, with its nodes."""
     if job["kind"] == "warm_up":
         return f"{job['node']} is syncing"
+    if job["kind"] == "move":
+        return f"{job['node']} copies its new slots"
     peers = words.names(job["peers"])
     return (
         f"{job['node']} sends hints to {peers}"

@@ -4,7 +4,6 @@ import json
 import os
 import secrets
 import shlex
-import socket
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Iterator
@@ -12,12 +11,13 @@ from pathlib import Path
 
 from trio_dynomite.admin.words import many
 from trio_dynomite.cli import _program
+from trio_dynomite.cli._ports import FIRST_PORT, are_free
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError
 
 SUMMARY = "write a commented cluster.toml that can be started as it is"
 
 _FILE = "cluster.toml"
-_FIRST_PORT, _NEXT = 7100, 100
+_NEXT = 100
 _COPIES = 3
 _NODES_MAX = 100
 _REFERENCE = (Path(__file__).parents[1] / "config" / "reference.toml", Path(__file__).parents[2] / _FILE)
@@ -32,6 +32,7 @@ _SHORT = """
 name = "demo"
 # The port for clients of node1; {peer} is for the other nodes, {admin} for HTTP. node2 begins at {second}.
 base_port = {port}
+seeds = [] # nodes can join and leave (trio-dynomite join, remove); those below introduce them
 {primaries}
 [consistency] # how many replicas must have a write, or agree on a read, before the client is answered
 read = "DC_ONE"
@@ -54,8 +55,8 @@ secret = {secret} # nodes without this secret cannot join; never publish it
 # requirepass = "a long one"
 """
 _ONE_RACK = """\
-# One node is primary for all keys, so they work together at no extra cost. Change this to "spread" if that
-# node is too busy, or racks get more nodes. Nodes that differ here refuse each other: stop all to change it.
+# One node is primary for all keys, so they work together at no extra cost. If that node is too busy, or racks
+# get more nodes, run:  trio-dynomite rebalance --primaries spread
 primaries = "one rack"
 """
 _SECRET_BYTES = 32
@@ -76,7 +77,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "--port",
         metavar="N",
         type=int,
-        help=f"the first port; ten for each node; default: {_FIRST_PORT}, or higher where that is taken",
+        help=f"the first port; ten for each node; default: {FIRST_PORT}, or higher where that is taken",
     )
     parser.add_argument("--nodes", metavar="N", type=_count, default=_COPIES, help=f"default: {_COPIES}")
     parser.add_argument("--full", action="store_true", help="include every setting")
@@ -96,7 +97,7 @@ def run(options: Namespace) -> int:
 
     path = Path(options.file)
     last = options.nodes * 10
-    port = options.port or next(_free_ports(last), _FIRST_PORT)
+    port = options.port or next(_free_ports(last), FIRST_PORT)
     if not 1 <= port <= 1 + 0xFFFF - last:
         raise RefusedError(
             f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for {many(options.nodes, 'node')}", MISUSE
@@ -180,18 +181,6 @@ def _all_settings(port: int) -> str:
 
 def _free_ports(count: int) -> Iterator[int]:
     """Yield base ports from which `count` ports, and their shard ports, are free."""
-    from trio_dynomite.config.nodes import ABOVE
-
-    for first in range(_FIRST_PORT, _FIRST_PORT + 50 * _NEXT, _NEXT):
-        if all(_is_free(port) and _is_free(port + ABOVE) for port in range(first, first + count)):
+    for first in range(FIRST_PORT, FIRST_PORT + 50 * _NEXT, _NEXT):
+        if are_free(range(first, first + count)):
             yield first
-
-
-def _is_free(port: int) -> bool:
-    with socket.socket() as probe:
-        probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-        try:
-            probe.bind(("127.0.0.1", port))
-        except OSError:
-            return False
-    return True

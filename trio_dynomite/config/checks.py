@@ -20,6 +20,7 @@ from trio_dynomite.config.settings import Cluster, Consistency, Limits, Repair, 
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.membership.seeds import DnsSeeds, HttpSeeds
 from trio_dynomite.model import ENGINES, Level, node_id
+from trio_dynomite.topology.plan import WEIGHT_MAX
 
 Numbered = Sequence[tuple[int, NodeSettings]]
 _PLAIN_READS, _PLAIN_WRITES = (Level.DC_ONE,), (Level.DC_ONE, Level.DC_QUORUM)
@@ -181,8 +182,11 @@ def check_tokens(nodes: Numbered, cluster: Cluster) -> Iterator[Problem]:
     for index, node in nodes:
         racks[node.place].append((index, node))
         yield from _tokens_in_range(index, node, cluster)
+        yield from _planned_only(index, node, cluster)
     for (datacenter, rack), members in racks.items():
         yield from _unique_tokens(members)
+        if cluster.may_be_planned:
+            continue
         if cluster.seeds is not None and len(members) > 1:
             yield from _tokens_missing(members)
             continue
@@ -196,9 +200,21 @@ def check_tokens(nodes: Numbered, cluster: Cluster) -> Iterator[Problem]:
                 )
 
 
+def _planned_only(index: int, node: NodeSettings, cluster: Cluster) -> Iterator[Problem]:
+    """Check the settings that only the planner reads."""
+    given = {"weight": node.weight != 1, "joins": node.joins, "replaces": node.replaces is not None}
+    for name in [name for name, is_given in given.items() if is_given]:
+        if not cluster.may_be_planned:
+            yield ("nodes", index, name), 'needs cluster.seeds and the partitioner "slots"'
+        elif node.tokens is not None:
+            yield ("nodes", index, name), "is for nodes without tokens"
+    if node.weight > WEIGHT_MAX:
+        yield ("nodes", index, "weight"), f"must be from 1 to {WEIGHT_MAX}, not {node.weight}"
+
+
 def _tokens_missing(members: Numbered) -> Iterator[Problem]:
-    """Require tokens for racks with several nodes, because with seeds a node does not know how many there
-    are."""
+    """Require tokens of Dynomite's partitioners for racks with several nodes, because with seeds a node does
+    not know how many there are."""
     for index, node in members:
         if node.tokens is None:
             others = ", ".join([other.name for _, other in members if other is not node])

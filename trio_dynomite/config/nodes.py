@@ -22,7 +22,13 @@ class NodeSettings:
     datacenter: kinds.Name = "dc1"
     rack: kinds.Name
     tokens: kinds.Tokens | None = None
-    """None: spread evenly over the nodes of the rack, in file order."""
+    """None: with seeds, the planner gives it a share; without, its rack is divided evenly in file order."""
+    weight: kinds.Count = 1
+    """Its share of its rack, relative to the others, when it joins."""
+    joins: kinds.Flag = False
+    """Whether it always asks the planner for its share, and never begins a cluster or a rack."""
+    replaces: kinds.Name | None = None
+    """The node whose slots it takes when it joins."""
     host: kinds.Host = "127.0.0.1"
     """The address to listen on."""
     client_port: kinds.Port
@@ -53,6 +59,11 @@ class NodeSettings:
     def announced(self) -> str:
         """The address under which others reach this node."""
         return self.announce_host or self.host
+
+    @property
+    def may_be_first(self) -> bool:
+        """Whether it may own slots before the planner has given it any."""
+        return not self.joins and self.replaces is None
 
     @property
     def place(self) -> tuple[str, str]:

@@ -16,7 +16,7 @@ from trio_dynomite.config.sources import Problem, node_tables
 
 BLOCK = 10
 OFFSETS = {"client_port": 0, "peer_port": 1, "admin_port": 2}
-_OPTIONAL = {"memcached_port": 3, "client_tls_port": 4, "memcached_tls_port": 5, "admin_tls_port": 6}
+OPTIONAL = {"memcached_port": 3, "client_tls_port": 4, "memcached_tls_port": 5, "admin_tls_port": 6}
 """Ports that a node only gets if it has one in the file."""
 
 
@@ -51,13 +51,13 @@ def _forget_ports(table: dict[str, Any]) -> None:
         if isinstance(table.get(name), Text):
             continue
         given = table.pop(name, 0)
-        if given and name in _OPTIONAL:
+        if given and name in OPTIONAL:
             table[name] = None  # it gets another one
 
 
 def _take_block(table: dict[str, Any], first: int, taken: set[int]) -> bool:
     offsets = {name: offset for name, offset in OFFSETS.items() if name not in table}
-    offsets |= {name: offset for name, offset in _OPTIONAL.items() if table.get(name, 0) is None}
+    offsets |= {name: offset for name, offset in OPTIONAL.items() if table.get(name, 0) is None}
     if not offsets:
         return True
     for start in range(first, 1 + 0xFFFF - max(offsets.values()), BLOCK):

@@ -54,6 +54,11 @@ class Cluster:
         return self.primaries == "spread"
 
     @property
+    def may_be_planned(self) -> bool:
+        """Whether the planner can place nodes."""
+        return self.seeds is not None and self.partitioner == kinds.SLOTS
+
+    @property
     def token_max(self) -> int:
         """The largest token on this ring."""
         return (SLOT_COUNT if self.partitioner == kinds.SLOTS else HASH_SPACE) - 1
@@ -175,6 +180,8 @@ class Repair:
     """Between two comparisons of a node with its peers, one after the other; 0: none."""
     rate: kinds.Bytes = 16 * 2**20
     """Bytes a second that these may send and receive on one node, about."""
+    move_rate: kinds.Bytes = 32 * 2**20
+    """Bytes a second at which a node copies the slots that it is going to own."""
     read_chance: kinds.Chance = 0.0
     """Of a read at DC_ONE: that the replicas are compared afterwards."""
     tombstone_grace: kinds.SecondsOrZero = 600.0
@@ -339,7 +346,13 @@ class Settings:
 
     def _member(self, node: NodeSettings, rack: list[NodeSettings]) -> Node:
         tokens = node.tokens
-        if tokens is None:
+        if tokens is None and self.cluster.may_be_planned:
+            # Its place must not depend on later nodes of the file, which may never have run.
+            first = next((one for one in rack if one.tokens), None) or next(
+                (o for o in rack if o.may_be_first), None
+            )
+            tokens = (self.cluster.token_max,) if node is first else ()
+        elif tokens is None:
             tokens = (even_token(self.cluster, rack.index(node), len(rack)),)
         client_port, shard_port = node.announce_client_port or node.client_port, self._shard_port(node)
         client_tls_port, shard_tls_port = self._tls_ports(node, client_port, shard_port)

@@ -44,6 +44,7 @@ from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.coordinator.loans.recalls import Recalls
 from trio_dynomite.coordinator.loans.spanning import Spanning
 from trio_dynomite.coordinator.long_replies import LongReplies
+from trio_dynomite.coordinator.moves.moves import Moves
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.replication.comparison import Comparing
 from trio_dynomite.coordinator.replication.doubts import Doubts
@@ -64,6 +65,7 @@ from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.topology.plan import FORMER
 from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
@@ -124,6 +126,7 @@ class Engine:
     acknowledgements: Acknowledgements = field(init=False)
     eviction: Eviction = field(init=False)
     repair: AntiEntropy = field(init=False)
+    moves: Moves = field(init=False)
     disk: FullDisk = field(init=False)
     recalls: Recalls = field(init=False)
     lender: Lender = field(init=False)
@@ -165,6 +168,7 @@ class Engine:
         self.common = Common(self.broadcasts, self.keyspace.clock)
         self.common.topics[TERMS] = Topic(self.terms.written, self.terms.merge)
         self.repair = AntiEntropy(roster)
+        self.moves = Moves(roster, self.table, self.repair.handoff, self.doubts)
         garbage = EarlyCollection(roster, self.table, self.repair.tombstones, self.terms)
         self.eviction = Eviction(
             self.keyspace, self.turn, self.table, self.executor, self.broadcasts, garbage
@@ -231,6 +235,7 @@ class Engine:
         self.roster.set_handicap(self.disk.handicap)
         self.unsettled.tick()
         self.repair.tick()
+        self.moves.tick()
         self.borrower.tick()
         self.recalls.tick()
         self.lender.trails.tick()
@@ -256,6 +261,7 @@ class Engine:
             or self.doubts.is_busy
             or self.eviction.is_due
             or self.repair.is_under_way
+            or self.moves.is_busy
             or self.load.in_flight
             or self.borrower.is_busy
             or self.recalls.is_busy
@@ -409,6 +415,7 @@ class Engine:
         for route in self.table.routes:
             if _concerns(route):
                 yield from route.everywhere()
+                yield from route.learners
                 for former in route.formers:
                     yield from former.others
 
@@ -472,8 +479,10 @@ class Engine:
         self.own.view = table.view
         self.replica.forget_shared()
         if not is_same:
-            self.own.has_all_data = False
-            self.replica.regained |= self.replica.own_slots() - held
+            own = self.replica.own_slots()
+            if own != held or any([route.is_replica and route.formers for route in table.routes]):
+                self.own.has_all_data = False
+            self.replica.regained |= own - held
             self.read_your_writes.forget()
             self.repair.ring_changed()
             self.own.primaries = []
@@ -484,7 +493,8 @@ class Engine:
     def adopt(self, nodes: list[Node]) -> None:
         """Use these nodes as the members of the cluster; this node is one of them.
 
-        It takes one turn. A node that has not served yet takes the former ring from the nodes that serve."""
+        It takes one turn. A node that has not served yet takes the former ring from the plan, or else from
+        the nodes that serve."""
         roster, me = self.roster, self.node.name
         joined = [roster.make_peer(node) for node in nodes if node.name not in (me, *roster.peers)]
         names = {node.name for node in nodes}
@@ -513,7 +523,10 @@ class Engine:
         if self.roster.has_served:
             return self.table
         members = self.roster.members
-        serving = [node for node in nodes if members.state_of(members.known[node.name]) is NodeState.NORMAL]
+        if members.plans.plan is not None:
+            serving = members.plans.nodes(members.known, FORMER)
+        else:
+            serving = [one for one in nodes if members.state_of(members.known[one.name]) is NodeState.NORMAL]
         if not any(node.tokens for node in serving):
             return None
         return make_routes(self._view(serving, 0), self.node, self.roster.peers, self.keyspace)
@@ -582,9 +595,13 @@ class Engine:
         """Whether any part of the ring is still changing."""
         return self.table.is_changing
 
-    def holders(self, slot: int) -> list[Peer]:
-        """Return the other replicas of a whole slot."""
-        return self.table.holders(slot)
+    def slots_held_by(self, peer: Peer) -> set[int]:
+        """Return this node's slots of which a peer is a present or a former replica."""
+        return self.table.slots_held_by(peer.name)
+
+    def needed_among(self, unread: list[Peer]) -> list[Peer]:
+        """Return those of these peers that this node must read after a change of the ring."""
+        return self.table.needed_among(unread, self.roster.holdings.read)
 
     def peer_back(self, peer: Peer) -> None:
         """A link has opened: exchange what all nodes share, and call who was passed over."""
@@ -660,5 +677,5 @@ class Engine:
 
 
 def _concerns(route: Route) -> bool:
-    """Whether this node has a copy of a route, or watches it change."""
-    return route.is_replica or bool(route.formers or route.unsynced)
+    """Whether this node has or learns a copy of a route, or watches it change."""
+    return route.is_replica or route.is_learned or bool(route.formers or route.unsynced)

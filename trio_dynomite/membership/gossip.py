@@ -78,6 +78,8 @@ class Gossip:
     prober: Prober
     exchange: Exchange
     rng: "random.Random"
+    other_head: bytes = b""
+    """That of members with the other `cluster.primaries`, which a plan of the ring overrides."""
     seeds: tuple[Address, ...] = ()
     """Addresses to compare with when no other member is known, and periodically."""
     counters: Counters = field(factory=Counters)
@@ -259,7 +261,9 @@ class Gossip:
         self.counters.datagrams_in += 1
         self.counters.bytes_in += len(data)
         try:
-            message = decode(self.head, data)
+            message = decode(
+                self.other_head if data[: len(self.head)] == self.other_head else self.head, data
+            )
         except ForeignError:
             self.counters.foreign += 1
         except ProtocolError:

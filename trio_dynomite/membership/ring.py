@@ -29,6 +29,11 @@ def is_on_ring(member: Member, ring_size: int) -> bool:
     return all(0 <= token < ring_size for token in member.tokens)
 
 
+def is_token_taken(reason: str) -> bool:
+    """Whether `why_not_beside` has given this reason for a token. Older versions use the same words."""
+    return reason.startswith("token ")
+
+
 def why_not_beside(member: Member, others: Iterable[Member], ring_size: int) -> str | None:
     """Why `member` cannot be in a ring with `others`; None if it can."""
     if not is_on_ring(member, ring_size):

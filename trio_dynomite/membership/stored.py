@@ -15,20 +15,23 @@ class _Stored(msgspec.Struct, frozen=True):
     cluster: str
     node: str
     members: list[bytes]
+    plan: bytes = b""
 
 
 _decoder = msgspec.msgpack.Decoder(_Stored)
 
 
-def encode_members(cluster: str, node: str, members: Iterable[Member]) -> bytes:
+def encode_members(cluster: str, node: str, members: Iterable[Member], plan: bytes = b"") -> bytes:
     """Encode the members that `node` knows, forgotten ones too. Their states end with their processes."""
     packed = [encode_member(evolve(member, state=NodeState.UNKNOWN)) for member in members]
-    return msgspec.msgpack.encode(_Stored(cluster, node, packed))
+    return msgspec.msgpack.encode(_Stored(cluster, node, packed, plan))
 
 
-def decode_members(data: bytes, cluster: str) -> tuple[str, list[Member]]:
-    """Return the node that stored the members, and the members.
+def decode_members(data: bytes, cluster: str) -> tuple[str, list[Member], bytes]:
+    """Return the node that stored the members, the members, and what it knew of the plan.
 
     There are none if the data was copied to begin a cluster with another name."""
     stored = _decoder.decode(data)
-    return stored.node, [decode_member(packed) for packed in stored.members if stored.cluster == cluster]
+    if stored.cluster != cluster:
+        return stored.node, [], b""
+    return stored.node, [decode_member(packed) for packed in stored.members], stored.plan

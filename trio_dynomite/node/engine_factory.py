@@ -3,6 +3,8 @@
 from collections.abc import Callable
 from functools import partial
 
+from attrs import evolve
+
 from trio_dynomite.cluster.hints.queue import HintBudget
 from trio_dynomite.cluster.peers.broadcast import Broadcasts
 from trio_dynomite.cluster.peers.members import Members
@@ -14,6 +16,7 @@ from trio_dynomite.cluster.peers.roster import Roster
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.commands.keyspace import Chance
 from trio_dynomite.config import Gossip, Settings
+from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.limits.deadlines import Deadlines
 from trio_dynomite.coordinator.limits.load import Load
@@ -29,6 +32,7 @@ from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner, make
+from trio_dynomite.topology.plan import with_owner
 from trio_dynomite.topology.view import View
 from trio_dynomite.turn import Turn
 
@@ -65,7 +69,7 @@ def build_engine(
     clock.advance(now_ms)
     store = make_store(partitioner)
     clock.observe(store.newest)
-    roster_settings = _roster_settings(settings, fingerprint_of(settings, partitioner, store.capabilities))
+    roster_settings = _roster_settings(settings, name, partitioner, store.capabilities)
     hints = HintBudget(settings.limits.hints, int(settings.hints.max_window * 1000), now_ms=now_ms)
     others = [member for member in members if member.name != name]
     peers = {member.name: make_peer(member, roster_settings, hints) for member in others}
@@ -73,7 +77,7 @@ def build_engine(
     keyspace.string_max = min(keyspace.string_max, settings.string_max)
     clock.last = node.id  # whether our wall clock is right we shall hear from the others
     clock.observe(store.newest)
-    view = View.of(members, partitioner, spread=settings.cluster.spreads)
+    view = View.of(with_owner(members), partitioner, spread=settings.cluster.spreads)
     own = OwnState(view)
     replica = Replica(node, own, keyspace)
     hints.is_large = replica.is_large
@@ -100,7 +104,8 @@ def build_engine(
     )
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
-    roster.members = Members(roster, known, engine.adopt)
+    roster.members = Members(roster, known, engine.adopt, engine.moves.follow)
+    engine.moves.learning.rate = settings.repair.move_rate
     if settings.cluster.seeds is not None:
         roster.members.open(settings.timeouts.warm_up)
     if store.capabilities.can_list:  # otherwise replicas cannot be compared
@@ -126,10 +131,18 @@ def _kind(store: Store, settings: Settings) -> Callable[..., Engine]:
     return PassthroughEngine
 
 
-def _roster_settings(settings: Settings, fingerprint: str) -> RosterSettings:
+def _roster_settings(
+    settings: Settings, name: str, partitioner: Partitioner, able: Capabilities
+) -> RosterSettings:
+    node, cluster = settings.node(name), settings.cluster
+    other = evolve(cluster, primaries=next(one for one in PRIMARIES if one != cluster.primaries))
     return RosterSettings(
         cluster=settings.cluster.name,
-        fingerprint=fingerprint,
+        fingerprint=fingerprint_of(settings, partitioner, able),
+        other_fingerprint=fingerprint_of(evolve(settings, cluster=other), partitioner, able),
+        has_tokens=node.tokens is not None or not cluster.may_be_planned,
+        weight=node.weight,
+        replaces=node.replaces or "",
         spreads=settings.cluster.spreads,
         heartbeat_s=settings.timeouts.heartbeat,
         down_after_s=settings.timeouts.down_after,

@@ -23,6 +23,7 @@ from trio_dynomite.coordinator.pulse import Pulse
 from trio_dynomite.membership.endpoint import Endpoint
 from trio_dynomite.membership.gossip import make_gossip
 from trio_dynomite.membership.member import Member
+from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
@@ -155,6 +156,7 @@ def assemble(
         Random(rng.random()),  # when gossip draws must not change what commands draw
         mono_s,
     )
+    gossip.other_head = cluster_head(roster.settings.cluster, roster.settings.other_fingerprint)
     roster.gossip_view = view = GossipView(roster, gossip)
     return RawNode(engine, server, Endpoint(gossip, lambda: engine.turn.mono_s, view.hear), view)
 

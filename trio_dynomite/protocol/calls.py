@@ -309,6 +309,7 @@ class KnownMembers(Fields):
     digest: int
     members: list[bytes]
     """Empty if the digests are equal."""
+    plan: bytes = b""
 
 
 class ExchangeMembers(NodeCall):
@@ -317,6 +318,12 @@ class ExchangeMembers(NodeCall):
     name, answer_form = b"members", KnownMembers
     digest: int
     members: list[bytes]
+    plan: bytes = b""
+
+    @classmethod
+    def write_answer(cls, answer: KnownMembers) -> tuple[Any, ...]:
+        """Pack an answer."""
+        return answer.sent_fields()
 
 
 class MembersChanged(NodeCall):
@@ -435,6 +442,61 @@ class RaiseCutoff(NodeCall):
     name = b"cutoff"
     cutoff: bytes
     slots: list[int]
+
+
+# The plan of the ring (`coordinator/moves/`). Nodes without `Ability.PLANS` answer None.
+
+
+class PlanChanged(NodeCall):
+    """Spreads a new version. The answer is False if the node lacks some of its members."""
+
+    name = b"plan"
+    plan: bytes
+
+
+class Vote(Fields):
+    """Answers `AskVote`. A ballot is a round and the id of its proposer."""
+
+    plan: bytes
+    """The voter's plan, whose next version the rest is about; empty before the first."""
+    promised: tuple[int, int]
+    accepted: tuple[int, int]
+    proposal: bytes
+    """What it has accepted in that ballot, if anything."""
+
+
+class AskVote(NodeCall):
+    """Asks for a promise, or with a proposal for its acceptance."""
+
+    name, answer_form = b"vote", Vote
+    plan: bytes
+    ring: int
+    """Without a plan, the voter must have this ring."""
+    ballot: tuple[int, int]
+    proposal: bytes
+
+
+class Progress(Fields):
+    """Answers `AskProgress`."""
+
+    version: int
+    ring: int
+    has_tokens: bool
+    """Its configuration gives it tokens."""
+    has_all_data: bool
+    """It serves all slots that it owns, and counts for quorums."""
+    has_copied: bool
+    """It has also copied the slots that it learns."""
+    is_empty: bool
+    """It leaves, and has handed everything over."""
+    obstacle: str
+    """Why it does not get further; the sentence begins with its name."""
+
+
+class AskProgress(NodeCall):
+    """Asks how far a node is in a move."""
+
+    name, answer_form = b"progress", Progress
 
 
 # Doubts (`coordinator/replication/doubts.py`).

@@ -68,6 +68,7 @@ class Ability(enum.IntEnum):
     PARTIAL_CUTOFFS = 1 << 24  # the node copies a slot afresh if a collection of tombstones has left it out
     SMALL_KEYS = 1 << 25  # its strings take the memory that they take in the native core
     LOANS = 1 << 21  # loans, and the calls and commands of requests on keys of several primaries
+    PLANS = 1 << 28  # the node follows a plan of the ring, and votes on its versions
     LOANS_IN_USE = 1 << 22  # the node has loans or may get more, so nodes without LOANS must wait
     PARTS = 1 << 19  # the node compares a huge slot part by part
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it

@@ -198,6 +198,7 @@ class MemberList(Message):
     name: str
     members: list[bytes]
     identity: Any = None
+    plan: bytes = b""
 
 
 class Refuse(Message):

@@ -63,7 +63,7 @@ def test_ports_that_are_in_use_are_passed_over(
     typed: Typed, hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     first = hold_ports(20)[0]
-    monkeypatch.setattr(init, "_FIRST_PORT", first)
+    monkeypatch.setattr(init, "FIRST_PORT", first)
     monkeypatch.setattr(init, "_NEXT", 10)
     with socket.create_server(("127.0.0.1", first + 1)):
         assert typed("init", "--nodes", "1")[0] == 0

@@ -78,14 +78,22 @@ def test_what_are_no_seeds_is_told(file: File, given: str, message: str) -> None
     assert message in problems["cluster.seeds"]
 
 
-def test_with_seeds_nodes_of_one_rack_must_give_tokens(file: File) -> None:
+def test_with_seeds_the_first_node_of_a_rack_begins_with_all_slots(file: File) -> None:
     seeds = "[cluster]\nseeds = []\n"
+
+    members = file.load(seeds + node("a", replaces="old") + node("b", 2000) + node("c", 3000)).members
+
+    assert [member.tokens for member in members] == [(), (16383,), ()]
+    assert list(file.problems(node("a", weight=2))) == ["nodes[0].weight"]
+
+
+def test_with_seeds_and_a_hash_nodes_of_one_rack_must_give_tokens(file: File) -> None:
+    seeds = '[cluster]\nseeds = []\npartitioner = "murmur"\n'
     problems = file.problems(seeds + node("a") + node("b", 2000))
 
     assert list(problems) == ["nodes[0].tokens", "nodes[1].tokens"]
     assert "nodes that share a rack (b is in it) must give tokens" in problems["nodes[0].tokens"]
     assert file.load(seeds + node("a", tokens=[8191]) + node("b", 2000, tokens=[16383])).members
-    assert file.load(seeds + node("a")).members[0].tokens == (16383,), "alone it owns all of the ring"
 
 
 def test_a_package_that_is_missing_is_named(file: File, monkeypatch: pytest.MonkeyPatch) -> None:

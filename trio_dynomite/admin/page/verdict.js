@@ -179,6 +179,7 @@ function work() {
       const node = link(job.node);
       const what =
         {
+          move: h`${node} copies its new slots`,
           hints: h`${node} sends hints to ${peers}`,
           comparison: h`${node} and ${peers} compare their keys`,
         }[job.kind] ?? h`${node} syncs with ${peers}`;

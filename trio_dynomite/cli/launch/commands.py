@@ -46,11 +46,15 @@ def run(options: argparse.Namespace) -> int:
 
 def check(settings: Settings) -> int:
     """Print the ring and the owners of its parts. The configuration is valid if this function is called."""
-    from trio_dynomite.topology import describe, partitioner, view
+    from trio_dynomite.topology import describe, partitioner, planner, view
 
     ring = partitioner.make(settings.cluster.partitioner, settings.cluster.hash_tag)
     print(f"cluster {settings.cluster.name}: the configuration is right\n")
-    print(describe.describe(view.View.of(settings.members, ring, spread=settings.cluster.spreads)), end="")
+    nodes = list(settings.members)
+    if not all([node.tokens for node in settings.members]):
+        nodes = planner.with_even_shares(nodes, {node.name: node.weight for node in settings.nodes})
+        print("The planner divides the racks. A new cluster gets shares like these:\n")
+    print(describe.describe(view.View.of(nodes, ring, spread=settings.cluster.spreads)), end="")
     sys.stdout.flush()
     return exits.CLEAN
 

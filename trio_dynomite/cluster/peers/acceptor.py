@@ -340,7 +340,8 @@ class Acceptor:
         if refusal is None and (lie := self._why_not_it(name, (datacenter, rack), members)) is not None:
             refusal = Refuse(lie)
         if refusal is None:
-            reason = roster.members.introduce(members) or roster.members.why_refuse(name, datacenter, rack)
+            reason = roster.members.why_outdated(hello.abilities) or roster.members.introduce(members)
+            reason = reason or roster.members.why_refuse(name, datacenter, rack)
             reason = reason or roster.loan_gate.why_wait(roster.peers[name], hello.abilities)
             refusal = Refuse(reason) if reason else None
         if refusal is not None:
@@ -368,7 +369,7 @@ class Acceptor:
             self._refuse("?", refusal)
             return
         packed, identity = roster.members.packed(), roster.identity.claim()
-        self.pipe.write(MemberList(roster.node.name, packed, identity).encoded())
+        self.pipe.write(MemberList(roster.node.name, packed, identity, roster.members.plans.packed).encoded())
         self.pipe.close_when_sent()
 
     def _why_stranger(self, caller: Hello | AskMembers, members: list[bytes], claim: Claim) -> Refuse | None:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING, Protocol
 
 if TYPE_CHECKING:
-    from collections.abc import Callable, Iterable, Sequence
+    from collections.abc import Callable, Sequence
 
     from trio_dynomite.cluster.peers.acceptor import Acceptor
     from trio_dynomite.cluster.peers.link import Link
@@ -24,8 +24,11 @@ class Coordinator(Protocol):
     def is_changing(self) -> bool:
         """Whether any part of the ring is still changing."""
 
-    def holders(self, slot: int) -> Iterable[Peer]:
-        """Return the other replicas of a whole slot, those of this datacenter first."""
+    def slots_held_by(self, peer: Peer) -> set[int]:
+        """Return this node's slots of which a peer is a present or a former replica."""
+
+    def needed_among(self, unread: list[Peer]) -> list[Peer]:
+        """Return those of these peers that this node must read after a change of the ring."""
 
     def routes_changed(self, peer: Peer | None = None) -> None:
         """Update all routes; or those of a peer that connected, disconnected or changed its state."""

@@ -101,7 +101,8 @@ class GossipView(NoGossip):
             self.gossip.check(peer.name)
         known = self.gossip.table.get(peer.name)
         if known is None or not known.incarnation:
-            self.gossip.add(Member.of(peer.node, 0), self.roster.turn.mono_s)
+            tokens = self.roster.members.known[peer.name].tokens  # a plan's tokens may not fit a datagram
+            self.gossip.add(Member.of(evolve(peer.node, tokens=tokens), 0), self.roster.turn.mono_s)
 
     def keep_step(self) -> None:
         """Probe now, so that this node and the probed one need not wake up again soon."""

@@ -197,6 +197,7 @@ class Identity:
     def refused(self, peer: Peer | None, refusal: Refuse) -> None:
         """Handle a refusal by a peer or a seed."""
         reason = refusal.reason
+        self.roster.members.give_way(reason)
         if peer is not None:
             peer.was_refused = False  # something listens there
             if reason.startswith(unknown_peer(self.roster.node.name)):

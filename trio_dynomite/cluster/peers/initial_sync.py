@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.cluster.peers.sync import knows_formers
 from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
@@ -22,6 +23,8 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     A node that already serves does the same for the slots that it got when the ring changed."""
     _log_progress(roster)
     unheard = [peer for peer in roster.peers.values() if _may_know(roster, peer)]
+    if knows_formers(roster):
+        unheard = roster.coordinator.needed_among(unheard)
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
     if (unheard and not is_time) or roster.syncs.to_copy():
         return

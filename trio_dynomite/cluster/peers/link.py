@@ -391,6 +391,7 @@ class Link:
             return
         roster, claim = self.roster, Claim.read(welcome.identity)
         reason = roster.identity.why_foreign(claim, is_expected=True)
+        reason = reason or roster.members.why_outdated(welcome.abilities)
         if reason := reason or roster.loan_gate.why_wait(self.peer, welcome.abilities):
             self.close(reason)
             return

@@ -4,25 +4,28 @@ A node with seeds starts with the members from its configuration and those that 
 It asks its seeds, which answer with the members that they know. Later, nodes exchange their members whenever
 they connect and every few seconds with a random peer; changes go to connected peers immediately. Of two
 versions of a member, the one with the higher precedence wins (`membership/member.py`), so all nodes converge.
-If a change affects the ring, the ring is rebuilt (`Engine.adopt`).
+The plan of the ring travels with them (`known_plan.py`). If a change affects the ring, the ring is rebuilt
+(`Engine.adopt`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import xxhash
 from attrs import define, evolve, field
 
+from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
-from trio_dynomite.membership.ring import is_on_ring, nodes_of, why_not_beside
+from trio_dynomite.membership.ring import is_on_ring, is_token_taken, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged
-from trio_dynomite.protocol.frames import PROTOCOL
+from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged
+from trio_dynomite.protocol.frames import PROTOCOL, Ability
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -53,6 +56,9 @@ class Members:
     known: dict[str, Member]
     adopt: Callable[[list[Node]], None]
     """Called with the new nodes when the ring must be rebuilt."""
+    on_plan: Callable[[], None] = lambda: None
+    """Called after that, and after any other change of the members or the plan."""
+    plans: KnownPlan = field(init=False)
     is_open: bool = False
     """Nodes can join. Otherwise, the configuration lists all members."""
     is_introduced: bool = True
@@ -83,6 +89,8 @@ class Members:
     _digest: int | None = None
 
     def __attrs_post_init__(self) -> None:
+        self.plans = KnownPlan(self.roster.node.name)
+        self.roster.broadcasts.listen(PlanChanged, self._on_plan)
         self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
         self.roster.broadcasts.listen(MembersChanged, self._on_news)
 
@@ -105,23 +113,26 @@ class Members:
         self._lacks_members = self.is_open and has_run and not store.members
         if self.is_open and store.members:
             self._recall(*decode_members(store.members, self.roster.settings.cluster))
-        self._keep()
+        self.keep()
+        self.on_plan()
 
-    def _recall(self, owner: str, stored: list[Member]) -> None:
+    def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
+        self.plans.recall(plan, is_own=owner == self.own.name)
+        self._digest = None
         for member in stored:
             is_renamed = member.name == owner and why_not_beside(member, [self.own], self._ring_size)
             if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
                 self._put(member)
         self._update_ring()
 
-    def _keep(self) -> None:
-        """Store the members. A cache stores none: it has nothing to lose by starting alone."""
+    def keep(self) -> None:
+        """Store the members and the plan. A cache stores none: it has nothing to lose by starting alone."""
         roster = self.roster
         if self._lacks_members and len(self.known) == 1:
             return  # or the next start would be sure that there are no others
         if self._has_begun and roster.store.capabilities.can_list:
-            members = encode_members(roster.settings.cluster, self.own.name, self.known.values())
-            roster.store.keep_members(members)
+            members, plan = self.known.values(), self.plans.stored()
+            roster.store.keep_members(encode_members(roster.settings.cluster, self.own.name, members, plan))
 
     @property
     def may_lack_others(self) -> bool:
@@ -160,10 +171,10 @@ class Members:
 
     @property
     def digest(self) -> int:
-        """A hash that is equal on nodes that know the same members."""
+        """A hash that is equal on nodes that know the same members and the same plan."""
         if self._digest is None:
             members = sorted([(member.name, *member.precedence) for member in self.known.values()])
-            self._digest = int(xxhash.xxh3_64_intdigest(repr(members).encode()))
+            self._digest = int(xxhash.xxh3_64_intdigest(repr(members).encode() + self.plans.packed))
         return self._digest
 
     def _put(self, member: Member) -> None:
@@ -178,15 +189,31 @@ class Members:
         def answered(answer: Any) -> None:
             if not isinstance(answer, KnownMembers):
                 return  # the link has ended
-            self.hear(map(decode_member, answer.members))
+            self.hear(map(decode_member, answer.members), answer.plan)
             if not members and answer.digest != self.digest and peer.is_open:
                 self._send(peer, self.packed())
 
-        self.roster.broadcasts.send(peer, ExchangeMembers(self.digest, members), answered)
+        plan = self.plans.packed if members else b""
+        self.roster.broadcasts.send(peer, ExchangeMembers(self.digest, members, plan), answered)
 
     def _on_all(self, theirs: ExchangeMembers) -> KnownMembers:
-        self.hear(map(decode_member, theirs.members))
-        return KnownMembers(self.digest, [] if theirs.digest == self.digest else self.packed())
+        self.hear(map(decode_member, theirs.members), theirs.plan)
+        if theirs.digest == self.digest:
+            return KnownMembers(self.digest, [])
+        return KnownMembers(self.digest, self.packed(), self.plans.packed)
+
+    def _on_plan(self, news: PlanChanged) -> bool:
+        self.hear([], news.plan)
+        return self.plans.packed == news.plan
+
+    def _spread_plan(self) -> None:
+        def answered(peer: Peer, has_it: Any) -> None:
+            if has_it is False:
+                self.exchange(peer)
+
+        for peer in list(self.roster.awake):
+            if peer.is_open:
+                self.roster.broadcasts.send(peer, PlanChanged(self.plans.packed), partial(answered, peer))
 
     def _on_news(self, news: MembersChanged) -> int:
         self.hear(map(decode_member, news.members))
@@ -205,19 +232,26 @@ class Members:
 
     # Receiving
 
-    def hear(self, members: Iterable[Member]) -> None:
-        """Merge members that another node has sent."""
+    def hear(self, members: Iterable[Member], plan: bytes = b"") -> None:
+        """Merge members that another node has sent, and its plan."""
         if not self.is_open:
             return
         news = [member for member in members if self._is_news(member)]
-        if news:
-            newcomers = [member.name for member in news if member.name not in self.known]
-            for member in news:
-                self._put(member)
-            self._keep()
+        newcomers = [member.name for member in news if member.name not in self.known]
+        for member in news:
+            self._put(member)
+        is_new_plan = self.plans.take(plan, self.known)
+        if news or is_new_plan:
+            self._digest = None
+            self.keep()
             self._update_ring()
             self._note_newcomers(newcomers)
+        if news:
             self._spread(news)
+        if is_new_plan:
+            self.roster.log("plan.adopted", **self.plans.facts())
+            self._spread_plan()
+            self.hear(self.plans.forgotten(self.known))
 
     def _note_newcomers(self, names: list[str]) -> None:
         """Note that the tombstones so far were collected without these nodes, which may bring data."""
@@ -260,9 +294,13 @@ class Members:
 
     def _update_ring(self) -> None:
         """Rebuild the ring if its nodes have changed."""
-        nodes = nodes_of(self.known.values())
-        if {node.name: node for node in nodes} != dict(self.roster.own.view.nodes):
+        nodes, plan, settings = self.plans.nodes(self.known), self.plans.plan, self.roster.settings
+        spread, settings.spreads = settings.spreads, settings.spreads if plan is None else plan.spreads
+        if spread != settings.spreads or {node.name: node for node in nodes} != dict(
+            self.roster.own.view.nodes
+        ):
             self.adopt(nodes)
+        self.on_plan()
 
     # Admission
 
@@ -273,7 +311,8 @@ class Members:
             return f"you speak peer protocol {protocol}, this node {PROTOCOL}"
         if cluster != settings.cluster:
             return f"you are of cluster {cluster!r}, this node of {settings.cluster!r}"
-        if fingerprint != settings.fingerprint:
+        is_planned = self.plans.plan is not None and fingerprint == settings.other_fingerprint
+        if fingerprint != settings.fingerprint and not is_planned:
             return f"your partitioner is {fingerprint}, this node's {settings.fingerprint}"
         return None
 
@@ -286,6 +325,12 @@ class Members:
         if (node.datacenter, node.rack) != (datacenter, rack):
             return f"{name!r} is in {node.datacenter}/{node.rack} here, you say {datacenter}/{rack}"
         return None
+
+    def why_outdated(self, abilities: int) -> str | None:
+        """Why a node with these abilities cannot be in this cluster; None if it can."""
+        if self.plans.plan is None or abilities & Ability.PLANS:
+            return None
+        return "the ring is planned, and this version knows only tokens: upgrade the older node"
 
     def introduce(self, members: Iterable[bytes], *, asks: bool = False) -> str | None:
         """Add the members that a caller sends about itself. Returns why one cannot be a member, or None.
@@ -308,7 +353,8 @@ class Members:
         if known is None:
             if not self.is_open:
                 return f"{unknown_peer(member.name)}, and cluster.seeds is not given"
-            return why_not_beside(member, self.known.values(), self._ring_size)
+            placed = member if self.plans.plan is None else evolve(member, tokens=())
+            return why_not_beside(placed, self.known.values(), self._ring_size)
         peer = self.roster.peers.get(member.name)
         is_there = (known.host, known.peer_port) == (member.host, member.peer_port)
         if self.is_open and peer is not None and peer.is_open and not is_there:
@@ -354,16 +400,29 @@ class Members:
         self.has_nobody = not found
         return found
 
-    def answered(self, address: Address, name: str, members: Iterable[bytes]) -> None:
+    def answered(self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b"") -> None:
         """Merge the answer of the seed `name`."""
         if name == self.own.name:
             self._ourselves.add(address)
         else:
             self._is_refused = False
-            self.hear(map(decode_member, members))
+            self.hear(map(decode_member, members), plan)
             self._introduced("a seed sent the members")
 
+    def give_way(self, refusal: str) -> None:
+        """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
+        roster, own = self.roster, self.own
+        is_new = self.is_open and not (
+            roster.settings.has_tokens or roster.has_served or roster.holdings.ring
+        )
+        if is_new and own.tokens and is_token_taken(refusal):
+            self._put(evolve(own, tokens=(), incarnation=after(own.incarnation)))
+            self._update_ring()
+            self._spread([self.own])
+
     def _wait_for_seeds(self, waited_s: float) -> None:
+        if len(self.known) == 1 and not self.own.tokens and self.plans.plan is None:
+            return  # it joins a cluster, and begins none
         if any(peer.is_serving for peer in self.roster.peers.values()):
             self._introduced("a serving node sent the members")
         elif self.has_nobody and waited_s > FIRST_S:

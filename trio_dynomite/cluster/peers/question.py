@@ -74,7 +74,7 @@ class Question:
                 self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
             if self.failure is None:
                 roster.identity.join(claim.founders)
-                roster.members.answered(self.address, answer.name, answer.members)
+                roster.members.answered(self.address, answer.name, answer.members, answer.plan)
         elif isinstance(answer, Refuse | Goodbye):
             self.failure = f"it refused: {answer.reason}"
             roster.members.refused()

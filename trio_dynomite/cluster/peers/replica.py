@@ -56,6 +56,8 @@ class Replica:
     regained: set[int] = field(factory=set)
     """Slots that became ours with the last change of the ring. Old records here may be outdated until the
     initial sync is complete."""
+    learned: frozenset[int] = frozenset()
+    """Slots that this node copies before it owns them (`coordinator/moves/learning.py`)."""
 
     @property
     def store(self) -> Store:

@@ -10,6 +10,8 @@ class RosterSettings:
     cluster: str
     fingerprint: str
     """Describes the partitioner; it must be the same on all nodes."""
+    other_fingerprint: str = ""
+    """The same with the other value of `cluster.primaries`, which a plan overrides."""
     heartbeat_s: float
     down_after_s: float
     idle_s: float
@@ -22,6 +24,11 @@ class RosterSettings:
     """With more unacknowledged bytes behind the oldest frame, the link is closed."""
     spreads: bool
     """Whether primaries are spread over all racks."""
+    has_tokens: bool = True
+    """This node has configured tokens, or those that Dynomite's partitioners give it."""
+    weight: int = 1
+    replaces: str = ""
+    """The node whose slots this one takes when it joins."""
     hints_per_peer_max: int
     hints_rate: int
     """Bytes of hints a second that are delivered, to all peers together."""

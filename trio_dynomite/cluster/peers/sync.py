@@ -44,6 +44,11 @@ class Sync:
     """The slots that both nodes have."""
     on_done: Callable[[bool], None]
     """Called once. True if everything was read and neither node's view of the primaries changed meanwhile."""
+    is_outdated: bool = False
+    """This node's copy may have missed a collection of tombstones."""
+    pace: Callable[[Callable[[], None]], None] | None = None
+    """Called after each page, with the function that goes on. Without it, that runs in the next turn."""
+    slots_a_page: int = SLOTS_A_PAGE
     records: int = 0
     """Number of records that were new here."""
     dropped: int = 0
@@ -101,7 +106,7 @@ class Sync:
         elif self._at and self._at >= len(self.slots):
             self.on_done(self.roster.own.view_number == self._own_view)
         else:
-            self._ask(self.slots[self._at : self._at + SLOTS_A_PAGE])
+            self._ask(self.slots[self._at : self._at + self.slots_a_page])
 
     def _ask_for_keys(self, named: list[NamedSlot]) -> None:
         store, known, size = self.roster.store, [], 0
@@ -197,7 +202,7 @@ class Sync:
             own = [(one.slot, parts_for(self.roster.store, one.slot)) for one in page.named]
             if self.peer.compares_parts:
                 self._huge = {slot: count for slot, count in sorted([*own, *page.parts]) if count}
-        self.roster.turn.soon(self._next)
+        (self.pace or self.roster.turn.soon)(self._next)
 
     def _raise_cutoff(self, slot: int, cutoff: int, packed: list[tuple[bytes, Any]]) -> None:
         """Apply the peer's cutoff: it has collected the tombstones of this slot up to that time.
@@ -222,7 +227,13 @@ class Sync:
         """Whether the peer's cutoff may remove live records here."""
         store = self.roster.store
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
+        is_old |= self.is_outdated
         return cutoff > max(store.cutoffs[slot], self._unknown_until) and (is_old or is_partial(cutoff))
+
+
+def knows_formers(roster: Roster) -> bool:
+    """Whether only the present and former replicas of this node's routes can have its keys."""
+    return roster.members.plans.plan is not None and roster.own.state is NodeState.NORMAL
 
 
 @define(eq=False)
@@ -332,19 +343,29 @@ class Syncs:
                 self._learned(peer, ended)
 
         sync = self.under_way[peer.name] = Sync(roster, peer, link, self._slots_of(peer), done)
+        if knows_formers(roster) and roster.coordinator.is_changing:
+            sync.slots_a_page *= 4  # writes wait for each round trip, and a learner's slots are equal
         if roster.own.state is NodeState.JOINING:
             is_restored = roster.store.is_restored
             roster.coordinator.set_state(NodeState.RESUMING if is_restored else NodeState.WRITES_ONLY)
         sync.start()
 
     def _slots_of(self, peer: Peer) -> list[int]:
-        """Return the slots to copy from `peer`: all of ours, after the ring has changed.
+        """Return the slots to copy from `peer`: after the ring has changed, all of ours that it may have.
 
         They start at a different one for each peer. So each sends a part, and the rest is already there when
         it is compared."""
         roster = self.roster
         is_moving = not roster.own.has_all_data or roster.coordinator.is_changing
-        slots = sorted(roster.replica.own_slots()) if is_moving else roster.replica.slots_shared_with(peer)
+        if not is_moving:
+            slots = roster.replica.slots_shared_with(peer)
+        elif knows_formers(roster):
+            missing = [
+                part for part in roster.holdings.missing(roster.own.view) if peer.name in (part.formers or ())
+            ]
+            slots = sorted(roster.coordinator.slots_held_by(peer).union(*[part.slots for part in missing]))
+        else:
+            slots = sorted(roster.replica.own_slots())
         near = [name for name, other in roster.peers.items() if other.node.datacenter == peer.node.datacenter]
         first = len(slots) * near.index(peer.name) // len(near)
         return slots[first:] + slots[:first]

@@ -271,7 +271,12 @@ class AntiEntropy:
         answers: list[SlotDifference] = []
         room = PAGE_BYTES
         store, replica = self.roster.store, self.roster.replica
-        if self.tombstones.is_busy or not (acceptor.peer and acceptor.peer.synced):
+        # Only neighbours are synced with. Any other node hands its slots over.
+        if (
+            self.tombstones.is_busy
+            or not acceptor.peer
+            or (acceptor.peer.is_neighbour and not acceptor.peer.synced)
+        ):
             answer(None)
             return
         if any([self.tombstones.was_left_out(one.slot, unpack(one.cutoff)) for one in page]):

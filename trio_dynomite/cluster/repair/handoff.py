@@ -1,12 +1,13 @@
 """Handoff: give keys to their new owners after the ring has changed, then delete them here.
 
-It starts when the change is complete and all nodes are up. The slots are compared with a current replica, as
-in anti-entropy. The replica gets the records that it lacks as hints. When it has them all, they are removed
-here without tombstones.
+Slots are handed over when all their replicas serve them; other nodes do not matter. They are compared with
+one replica, as in anti-entropy. The replica gets the records that it lacks as hints. When it has them all,
+they are removed here without tombstones.
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -16,11 +17,13 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
     from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 
-EVERY_S = 5.0
+EVERY_S, _AGAIN_S = 5.0, 0.5
+"""Between two looks for records to hand over: if there were none, and otherwise."""
 _SLOTS_MAX = 1024
 """Slots that are handed over together."""
 _RECORDS_A_TURN = 5000
@@ -33,14 +36,25 @@ class Handoff:
     repair: AntiEntropy
     handed_over: int = 0
     """Number of records that were handed over."""
+    obstacle: str = ""
+    """Why some cannot be handed over yet."""
     _comparison: Comparison | None = None
     _compared: Comparison | None = None
     """A completed comparison whose peer may still lack some records."""
     _leaving: list[int] = field(factory=list)
     """Slots whose records are being deleted."""
-    _foreign: list[int] | None = None
-    """Slots of which this node has no copy by the ring; None: not computed yet."""
+    _holders: set[Peer] = field(factory=set)
+    """The replicas of the slots that are compared."""
+    _needed: set[Peer] = field(factory=set)
+    """These, and the replicas of the slots that wait."""
     _next_s: float = 0.0
+
+    def __attrs_post_init__(self) -> None:
+        self.roster.neighbours.holders.append(self._hold_links)
+
+    def _hold_links(self) -> None:
+        for peer in sorted(self._needed, key=lambda peer: peer.name):
+            peer.use()
 
     @property
     def roster(self) -> Roster:
@@ -59,24 +73,28 @@ class Handoff:
 
     def ended(self, comparison: Comparison) -> None:
         """Go on after a comparison."""
-        self._comparison = None
-        if comparison.is_complete:
-            self._compared = comparison
+        if comparison is self._comparison:  # otherwise it is about a former ring
+            self._comparison, self._compared = None, comparison if comparison.is_complete else None
 
     def ring_changed(self) -> None:
         """Start again with the new ring."""
+        if self._comparison is not None:
+            self._comparison.is_over = True
         self._comparison, self._compared, self._leaving = None, None, []
-        self._foreign = None
+        self._next_s = 0.0
 
     @property
     def is_busy(self) -> bool:
         """Whether slots are being handed over."""
         return bool(self._comparison or self._compared or self._leaving)
 
+    @property
+    def is_done(self) -> bool:
+        """Whether this node has no records of other nodes' slots."""
+        return not self.roster.store.capabilities.can_list or next(self._left(), None) is None
+
     def tick(self) -> None:
         """Do the next step."""
-        if (comparison := self._comparison or self._compared) is not None:
-            comparison.peer.use()
         if self._leaving:
             self._forget()
         elif self._comparison is not None:
@@ -84,43 +102,49 @@ class Handoff:
         elif self._compared is not None:
             self._wait_for(self._compared)
         elif self.roster.turn.mono_s >= self._next_s:
-            self._next_s = self.roster.turn.mono_s + EVERY_S
-            if self._is_calm:
-                self._begin()
+            self._begin()
 
-    @property
-    def _is_calm(self) -> bool:
-        roster = self.roster
-        if (
-            roster.own.state is not NodeState.NORMAL
-            or not roster.own.has_all_data
-            or roster.coordinator.is_changing
-        ):
-            return False
-        return all(
-            [p.is_serving and p.has_same_ring and p.has_all_data for p in roster.awake if not p.is_presumed]
-        )
+    def _left(self) -> Iterator[tuple[list[int], list[Peer]]]:
+        """Iterate over the ranges of other nodes: their whole slots with records here, and their replicas."""
+        roster, view = self.roster, self.roster.own.view
+        records, learned = roster.store.records, roster.replica.learned
+        size = view.partitioner.ring_size // SLOTS
+        for part in view.ranges:
+            if roster.node.name not in part.placement.all:
+                whole = range(-(-part.first // size), (part.last + 1) // size)
+                if slots := [slot for slot in whole if len(records[slot]) and slot not in learned]:
+                    yield slots, [roster.peers[name] for name in part.placement.all]
+
+    def _lagging(self, holders: Iterable[Peer]) -> list[str]:
+        """Return the replicas that do not serve all their slots in this ring."""
+        return [p.name for p in holders if not (p.is_serving and p.has_same_ring and p.has_all_data)]
 
     def _begin(self) -> None:
-        if self._foreign is None:
-            self._foreign = sorted(set(range(SLOTS)) - self.roster.replica.own_slots())
-        records = self.roster.store.records
-        foreign = [slot for slot in self._foreign if len(records[slot])]
-        peer = next((peer for slot in foreign for peer in self.roster.coordinator.holders(slot)), None)
-        if peer is not None:
-            peer.use()
-        if peer is not None and peer.is_presumed:
-            self._next_s = 0.0
-        elif peer is not None and peer.link is not None:
-            slots = [slot for slot in foreign if peer in self.roster.coordinator.holders(slot)][:_SLOTS_MAX]
-            now_s = self.roster.turn.mono_s
-            self._comparison = Comparison(self, peer, peer.link, slots, now_s, is_whole=False)
+        """Compare the next slots whose replicas are all ready with the nearest of them."""
+        roster, me, now_s = self.roster, self.roster.node, self.roster.turn.mono_s
+        is_ready = roster.own.state is NodeState.NORMAL and roster.own.has_all_data
+        self._next_s, self._holders, self.obstacle = now_s + (EVERY_S if is_ready else _AGAIN_S), set(), ""
+        peer, slots, self._needed = None, list[int](), set()
+        for some, holders in self._left() if is_ready else ():
+            self._next_s = now_s + _AGAIN_S
+            nearest = min(holders, key=lambda p: (p.node.datacenter != me.datacenter, p.node.rack != me.rack))
+            self._needed.update(holders)
+            if lagging := self._lagging(holders):
+                self.obstacle = f"hands its keys over when their replicas serve ({', '.join(lagging)})"
+            elif peer in (None, nearest):
+                peer, slots = nearest, slots + some
+                self._holders.update(holders)
+            if len(slots) >= _SLOTS_MAX:
+                break
+        self._hold_links()
+        if peer is not None and peer.link is not None:
+            self._comparison = Comparison(self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False)
             self._comparison.start()
 
     def _wait_for(self, compared: Comparison) -> None:
         """Wait until the peer has all records that it lacked."""
         peer = compared.peer
-        if peer.link is not compared.link or not peer.is_open or not self._is_calm:
+        if peer.link is not compared.link or self._lagging(self._holders):
             self._compared = None
         elif not peer.hints and not peer.is_delivering:
             self._compared, self._leaving = None, list(compared.slots)

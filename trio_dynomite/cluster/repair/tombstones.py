@@ -193,13 +193,14 @@ class TombstoneCollection:
             self.round.compared(comparison)
 
     def _begin(self) -> Round | None:
-        roster, store = self.roster, self.roster.store
+        roster, store, own = self.roster, self.roster.store, self.roster.replica.own_slots()
         shared = {peer: roster.replica.slots_shared_with(peer) for peer in roster.peers.values()}
         others = [peer.name for peer, slots in shared.items() if slots]
         slowest_ms = roster.clocks.slowest_ms(others, roster.turn.now_ms, roster.turn.mono_s)
         cutoff = cutoff_at(slowest_ms - int(self.grace_s * 1000))
         worth = cutoff - cutoff_at(int(self.grace_s * _SPACING * 1000))
-        garbage = {slot for slot in slots_with_garbage(store) if store.cutoffs[slot] < worth}
+        # A cutoff of other slots would be decided without their replicas, and reach them later.
+        garbage = {slot for slot in slots_with_garbage(store) & own if store.cutoffs[slot] < worth}
         participants: dict[str, Participant] = {}
         absent: list[str] = []
         for peer, slots in shared.items():

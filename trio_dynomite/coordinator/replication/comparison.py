@@ -127,10 +127,14 @@ class Comparison:
             self._ask(spare[0])
         elif is_late:
             return
-        elif self.route.is_changing:
+        elif lost.is_open or self._is_moving:  # digests of a connected peer are dropped only by a new ring
             self.try_again(f"{self.level.name}: the ring has changed meanwhile")
         else:
             self._fail(f"{self.level.name}: {lost.name} is down, and no other replica can take its place")
+
+    @property
+    def _is_moving(self) -> bool:
+        return self.route.is_retired or self.route.is_changing
 
     def _spares(self) -> list[Peer]:
         others = [peer for peer in self.route.everywhere() if peer not in self.compared]
@@ -186,7 +190,8 @@ class Comparison:
     def _compare_again(self) -> None:
         compared = self.route.compared(self.level)
         if len(compared) < len(self.compared):
-            self._fail(f"{self.level.name}: a replica went away meanwhile")
+            end = self.try_again if self._is_moving else self._fail
+            end(f"{self.level.name}: a replica went away meanwhile")
             return
         if self._has_loan() and self.leaves_for_loan():
             return

@@ -2,7 +2,8 @@
 
 The replicas in this datacenter get a batch directly. Every other datacenter gets it through one gateway,
 which relays it. Replicas that are down get hints. A frame to a replica in this datacenter has the token that
-makes the replica count it. A batch with quorum writes goes to a majority first (`unsettled.py`).
+makes the replica count it. A batch with quorum writes goes to a majority first (`unsettled.py`). Learners get
+the effects of their slots after that (`moves/learning.py`).
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.packed import encode_effects
-from trio_dynomite.data.effect import Flat
+from trio_dynomite.data.effect import FIELDS, FLUSH, Flat
 from trio_dynomite.protocol.frames import NOT_AGREED
 
 if TYPE_CHECKING:
@@ -87,6 +88,7 @@ class Sender:
         if direct.effects:
             route.direct = Batch()
             if not self.unsettled.takes(route, direct, self._spread_directly):
+                self._send_to_learners(route, direct, direct.effects)
                 self._send(direct, route, direct.effects, list(route.everywhere()), [])
         for sent in (batch, direct):
             if sent.waiting:
@@ -95,6 +97,7 @@ class Sender:
     def _replicate(self, route: Route, batch: Batch) -> None:
         """Send a batch to the replicas in this datacenter, and to one gateway in each other one."""
         if not self.unsettled.takes(route, batch, self._spread):
+            self._send_to_learners(route, batch, batch.effects)
             self._send(batch, route, batch.effects, route.copies, self._gateways(route, batch.effects))
 
     def _spread(self, settled: Pending) -> None:
@@ -108,8 +111,20 @@ class Sender:
     def _send_rest(self, settled: Pending, peers: Iterable[Peer], gateways: list[Peer]) -> None:
         if settled.route.is_retired:
             self.unsettled.hint(settled.effects)
-        elif (rest := [peer for peer in peers if peer not in settled.sent]) or gateways:
+            return
+        self._send_to_learners(settled.route, settled.batch, settled.effects)
+        if (rest := [peer for peer in peers if peer not in settled.sent]) or gateways:
             self._send(settled.batch, settled.route, settled.effects, rest, gateways, settled.body)
+
+    def _send_to_learners(self, route: Route, batch: Batch, effects: Flat) -> None:
+        """Send each learner its part. Nothing waits for it, and a sync brings what it misses."""
+        if not route.learners:
+            return
+        origin, each = batch.origin or self.node.id, list(zip(*[iter(effects[:])] * FIELDS, strict=True))
+        for peer, slots in route.learners.items():
+            part = [value for one in each if one[1] in slots or one[0] == FLUSH for value in one]
+            if part and peer.link is not None and peer.is_open:
+                peer.link.send_effects(encode_effects(origin, part), Batch(is_hinted=True), origin, part)
 
     def _gateways(self, route: Route, effects: Flat) -> list[Peer]:
         """Choose a gateway in each other datacenter. One without any gets hints."""

@@ -236,7 +236,8 @@ class Unsettled:
 
     def _shared(self, peer: Peer) -> list[Route]:
         is_moving = self.table.is_changing or not peer.has_same_ring
-        return [route for route in self.table.routes if is_moving or peer.name in route.placement.all]
+        routes = self.table.routes
+        return [one for one in routes if is_moving or peer.name in one.placement.all or peer in one.learners]
 
     def _hold(self, routes: Iterable[Route], send: Act, again: Act) -> None:
         retired = [route for route in self._pending if route.is_retired]

@@ -65,7 +65,11 @@ class Route:
     is_replica: bool = False
     """Whether this node has a copy."""
     is_alone: bool = False
-    """Whether no other node has a copy: effects are not sent."""
+    """Whether no other node has or learns a copy: effects are not sent."""
+    learners: dict[Peer, set[int]] = field(factory=dict)
+    """The other nodes that copy slots of this route before they own them, with these slots."""
+    is_learned: bool = False
+    """Whether this node does."""
     is_primary: bool = False
     """Whether this node is the primary."""
     is_ready: bool = False
@@ -147,6 +151,11 @@ class Route:
         """Keep links to the replicas of this datacenter, for a request."""
         for peer in self.copies:
             peer.use()
+
+    @property
+    def holders(self) -> set[str]:
+        """The names of the present and the former replicas."""
+        return set(self.placement.all).union(*[former.placement.all for former in self.formers])
 
     def refresh(self, me: str, own: OwnState) -> None:
         """Update the route. `me` and `own` are this node's name and state."""
@@ -268,8 +277,16 @@ class Route:
         """Whether the ring has just changed or a replica catches up, so that a level may soon be reached."""
         if self.is_catching_up or any([peer.is_catching_up for peer in self.everywhere()]):
             return True
+        if self.unsynced and self._is_taken_over:
+            return True
         heard = [peer for peer in self.copies if (peer.is_up if self.is_replica else peer.is_open)]
         return not self.has_left or not all([peer.has_same_ring for peer in heard])
+
+    @property
+    def _is_taken_over(self) -> bool:
+        """Whether a new replica is connected, and syncs."""
+        syncing = [peer for peer in self.copies if peer.name in self.unsynced and not peer.has_all_data]
+        return any([peer.is_serving for peer in syncing]) or (self.is_replica and not self.serves)
 
     def knows(self, peer: Peer) -> bool:
         """Whether `peer` may answer reads on this route."""

@@ -4,11 +4,11 @@ from __future__ import annotations
 
 from binascii import crc_hqx
 from bisect import bisect_left
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.peer import Peer
+from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.coordinator.routing.transition import Former, unsynced
 from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
@@ -68,11 +68,33 @@ class RouteTable:
                 return True
         return False
 
-    def holders(self, slot: int) -> list[Peer]:
-        """Return the other replicas of a whole slot, those of this datacenter first."""
-        size = self.view.partitioner.ring_size // SLOTS
-        is_whole = self.view.range_at(slot * size) is self.view.range_at(slot * size + size - 1)
-        return list(self.of_slot(slot).everywhere()) if is_whole else []
+    def routes_of(self, slots: range) -> Iterator[tuple[Route, range]]:
+        """Iterate over the routes of some slots, each with its part of them. Slots must be positions."""
+        first, last = (bisect_left(self.view.bounds, slot) for slot in (slots[0], slots[-1]))
+        for part in self.view.ranges[first : last + 1]:
+            yield (
+                self.of_position(part.first),
+                range(max(part.first, slots[0]), min(part.last, slots[-1]) + 1),
+            )
+
+    def slots_held_by(self, name: str) -> set[int]:
+        """Return this node's slots of which node `name` is a present or a former replica."""
+        slot_of = self.view.partitioner.slot_of_position
+        shared = [route for route in self.routes if route.is_replica and name in route.holders]
+        spans = [span for route in shared for span in route.spans]
+        return {slot for first, last in spans for slot in range(slot_of(first), slot_of(last) + 1)}
+
+    def needed_among(self, unread: list[Peer], read: set[str]) -> list[Peer]:
+        """Return the peers that hold keys of this node. Those that are down are needed only where no
+        majority of the former replicas was read."""
+        holding, needed = set[str](), set[str]()
+        for route in [route for route in self.routes if route.is_replica]:
+            holding |= route.holders
+            if not all([former.is_read(read) for former in route.formers]):
+                needed |= route.holders
+        return [
+            peer for peer in unread if peer.name in (needed if peer.liveness is Liveness.DOWN else holding)
+        ]
 
 
 @define(eq=False)

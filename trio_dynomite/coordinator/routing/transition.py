@@ -59,6 +59,10 @@ class Former:
         """Whether a majority has moved, so that the former ring acknowledges nothing more."""
         return len(self.moved.intersection([peer.name for peer in self.others])) >= self.need
 
+    def is_read(self, read: set[str]) -> bool:
+        """Whether a majority is among these peers, so that they have all quorum writes."""
+        return len(read.intersection([peer.name for peer in self.others])) >= self.need
+
     def agrees(self, number: int) -> bool:
         """Whether enough reachable replicas accept this node as the primary of route `number` and were
         read."""

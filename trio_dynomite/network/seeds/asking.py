@@ -18,7 +18,7 @@ from trio_dynomite.logs import get_logger
 from trio_dynomite.membership.seeds import Seed, addresses, joined
 from trio_dynomite.network.calling import Caller, UnprovenError
 from trio_dynomite.network.hub.connecting import connect, is_unknown_host
-from trio_dynomite.network.seeds.sources import NoSeedsError, SeedsError, Source
+from trio_dynomite.network.seeds.sources import Listed, NoSeedsError, SeedsError, Source
 
 EAGER_S, PATIENT_S = 0.5, 5.0
 """The time between two rounds: first until this node knows the members of its cluster, then after that."""
@@ -86,7 +86,7 @@ class Asking:
             self._due_s = trio.current_time() + self._retry_s
             self._retry_s = min(self._retry_s * 2, self.source.period_s)
             return
-        self._note(SOURCE, "" if seeds else "there are no seeds in it")
+        self._note(SOURCE, "" if seeds or isinstance(self.source, Listed) else "there are no seeds in it")
         self._due_s = trio.current_time() + self.source.period_s
         self._retry_s = RETRY_FIRST_S
         self.seeds, self.is_read = seeds, True
@@ -103,8 +103,9 @@ class Asking:
             return
         self._logged[who] = trouble
         what = "seeds" if isinstance(who, str) else f"seed {joined(*who)}"
+        is_seed = isinstance(who, str) or who in addresses(self.seeds) or who in self.members.met
         if trouble:
-            log.warning(f"{what}: {trouble}")
+            (log.warning if is_seed else log.info)(f"{what}: {trouble}")
         else:
             log.info(f"{what}: {'readable' if isinstance(who, str) else 'reachable'} again")
 

@@ -83,6 +83,7 @@ class Troubles:
             *_of_storage(engine),
             *_of_copies(server),
             *_of_peers(engine),
+            *_of_moves(engine),
             *self._of_counters(),
             *[Trouble(kind, reason=reason) for kind, why in self.reasons.items() if (reason := why())],
         ]
@@ -180,6 +181,20 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("rings_differ", nodes=strangers)
     if engine.repair.tombstones.held_by:
         yield Trouble("tombstones_held", nodes=engine.repair.tombstones.held_by)
+
+
+def _of_moves(engine: Engine) -> Iterator[Trouble]:
+    moves, plan = engine.moves, engine.roster.members.plans.plan
+    if moves.refusal:
+        yield Trouble("share_refused", reason=moves.refusal)
+    if moves.is_steering and plan is not None:
+        leaving, slots = (
+            sum([one.is_leaving for one in plan.shares]),
+            sum([len(one.slots) for one in plan.moves()]),
+        )
+        yield Trouble("slots_moving", reason=f"slots to move: {slots:,}; nodes that leave: {leaving}")
+    if moves.obstacle:
+        yield Trouble("move_stuck", reason=moves.obstacle)
 
 
 def _lags(roster: Roster) -> dict[str, float]:

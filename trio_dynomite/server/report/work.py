@@ -15,7 +15,7 @@ from attrs import define, field
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
 
-INITIAL_SYNC, COMPARISON, HINTS = "warm_up", "comparison", "hints"
+INITIAL_SYNC, COMPARISON, HINTS, MOVE = "warm_up", "comparison", "hints", "move"
 _SPEED_S = 10.0
 """The speed is measured over this time."""
 _UNSURE_S = 3.0
@@ -27,7 +27,7 @@ this."""
 
 
 class Job(msgspec.Struct, array_like=True, frozen=True, kw_only=True):
-    """A running sync, comparison or delivery of hints."""
+    """A running sync, comparison, move or delivery of hints."""
 
     kind: str
     peers: list[str]
@@ -102,6 +102,7 @@ class Work:
         self._initial_sync(before)
         self._comparison(before)
         self._hints(before)
+        self._move(before)
         for progress in self._progress.values():
             progress.mark(self.engine.turn.mono_s)
 
@@ -139,6 +140,18 @@ class Work:
         now.left, now.records, now.bytes_now = min(now.slots, one.slots_left), one.records, moved
         now.is_reported = one.differing > 0 or self.engine.turn.mono_s - one.began_s > _LONG_S
         self._progress[id(one)] = now
+
+    def _move(self, before: Mapping[Hashable, Progress]) -> None:
+        learning = self.engine.moves.learning
+        if not learning.slots:
+            return
+        now = before.get(MOVE) or Progress(
+            MOVE, [], self.engine.turn.mono_s, learning.received_bytes, learning.records
+        )
+        now.peers = now.peers if learning.sync is None else [learning.sync.peer.name]
+        now.slots, now.left = len(learning.slots), len(learning.uncopied)
+        now.records, now.bytes_now = learning.records, learning.received_bytes
+        self._progress[MOVE] = now
 
     def _hints(self, before: Mapping[Hashable, Progress]) -> None:
         for peer in self.engine.roster.awake:

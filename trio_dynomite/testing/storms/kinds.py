@@ -8,6 +8,7 @@ from trio_dynomite.testing.storms.collecting import CollectingStorm, ServedStorm
 from trio_dynomite.testing.storms.evicting import EvictingStorm
 from trio_dynomite.testing.storms.forgetting import ForgettingStorm
 from trio_dynomite.testing.storms.growing import GrowingStorm, RestartingStorm
+from trio_dynomite.testing.storms.moving import MovingStorm
 from trio_dynomite.testing.storms.pipelining import PipelinedStorm, SlowStorm
 from trio_dynomite.testing.storms.spanning import SpanningStorm, SpreadingStorm
 from trio_dynomite.testing.storms.storm import (
@@ -37,6 +38,7 @@ _KINDS = (
     SpanningStorm,
     SpreadingStorm,
     SlowStorm,
+    MovingStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

@@ -41,8 +41,8 @@ class Dispatched(Stages):
 CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Dispatched)
 
 
-def _start_clients(workload: Workload, nodes: list[str]) -> None:
-    """The names of the keys, and so their primaries, differ from storm to storm."""
+def start_clients(workload: Workload, nodes: list[str]) -> None:
+    """Start them. The names of the keys, and so their primaries, differ from storm to storm."""
     names = [b"%b%d" % (kind.__name__.encode(), workload.rng.randrange(100)) for kind in CHECKERS]
     workload.share([kind(workload, name, nodes) for kind, name in zip(CHECKERS, names, strict=True)])
 
@@ -70,7 +70,7 @@ class SpanningStorm(TransactingStorm):
         super()._start()
 
     def _begin(self) -> None:
-        _start_clients(self.workload, self._datacenters()["dc1"])
+        start_clients(self.workload, self._datacenters()["dc1"])
 
     def _key(self) -> bytes:
         return self._target
@@ -93,4 +93,4 @@ class SpreadingStorm(GrowingStorm):
     few = layouts
 
     def _begin(self) -> None:
-        _start_clients(self.workload, sorted(self.simulation.nodes))
+        start_clients(self.workload, sorted(self.simulation.nodes))

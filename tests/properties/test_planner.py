@@ -1,0 +1,160 @@
+"""The planner, for any history of changes: shares become equal, and the fewest slots move."""
+
+from collections import Counter
+
+import pytest
+from hypothesis import given, settings
+from hypothesis import strategies as st
+from msgspec.structs import replace
+
+from trio_dynomite.protocol.calls import Progress
+from trio_dynomite.testing.storms.small_ring import FEW
+from trio_dynomite.topology import changes, steps
+from trio_dynomite.topology.partitioner import SLOT_COUNT
+from trio_dynomite.topology.plan import OWNED, TARGET, Plan, Share, decode_plan, slot_counts
+from trio_dynomite.topology.planner import owners_of
+
+PLACES = [("dc1", f"rack{number}") for number in (1, 2, 3)]
+READY = Progress(0, 0, has_tokens=False, has_all_data=True, has_copied=True, is_empty=True, obstacle="")
+CHANGES = st.lists(
+    st.tuples(
+        st.sampled_from(["join", "join", "remove", "replace", "forget", "cancel", "step"]),
+        st.integers(0, 100),
+        st.integers(1, 3),
+    ),
+    max_size=14,
+)
+
+
+def first(slots: int) -> Plan:
+    last = (slots - 1,)
+    return Plan(0, 0, True, tuple([Share(place[1], place, 1, last, last, last) for place in PLACES]))
+
+
+def stepped(plan: Plan) -> Plan:
+    return steps.next_step(plan, dict.fromkeys(steps.to_ask(plan), READY), ()).plan or plan
+
+
+def finished(plan: Plan) -> Plan:
+    while (following := stepped(plan)) is not plan:
+        assert len({one.place for one in following.shares if one.former != one.tokens}) <= 1
+        plan = following
+    assert not plan.is_moving
+    return plan
+
+
+def changed(plan: Plan, what: str, number: int, weight: int, name: str) -> Plan:
+    share = plan.shares[number % len(plan.shares)]
+    has_others = any([one.tokens for one in plan.racks()[share.place] if one is not share])
+    match what:
+        case "join":
+            return changes.join(plan, name, share.place, weight)
+        case "remove":
+            return changes.remove(plan, [share.name])
+        case "replace":
+            return changes.take_place(plan, name, share.place, share.name)
+        case "forget" if has_others:
+            return changes.forget(plan, [share.name])
+        case "cancel":
+            return changes.cancel(plan)
+    return stepped(plan)
+
+
+def after(history: list[tuple[str, int, int]]) -> Plan:
+    plan = first(FEW)
+    for serial, change in enumerate(history):
+        try:
+            following = changed(plan, *change, f"new{serial}")
+        except changes.PlanError:
+            continue
+        if change[0] not in ("step", "forget"):
+            assert [one.tokens for one in following.shares if one.tokens] == [
+                one.tokens for one in plan.shares if one.tokens
+            ]
+        plan = decode_plan(following.encoded())
+    return plan
+
+
+@pytest.mark.usefixtures("few_slots")
+@settings(max_examples=60)
+@given(CHANGES)
+def test_shares_become_equal_with_the_fewest_moves(history: list[tuple[str, int, int]]) -> None:
+    plan = changes.rebalance(after(history), {})
+
+    for rack in plan.racks().values():
+        total = sum([one.weight for one in rack if not one.is_leaving])
+        exact = {one.name: 0 if one.is_leaving else FEW * one.weight / total for one in rack}
+        owned, target = slot_counts(rack, OWNED), slot_counts(rack, TARGET)
+        assert all([abs(target[name] - exact[name]) < 1 for name in exact])
+        # Each node keeps what its share rounded down allows, and as many as possible one slot more.
+        spare = FEW - sum(map(int, exact.values()))
+        above = sum([owned[name] > exact[name] != int(exact[name]) for name in exact])
+        most_kept = sum([min(owned[name], int(exact[name])) for name in exact]) + min(spare, above)
+        assert sum(map(str.__eq__, owners_of(rack, OWNED), owners_of(rack, TARGET))) == most_kept
+
+
+@pytest.mark.usefixtures("few_slots")
+@settings(max_examples=60)
+@given(CHANGES)
+def test_all_moves_end_one_rack_after_the_other_and_keep_the_replicas(
+    history: list[tuple[str, int, int]],
+) -> None:
+    plan = finished(after(history))
+
+    assert [sum(slot_counts(rack, OWNED).values()) for rack in plan.racks().values()] == [FEW] * 3
+
+
+@pytest.mark.parametrize("size", [7, 333])
+def test_the_largest_share_is_near_the_mean(size: int) -> None:
+    plan = first(SLOT_COUNT).with_shares([Share(f"new{number}", PLACES[0]) for number in range(1, size)])
+
+    counts = slot_counts(changes.rebalance(plan, {}).racks()[PLACES[0]], TARGET)
+
+    assert max(counts.values()) <= 1.02 * SLOT_COUNT / size
+
+
+def test_racks_that_grow_and_shrink_alike_keep_the_same_bounds() -> None:
+    plan = first(SLOT_COUNT)
+    for number in range(3):
+        for at, place in enumerate(PLACES):
+            plan = changes.join(plan, f"{(number + at) % 3}-{at}", place)
+        plan = finished(plan)
+    plan = finished(changes.remove(plan, ["0-0", "1-1", "2-2"]))
+
+    replicas = Counter(zip(*[owners_of(rack, OWNED) for rack in plan.racks().values()], strict=True))
+
+    assert len(replicas) == 3
+
+
+def test_a_learner_keeps_its_slots_when_another_node_joins() -> None:
+    one = changes.join(first(SLOT_COUNT), "b", PLACES[0])
+    two = changes.join(one, "a", PLACES[0])
+
+    before, now = (
+        {slot for move in plan.moves() if move.learner == "b" for slot in move.slots} for plan in (one, two)
+    )
+
+    assert now < before
+
+
+def test_a_new_rack_waits_until_it_is_as_large_as_the_others() -> None:
+    plan = first(SLOT_COUNT)
+    for at, place in enumerate(PLACES):
+        plan = changes.join(plan, f"second{at}", place)
+    plan = changes.join(plan, "a", ("dc2", "rack1"))
+
+    assert "a" not in [move.learner for move in plan.moves()]
+    complete = changes.join(plan, "b", ("dc2", "rack1"))
+    assert sorted([len(move.slots) for move in complete.moves() if move.source is None]) == [8192, 8192]
+    assert replace(changes.rebalance(plan, {}), incomplete=plan.incomplete) == plan
+
+
+def test_the_last_node_of_a_rack_leaves_only_if_that_is_meant() -> None:
+    with pytest.raises(changes.PlanError, match="fewer replicas"):
+        changes.remove(first(SLOT_COUNT), ["rack1"])
+    with pytest.raises(changes.PlanError, match="no rack"):
+        changes.remove(first(SLOT_COUNT), ["rack1", "rack2", "rack3"], whole_racks=True)
+
+    plan = finished(changes.remove(first(SLOT_COUNT), ["rack1", "rack2"], whole_racks=True))
+
+    assert [share.name for share in plan.shares] == ["rack3"]

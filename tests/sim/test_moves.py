@@ -1,0 +1,279 @@
+"""Moves on a planned ring: copy first, own later."""
+
+from collections.abc import Callable
+from functools import partial
+
+from attrs import evolve
+from msgspec.structs import replace
+
+from trio_dynomite.config.settings import Repair
+from trio_dynomite.coordinator.moves.proposals import HAS_TOKENS, Proposal
+from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.topology import changes
+from trio_dynomite.topology.plan import Plan
+
+A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
+KEYS = [b"key:%d" % number for number in range(100)]
+VALUE = b"v" * 100
+FOUND = {b"$100\r\n%b\r\n" % VALUE}
+QUICKLY, SLOWLY = Repair(interval=0), Repair(interval=0, move_rate=2000)
+
+
+def cluster(*racks: int, repair: Repair = QUICKLY, tokens: tuple[int, ...] | None = None) -> Simulation:
+    """A cluster with seeds and disks, which has `KEYS`."""
+    simulation = Simulation(layout(racks or [1, 1, 1], repair=repair), 1)
+    for node in simulation.settings.nodes:
+        simulation.add(evolve(node, tokens=tokens), [A, B])
+    simulation.give_disks()
+    for made in simulation.nodes.values():
+        made.start()
+    until(simulation, lambda: all([node.is_serving for node in simulation.nodes.values()]))
+    simulation.run_for(1.0)
+    settle(simulation)
+    for key in KEYS:
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE) == b"+OK\r\n"
+    return simulation
+
+
+def until(simulation: Simulation, is_reached: Callable[[], object]) -> None:
+    end_s = simulation.timeline.now_s + 40
+    while not is_reached():
+        assert simulation.timeline.now_s < end_s, "\n".join(simulation.notes[-30:])
+        simulation.run_for(0.1)
+
+
+def settle(simulation: Simulation) -> None:
+    engines = [node.engine for node in simulation.nodes.values() if node.is_up]
+    simulation.run_for(1.0)
+    until(simulation, lambda: all([not one.moves.is_busy and one.repair.handoff.is_done for one in engines]))
+
+
+def add(simulation: Simulation, name: str, beside: str = A, **settings: object) -> None:
+    node = evolve(simulation.settings.node(beside), name=name, host=name, **settings)  # type: ignore[arg-type]
+    made = simulation.add(node, [A, B])
+    simulation.give_disks()
+    made.start()
+
+
+def ask(
+    simulation: Simulation, name: str, edit: Callable[[Plan], Plan], *, adopts: bool = False
+) -> list[str]:
+    """Begin a change. The list gets its refusal, or an empty text."""
+    node, result = simulation.nodes[name], list[str]()
+    node.turn(lambda: node.engine.moves.proposals.add(Proposal(edit, result.append, adopts)))
+    return result
+
+
+def plan_of(simulation: Simulation, name: str = B) -> Plan:
+    return simulation.nodes[name].engine.moves.proposals.base()
+
+
+def held(simulation: Simulation, name: str) -> int:
+    return sum(map(len, simulation.nodes[name].engine.store.records))
+
+
+def replies(simulation: Simulation) -> set[bytes]:
+    """What quorum reads of some keys return."""
+    return {simulation.ask(B, Level.DC_QUORUM, b"GET", key) for key in KEYS[::10]}
+
+
+def test_nodes_without_tokens_divide_their_racks_and_keys_stay_readable_throughout() -> None:
+    simulation = cluster()
+    for number, beside in enumerate((A, B, C)):
+        add(simulation, f"new{number}", beside)
+
+    while held(simulation, A) + held(simulation, B) + held(simulation, C) > 2 * len(KEYS):
+        assert replies(simulation) == FOUND
+        simulation.run_for(0.05)
+        assert simulation.timeline.now_s < 60
+    settle(simulation)
+
+    assert held(simulation, A) + held(simulation, "new0") == len(KEYS)
+    assert held(simulation, "new0") == held(simulation, "new1") == held(simulation, "new2") > 0
+
+
+def test_a_learner_copies_at_the_rate_and_its_death_costs_no_replica() -> None:
+    simulation = cluster(repair=SLOWLY)
+    ring = simulation.nodes[B].engine.table.view.ring
+    add(simulation, "new")
+    until(simulation, lambda: held(simulation, "new"))
+    simulation.run_for(2.0)
+
+    simulation.crash("new")
+    simulation.crash(C)
+    simulation.run_for(4.0)
+
+    assert simulation.nodes[B].engine.table.view.ring == ring
+    assert replies(simulation) == FOUND
+    assert simulation.nodes[A].engine.moves.obstacle == "new does not answer: start it, or remove it"
+    simulation.restart("new")
+    simulation.restart(C)
+    settle(simulation)
+    assert held(simulation, A) + held(simulation, "new") == len(KEYS) > held(simulation, A)
+
+
+def test_a_learner_gets_the_writes_to_its_slots_also_from_the_only_owner() -> None:
+    simulation = cluster(1, repair=evolve(SLOWLY, move_rate=10))
+    add(simulation, "new")
+    until(simulation, lambda: held(simulation, "new"))
+    engine = simulation.nodes["new"].engine
+    key = next(key for key in KEYS if engine.store.slot_of(key) in engine.replica.learned)
+
+    simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"later")
+    simulation.run_for(0.1)
+
+    assert b"later" in engine.store.get(engine.store.slot_of(key), key)
+    assert not engine.table.of_key(key).is_replica
+
+
+def test_a_key_that_is_deleted_and_collected_while_a_learner_is_down_stays_deleted() -> None:
+    simulation = cluster(repair=evolve(SLOWLY, interval=0.3, tombstone_grace=1.0))
+    add(simulation, "new")
+    until(simulation, lambda: held(simulation, "new"))
+    simulation.crash("new")
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    until(simulation, lambda: not held(simulation, A))
+
+    simulation.restart("new")
+    settle(simulation)
+
+    assert [held(simulation, name) for name in simulation.nodes] == [0] * 4
+
+
+def test_a_cancelled_join_leaves_the_ring_as_it_was_also_after_a_restart() -> None:
+    simulation = cluster(repair=SLOWLY)
+    ring = simulation.nodes[B].engine.table.view.ring
+    add(simulation, "new")
+    until(simulation, lambda: held(simulation, "new"))
+
+    ask(simulation, C, changes.cancel)
+    settle(simulation)
+    simulation.crash("new")
+    simulation.restart("new")
+    simulation.run_for(5.0)
+
+    assert (held(simulation, "new"), held(simulation, A)) == (0, len(KEYS))
+    assert plan_of(simulation).share("new") is None
+    assert simulation.nodes[B].engine.table.view.ring == ring
+
+
+def test_of_two_removals_that_would_empty_a_rack_only_one_wins() -> None:
+    simulation = cluster()
+    add(simulation, "new")
+    settle(simulation)
+
+    results = [
+        ask(simulation, at, partial(changes.remove, names=[name])) for at, name in ((B, A), (C, "new"))
+    ]
+    settle(simulation)
+
+    assert sorted([bool(result[0]) for result in results]) == [False, True]
+    assert sorted([held(simulation, A), held(simulation, "new")]) == [0, len(KEYS)]
+
+
+def test_a_minority_changes_no_plan_and_clients_do_not_need_the_voters() -> None:
+    simulation = cluster()
+    ask(simulation, A, lambda plan: plan)
+    settle(simulation)
+    simulation.isolate([A])
+
+    result = ask(simulation, A, lambda plan: replace(plan, spreads=False))
+    until(simulation, lambda: result)
+
+    assert "needs a majority" in result[0]
+    assert plan_of(simulation, A).spreads
+    assert VALUE in simulation.ask(A, Level.DC_ONE, b"GET", KEYS[0])
+
+
+def test_a_change_that_a_majority_has_accepted_survives_its_proposer() -> None:
+    simulation = cluster()
+    ask(simulation, A, lambda plan: plan)
+    settle(simulation)
+
+    ask(simulation, A, lambda plan: replace(plan, spreads=False))
+    while not simulation.nodes[B].engine.roster.members.plans.vote.proposal:
+        simulation.run_for(0.00001)
+    simulation.crash(A, power=True)
+
+    until(simulation, lambda: not plan_of(simulation, C).spreads)
+
+
+def test_a_dead_node_is_replaced_and_forgotten() -> None:
+    simulation = cluster()
+    ask(simulation, A, lambda plan: plan)
+    settle(simulation)
+    simulation.crash(C)
+
+    add(simulation, "new", C, replaces=C)
+    until(simulation, lambda: C not in simulation.nodes[B].engine.table.view.nodes)
+
+    assert held(simulation, "new") == len(KEYS)
+
+
+def test_a_forgotten_owner_leaves_the_plan() -> None:
+    simulation = cluster()
+    add(simulation, "new")
+    settle(simulation)
+    simulation.crash("new")
+    simulation.run_for(3.0)
+
+    simulation.nodes[B].turn(lambda: simulation.nodes[B].engine.roster.members.forget("new"))
+    settle(simulation)
+
+    assert [share.name for share in plan_of(simulation).shares] == [A, B, C]
+    assert held(simulation, A) == len(KEYS)
+
+
+def test_a_ring_with_tokens_is_planned_only_when_it_is_handed_over_and_no_key_moves() -> None:
+    simulation = cluster(tokens=(20,))
+    ring = simulation.nodes[B].engine.table.view.ring
+    add(simulation, "new", joins=True)
+    until(simulation, lambda: simulation.nodes["new"].engine.moves.refusal == HAS_TOKENS)
+    simulation.crash("new")
+
+    assert (result := ask(simulation, B, lambda plan: plan, adopts=True)) == []
+    settle(simulation)
+
+    assert (result, plan_of(simulation).version > 0) == ([""], True)
+    assert simulation.nodes[B].engine.table.view.ring == ring
+    simulation.restart("new")
+    settle(simulation)
+    assert 0 < held(simulation, "new") < len(KEYS)
+
+
+def test_all_nodes_restart_with_their_plan_and_its_primaries() -> None:
+    simulation = cluster()
+    add(simulation, "new", B)
+    ask(simulation, A, lambda plan: replace(plan, spreads=False))
+    settle(simulation)
+    ring = simulation.nodes[B].engine.table.view.ring
+    edited = simulation.nodes[C]
+    edited.settings = evolve(edited.settings, cluster=evolve(edited.settings.cluster, primaries="one rack"))
+
+    for name in simulation.nodes:
+        simulation.crash(name)
+    for name in simulation.nodes:
+        simulation.restart(name)
+        assert simulation.nodes[name].engine.table.view.ring == ring
+    simulation.run_for(3.0)
+
+    assert all([peer.is_serving for peer in edited.engine.table.routes[0].copies])
+    assert all([route.is_ready for route in simulation.nodes[A].engine.table.routes])
+    assert replies(simulation) == FOUND
+
+
+def test_a_version_without_plans_is_refused_by_a_planned_ring() -> None:
+    simulation = cluster()
+    ask(simulation, A, lambda plan: plan)
+    settle(simulation)
+    simulation.crash(C)
+
+    simulation.restart(C)
+    simulation.nodes[C].engine.own.abilities &= ~Ability.PLANS
+    simulation.run_for(3.0)
+
+    assert "upgrade the older node" in simulation.nodes[C].engine.roster.peers[A].refusal
+    assert simulation.nodes[C].engine.own.state is not NodeState.NORMAL

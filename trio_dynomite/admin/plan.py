@@ -1,0 +1,162 @@
+"""The plan of the ring: show it, and change it (`topology/changes.py`)."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+import trio
+from msgspec.structs import replace
+
+from trio_dynomite.admin.bodies import given
+from trio_dynomite.admin.endpoint import Endpoint, Field
+from trio_dynomite.admin.replies import RefusedError, json_reply
+from trio_dynomite.config.kinds import PRIMARIES
+from trio_dynomite.coordinator.moves.proposals import Proposal
+from trio_dynomite.topology import changes
+from trio_dynomite.topology.plan import OWNED, TARGET, Plan, moves_between, slot_counts
+
+if TYPE_CHECKING:
+    from starlette.requests import Request
+    from starlette.responses import Response
+
+    from trio_dynomite.admin.site import Site
+    from trio_dynomite.model import Node
+
+_CONFLICT = 409
+
+
+async def show(site: Site, request: Request) -> Response:
+    """The plan that this node uses."""
+    return json_reply(summary(_base(site)))
+
+
+async def change(site: Site, request: Request) -> Response:
+    """Make the next version, or only show it."""
+    asked, proposals = await given(request, _CHANGE), site.engine.moves.proposals
+    base, leavers = _base(site), _names(asked, "remove")
+    known = site.engine.roster.members.known
+    if not asked.get("ignore_unknown") and (unknown := [name for name in leavers if name not in known]):
+        raise RefusedError(404, f"there is no node {unknown[0][:60]!r}")
+    edit = partial(_edited, asked, site.engine.table.view.nodes)
+    try:
+        preview = proposals.edited(base, edit)
+    except changes.PlanError as refusal:
+        raise RefusedError(_CONFLICT, str(refusal)) from None
+    if asked.get("preview"):
+        return json_reply(summary(preview))
+    refusals, is_done = list[str](), trio.Event()
+
+    def done(refusal: str) -> None:
+        refusals.append(refusal)
+        is_done.set()
+
+    site.observer.turn(lambda: proposals.add(Proposal(edit, done, asked.get("adopt", False), leavers)))
+    await is_done.wait()
+    if refusals[0]:
+        raise RefusedError(_CONFLICT, refusals[0])
+    return await show(site, request)
+
+
+def _base(site: Site) -> Plan:
+    try:
+        return site.engine.moves.proposals.base()
+    except changes.PlanError as refusal:
+        raise RefusedError(_CONFLICT, str(refusal)) from None
+
+
+def _edited(asked: Mapping[str, Any], members: Mapping[str, Node], plan: Plan) -> Plan:
+    """Apply a request to a plan. Raises PlanError."""
+    if asked.get("cancel"):
+        plan = changes.cancel(plan)
+    weights = _weights(asked)
+    for name in _names(asked, "add"):
+        if name in members:
+            place = members[name].datacenter, members[name].rack
+        elif asked.get("preview") and "rack" in asked:
+            place = asked.get("datacenter", "dc1"), asked["rack"]
+        else:
+            raise changes.PlanError(f"there is no node {name[:60]!r}: start it first")
+        if "replaces" in asked:
+            plan = changes.take_place(plan, name, place, asked["replaces"])
+        elif plan.share(name) is None:
+            plan = changes.join(plan, name, place, weights.pop(name, None))
+        else:
+            plan = changes.join(plan, name, place)
+    if leavers := _names(asked, "remove"):
+        plan = changes.remove(plan, leavers, whole_racks=asked.get("whole_racks", False))
+    if weights or asked.get("rebalance"):
+        plan = changes.rebalance(plan, weights)
+    return replace(plan, spreads=asked["primaries"] == "spread") if "primaries" in asked else plan
+
+
+def _names(asked: Mapping[str, Any], field: str) -> list[str]:
+    return [name for name in asked.get(field, "").split(",") if name]
+
+
+def _weights(asked: Mapping[str, Any]) -> dict[str, int]:
+    pairs = [pair.partition("=") for pair in _names(asked, "weights")]
+    if not all([weight.isdecimal() and len(weight) < 10 for _, _, weight in pairs]):
+        raise changes.PlanError("a weight must be given as NODE=NUMBER")
+    return {name: int(weight) for name, _, weight in pairs}
+
+
+def summary(plan: Plan) -> dict[str, Any]:
+    """The plan for programs and the command line."""
+    nodes, moving = list[dict[str, Any]](), 0
+    for (datacenter, name), rack in plan.racks().items():
+        owned, target = slot_counts(rack, OWNED), slot_counts(rack, TARGET)
+        moving += sum([len(move.slots) for move in moves_between(rack, OWNED, TARGET)])
+        nodes += [
+            {"name": one.name, "datacenter": datacenter, "rack": name, "weight": one.weight}
+            | {"slots": owned[one.name], "target_slots": target[one.name], "is_leaving": one.is_leaving}
+            for one in rack
+        ]
+    return {
+        "version": plan.version,
+        "primaries": "spread" if plan.spreads else "one rack",
+        "is_moving": plan.is_moving,
+        "slots_to_move": moving,
+        "nodes": nodes,
+    }
+
+
+_CHANGE = (
+    *[
+        Field(name=name, meaning=meaning, is_needed=False)
+        for name, meaning in (
+            ("add", "members that get a share or stay, between commas"),
+            ("remove", "nodes that hand their slots over, between commas"),
+            ("weights", "NODE=NUMBER, between commas"),
+            ("replaces", "the node whose slots the added one takes"),
+            ("datacenter", "in a preview: that of an added node that is no member yet"),
+            ("rack", "likewise"),
+        )
+    ],
+    Field(name="primaries", meaning="where the primaries are", choices=PRIMARIES, is_needed=False),
+    *[
+        Field(name=name, meaning=meaning, type="boolean", is_needed=False)
+        for name, meaning in (
+            ("rebalance", "make the shares of all racks equal"),
+            ("cancel", "cancel all moves"),
+            ("adopt", "hand a ring with configured tokens to the planner"),
+            ("whole_racks", "racks may lose all their nodes"),
+            ("ignore_unknown", "`remove` may name nodes that are no members"),
+            ("preview", "change nothing"),
+        )
+    ],
+)
+
+SHOW = Endpoint(
+    path="/api/plan", answer=show, summary="Each node's slots, now and after the moves", errors=(409,)
+)
+CHANGE = Endpoint(
+    method="POST",
+    path="/api/plan",
+    answer=change,
+    summary="Change the plan of the ring; the nodes then move the slots",
+    changes=True,
+    fields=_CHANGE,
+    errors=(404, 409),
+)

@@ -1,0 +1,134 @@
+"""What `join` and `replace` share: write the file of a new node, and run it. It asks for its share."""
+
+import os
+import shlex
+import socket
+import sys
+from argparse import ArgumentParser, Namespace
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from trio_dynomite.cli import _moves, _program
+from trio_dynomite.cli._nodes import settings
+from trio_dynomite.cli._ports import FIRST_PORT, are_free
+from trio_dynomite.cli._running import MISUSE, RefusedError
+
+if TYPE_CHECKING:
+    from trio_dynomite.config import Settings
+
+_SEEDS_MAX = 5
+
+
+def add_arguments(parser: ArgumentParser, example: str) -> None:
+    """Add the shared arguments."""
+    _moves.add_arguments(parser, example, waits=False)
+    parser.add_argument("--name", help="default: this machine's name and the port")
+    parser.add_argument("--host", help="its address; default: the one from which the first seed is reached")
+    parser.add_argument(
+        "--base-port", metavar="N", type=int, help="its first port; default: the first free one"
+    )
+
+
+def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int:
+    """Start a node with these further settings in this datacenter and rack, or preview or cancel that."""
+    found = settings(options.file, base_port=options.port)
+    seeds = _seeds(options.seed, found)
+    port = options.base_port or _free_port(found)
+    name = options.name or f"{socket.gethostname().partition('.')[0]}-{port}"
+    if options.plan or options.cancel:
+        weights = f"{name}={more['weight']}" if "weight" in more else ""
+        change = {"add": name, "datacenter": place[0], "rack": place[1], "weights": weights}
+        return _moves.carry_out(options, change | {"replaces": more.get("replaces")})
+    node = {
+        "name": name,
+        "datacenter": place[0],
+        "rack": place[1],
+        "host": options.host or _own_host(seeds[0]),
+    }
+    path = Path(options.file).with_name(f"{_checked(name)}.toml")
+    _write(path, Path(options.file), seeds, node | _ports(found, port) | more)
+    again = f"{_program.typed()} {shlex.quote(str(path))}"
+    sys.stderr.write(f"{name} starts, and copies its share. To start it again later:  {again}\n")
+    sys.stderr.flush()
+    which = ["--node", name] if found.cluster.processes == 1 or "replaces" in more else ["--verbose"]
+    return os.execv(sys.executable, [sys.executable, "-m", "trio_dynomite", str(path), *which])
+
+
+def _checked(name: str) -> str:
+    from trio_dynomite.config import kinds
+
+    try:
+        return kinds.name(name)
+    except ValueError as why:
+        raise RefusedError(f"--name: {why}", MISUSE) from None
+
+
+def _seeds(typed: str | None, found: "Settings") -> list[tuple[str, int]]:
+    """The seed that was typed, then some of the file, so that the node does not depend on one."""
+    from trio_dynomite.membership.seeds import ListedSeeds, addresses, parse_seed
+
+    try:
+        first = addresses([parse_seed(typed)]) if typed else []
+    except ValueError as why:
+        raise RefusedError(f"SEED: {why}", MISUSE) from None
+    listed = addresses(found.cluster.seeds.seeds) if isinstance(found.cluster.seeds, ListedSeeds) else []
+    members = [(node.host, node.peer_port) for node in found.members]
+    return list(dict.fromkeys([*first, *listed, *members]))[:_SEEDS_MAX]
+
+
+def _free_port(found: "Settings") -> int:
+    from trio_dynomite.config.ports import BLOCK
+
+    taken = {node.client_port for node in found.nodes if node.host.startswith("127.")}
+    first = found.cluster.base_port or FIRST_PORT
+    for port in range(first, min(first + 1000 * BLOCK, 50_000), BLOCK):
+        if port not in taken and are_free(range(port, port + BLOCK)):
+            return port
+    raise RefusedError(f"no ports are free from {first} on: give --base-port", MISUSE)
+
+
+def _ports(found: "Settings", first: int) -> dict[str, int]:
+    """The ports that the first node of the file has, too."""
+    from trio_dynomite.config.ports import OFFSETS, OPTIONAL
+
+    return {name: first + at for name, at in (OFFSETS | OPTIONAL).items() if getattr(found.nodes[0], name)}
+
+
+def _own_host(seed: tuple[str, int]) -> str:
+    try:
+        family, kind, _, _, address = socket.getaddrinfo(*seed, type=socket.SOCK_DGRAM)[0]
+        with socket.socket(family, kind) as probe:
+            probe.connect(address)  # sends nothing
+            return str(probe.getsockname()[0])
+    except OSError as why:
+        raise RefusedError(f"the seed {seed[0]} cannot be reached: {why.strerror}", MISUSE) from None
+
+
+def _write(path: Path, source: Path, seeds: list[tuple[str, int]], node: dict[str, Any]) -> None:
+    """Write the cluster's settings with only this node. A file of an earlier attempt stays."""
+    import tomlkit
+
+    from trio_dynomite.config.text import read_text
+    from trio_dynomite.membership.seeds import joined
+
+    document = tomlkit.parse(read_text(source)).unwrap()
+    document.setdefault("cluster", {})["seeds"] = [joined(*seed) for seed in seeds]
+    document["nodes"] = [node]
+    if "replaces" in node:  # one node takes the place of one
+        document["cluster"].pop("processes", None)
+    try:
+        if path.exists():
+            if tomlkit.parse(read_text(path)).unwrap().get("nodes") != [node]:
+                raise RefusedError(
+                    f"{path} describes another node: start that, or give another --name", MISUSE
+                )
+            return
+        with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600), "w", encoding="utf-8") as file:
+            file.write(tomlkit.dumps(document))
+    except (OSError, ValueError) as why:
+        raise RefusedError(f"{path} cannot be written: {why}") from None
+    try:
+        settings(str(path))
+    except RefusedError:
+        path.unlink()
+        raise

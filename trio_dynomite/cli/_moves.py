@@ -1,0 +1,150 @@
+"""What `join`, `replace`, `remove` and `rebalance` share: change the plan, and watch the moves."""
+
+import time
+from argparse import ArgumentParser, Namespace
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from trio_dynomite.admin import words
+from trio_dynomite.cli import _options
+from trio_dynomite.cli._document import Document
+from trio_dynomite.cli._http import NoAnswerError, ask, fetch
+from trio_dynomite.cli._lines import Cell, Column, paragraph, table
+from trio_dynomite.cli._nodes import targets, token
+from trio_dynomite.cli._progress import Progress
+from trio_dynomite.cli._running import DONE, NO_ANSWER, RefusedError
+
+PATH = "/api/plan"
+FIELDS = ("name", "datacenter", "rack", "weight", "slots", "target_slots", "is_leaving")
+_COLUMNS = (
+    Column("node", 8),
+    Column("where", 10, rank=1),
+    Column("weight", 6, is_right=True, rank=2),
+    Column("slots", 6, is_right=True),
+    Column("planned", 7, is_right=True),
+)
+_POLL_S, _LOG_S = 0.3, 5.0
+_SILENCE_S = 30.0
+"""How long it keeps watching although no node answers."""
+_ATTEMPTS = 3
+_GOES_ON = "Interrupted: the moves go on. `trio-dynomite status` shows them, and --cancel ends them."
+
+
+def add_arguments(
+    parser: ArgumentParser, example: str, *, waits: bool = True, has_file: bool = False
+) -> None:
+    """Add the shared arguments. Without `has_file`, the configuration is an option."""
+    _options.add(parser, example, has_file=has_file)
+    if not has_file:
+        parser.add_argument(
+            "--file", default=_options.FILE, help=f"the configuration; default: {_options.FILE}"
+        )
+    instead = parser.add_mutually_exclusive_group()
+    instead.add_argument("--plan", action="store_true", help="only show which slots would move")
+    instead.add_argument(
+        "--cancel", action="store_true", help="cancel all moves; slots stay where they are now"
+    )
+    if waits:
+        parser.add_argument("--no-wait", action="store_true", help="end when the moves have begun")
+
+
+def is_settled(plan: Document) -> bool:
+    """Whether all moves have ended."""
+    return not plan["is_moving"]
+
+
+def carry_out(
+    options: Namespace, change: Mapping[str, Any], is_done: Callable[[Document], bool] = is_settled
+) -> int:
+    """Preview, cancel or make a change, as the options say. Wait for its moves, and show the plan."""
+    if options.cancel:
+        return show(options, post(options, {"cancel": True}))
+    plan = post(options, {**change, "preview": options.plan})
+    if not (options.plan or options.no_wait):
+        plan = watch(options, plan, is_done)
+    return show(options, plan)
+
+
+def post(options: Namespace, body: Mapping[str, Any], path: str = PATH) -> Document:
+    """Send a change to a node that answers. If that one fails, another follows: changes can be repeated."""
+    attempts = _ATTEMPTS
+    while True:
+        place, _ = ask(targets(options), PATH)
+        try:
+            answer: Document = fetch(place, path, body, token(options))
+        except RefusedError as refusal:
+            attempts -= 1
+            if refusal.code != NO_ANSWER or not attempts:
+                raise
+        else:
+            return answer
+
+
+def watch(options: Namespace, plan: Document, is_done: Callable[[Document], bool]) -> Document:
+    """Show the progress until `is_done`. Return the plan at that time."""
+    asked, answered_s = targets(options), time.monotonic()
+    with Progress(_GOES_ON) as progress:
+        while not is_done(plan):
+            time.sleep(_POLL_S)
+            try:
+                _, newer = ask(asked, PATH)
+                _, document = ask(asked, "/api/cluster")
+            except NoAnswerError:
+                if time.monotonic() - answered_s > _SILENCE_S:
+                    raise
+                continue
+            plan, answered_s = max(plan, newer, key=lambda one: one["version"]), time.monotonic()
+            progress.say(progress_text(plan, document), logged_every_s=_LOG_S)
+    return plan
+
+
+def progress_text(plan: Document, document: Document) -> str:
+    """One line on the moves."""
+    if stuck := [problem for problem in document["problems"] if problem["kind"] == "move_stuck"]:
+        return f"Stuck: {stuck[0]['detail']}"
+    if not plan["slots_to_move"]:
+        return "The new owners serve; the former ones hand over the rest"
+    jobs = [job for job in document["work"] if job["kind"] == "move"]
+    left, size = sum([job["slots_left"] for job in jobs]), sum([job["bytes"] for job in jobs])
+    copying = f"; {left:,} are left to copy, {words.size(size)} received" if jobs else ""
+    return f"{plan['slots_to_move']:,} slots are moving{copying}"
+
+
+def show(options: Namespace, plan: Document) -> int:
+    """Print a plan."""
+    if options.json:
+        _options.write_json(plan)
+    elif _options.is_for_people(options):
+        width, style = _options.width(), _options.style(options)
+        rows = [_cells(node) for node in plan["nodes"]]
+        _options.write(
+            [
+                *table(_COLUMNS, rows, width, style),
+                "",
+                *paragraph(_verdict(options, plan), width, style=style),
+            ]
+        )
+    else:
+        _options.write_table(FIELDS, plan["nodes"])
+    return DONE
+
+
+def _cells(node: Document) -> list[Cell]:
+    planned = "leaves" if node["is_leaving"] else f"{node['target_slots']:,}"
+    texts = (
+        node["name"],
+        f"{node['datacenter']} {node['rack']}",
+        str(node["weight"]),
+        f"{node['slots']:,}",
+        planned,
+    )
+    return [Cell(text) for text in texts]
+
+
+def _verdict(options: Namespace, plan: Document) -> str:
+    slots = words.many(plan["slots_to_move"], "slot")
+    if options.plan:
+        return f"{slots} would move. Nothing was changed."
+    if plan["is_moving"]:
+        return f"{slots} still to move. `trio-dynomite status` shows the progress."
+    return "No slots are moving."

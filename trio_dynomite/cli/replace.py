@@ -1,0 +1,43 @@
+"""`trio-dynomite replace OLD`: start a new node, which takes the slots of a running or dead one."""
+
+from argparse import ArgumentParser, Namespace
+
+from trio_dynomite.cli import _joining
+from trio_dynomite.cli._document import nodes_by_name
+from trio_dynomite.cli._http import cluster
+from trio_dynomite.cli._nodes import settings
+from trio_dynomite.cli._running import MISUSE, RefusedError
+
+SUMMARY = "start a new node here, which takes the slots of another one"
+
+
+def add_arguments(parser: ArgumentParser) -> None:
+    """Add the command's arguments."""
+    parser.add_argument("old", metavar="OLD", help="the name of the node that leaves")
+    parser.add_argument("--seed", metavar="HOST:PEER_PORT", help="default: the nodes in the file")
+    parser.add_argument("--rack", help="that of OLD; default: from the file, or from an admin port")
+    parser.add_argument("--datacenter", default="dc1", help="with --rack; default: dc1")
+    _joining.add_arguments(parser, "trio-dynomite replace node2")
+
+
+def run(options: Namespace) -> int:
+    """Run the command, and return the exit code."""
+    if options.name == options.old:
+        raise RefusedError(
+            f"the new node needs another name; to keep it, start {options.old} here instead", MISUSE
+        )
+    return _joining.run(options, _place(options), {"replaces": options.old})
+
+
+def _place(options: Namespace) -> tuple[str, str]:
+    if options.rack is not None:
+        return options.datacenter, options.rack
+    for node in settings(options.file).nodes:
+        if node.name == options.old:
+            return node.place
+    members = nodes_by_name(cluster(options)[1])
+    if options.old not in members:
+        raise RefusedError(
+            f"there is no node {options.old!r}; the nodes are {', '.join(sorted(members))}", MISUSE
+        )
+    return members[options.old]["datacenter"], members[options.old]["rack"]

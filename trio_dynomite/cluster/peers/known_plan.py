@@ -1,0 +1,97 @@
+"""The plan that one node knows (`topology/plan.py`), and the ring that follows from it and the members.
+
+Plans travel and are stored with the members. A node takes a plan only when it knows all its nodes, because a
+node that is no member owns nothing: that is how CLUSTER FORGET works on a planned ring.
+"""
+
+from collections.abc import Mapping
+
+import msgspec
+from attrs import define, evolve
+
+from trio_dynomite.membership.member import Member, Status
+from trio_dynomite.membership.ring import nodes_of
+from trio_dynomite.model import Node
+from trio_dynomite.protocol.calls import Vote
+from trio_dynomite.topology.plan import OWNED, TARGET, Layout, Plan, decode_plan, slot_counts, with_owner
+
+NO_VOTE = Vote(b"", (0, 0), (0, 0), b"")
+_decoder = msgspec.msgpack.Decoder(tuple[Vote, bool])
+
+
+@define(eq=False)
+class KnownPlan:
+    """The newest plan that a node has heard of."""
+
+    me: str
+    plan: Plan | None = None
+    """None: tokens decide."""
+    vote: Vote = NO_VOTE
+    """The encoded plan, and this node's vote on its next version."""
+    has_left: bool = False
+    """This node was removed, so it does not ask for a share again."""
+
+    @property
+    def packed(self) -> bytes:
+        """The plan for a frame; empty without one."""
+        return self.vote.plan
+
+    def take(self, packed: bytes, members: Mapping[str, Member]) -> bool:
+        """Use another node's plan if it is newer. Return whether it is."""
+        if not packed or packed == self.packed:
+            return False
+        plan, before = decode_plan(packed), self.plan
+        if before is not None and plan.precedence <= before.precedence:
+            return False
+        if not all([share.name in members for share in plan.shares]):
+            return False
+        was_in = (
+            before is not None and before.origin == plan.origin and (self.has_left or before.share(self.me))
+        )
+        self.has_left = bool(was_in) and plan.share(self.me) is None
+        self.plan, self.vote = plan, msgspec.structs.replace(NO_VOTE, plan=packed)
+        return True
+
+    def facts(self) -> dict[str, int]:
+        """The version, and this node's number of slots now and after the moves."""
+        share = self.plan and self.plan.share(self.me)
+        rack = self.plan.racks()[share.place] if self.plan and share else []
+        slots, target = (slot_counts(rack, layout).get(self.me, 0) for layout in (OWNED, TARGET))
+        return {"version": self.plan.version if self.plan else 0, "slots": slots, "target_slots": target}
+
+    def stored(self) -> bytes:
+        """Encode everything for `recall`."""
+        return b"" if self.vote == NO_VOTE else msgspec.msgpack.encode((self.vote, self.has_left))
+
+    def recall(self, stored: bytes, *, is_own: bool) -> None:
+        """Read what `stored` has returned, on this node or another."""
+        if stored:
+            vote, has_left = _decoder.decode(stored)
+            self.plan = decode_plan(vote.plan) if vote.plan else None
+            self.vote = vote if is_own else msgspec.structs.replace(NO_VOTE, plan=vote.plan)
+            self.has_left = has_left and is_own
+
+    def absent(self, members: Mapping[str, Member]) -> set[str]:
+        """The nodes of the plan that were forgotten, or have come back in another rack."""
+        places = {one.name: (one.datacenter, one.rack) for one in members.values() if _is_member(one)}
+        return {
+            one.name for one in (self.plan.shares if self.plan else ()) if places.get(one.name) != one.place
+        }
+
+    def nodes(self, members: Mapping[str, Member], layout: Layout = OWNED) -> list[Node]:
+        """The nodes of the ring, with their tokens."""
+        if self.plan is None:
+            return with_owner(nodes_of(members.values()))
+        tokens = {share.name: layout(share) for share in self.plan.without(self.absent(members)).shares}
+        present = [members[name] for name in sorted(members) if _is_member(members[name])]
+        return with_owner([evolve(member.node, tokens=tokens.get(member.name, ())) for member in present])
+
+    def forgotten(self, members: Mapping[str, Member]) -> list[Member]:
+        """The members that the plan forgets."""
+        named = self.plan.forgotten if self.plan else ()
+        found = [(members[name], incarnation) for name, incarnation in named if name in members]
+        return [evolve(one, incarnation=incarnation, status=Status.FORGOTTEN) for one, incarnation in found]
+
+
+def _is_member(member: Member) -> bool:
+    return member.status is not Status.FORGOTTEN

@@ -1,0 +1,173 @@
+"""Copy first, own later: a **learner** copies the slots that the plan will give it.
+
+It is in no placement, so it counts for no level and is never primary. Primaries send it their settled
+effects, without waiting for it and without hints. It syncs each slot with one owner, at a limited rate, and
+repeats that until little is left. Nothing depends on this copy: after the switch, the node syncs with the
+former and present replicas like any new owner (`routing/transition.py`), and finds its slots equal.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+
+from trio_dynomite.cluster.peers.sync import Sync
+from trio_dynomite.model import NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.topology.plan import Move
+
+GATHER_S = 1.0
+"""Copying begins this long after a change, since nodes that join together change each other's slots."""
+_AGAIN_S = 2.0
+"""Between two passes of a learner that waits for the switch."""
+_FEW_RECORDS, _PASSES_MAX = 1000, 4
+"""A learner has copied after a pass with so few new records, or after so many passes."""
+_SLOTS_A_SYNC = 512
+_BURST_S, _LOG_S = 0.1, 2.0
+
+
+@define(eq=False)
+class Learning:
+    """The slots that one node learns, and the learners of its routes."""
+
+    roster: Roster
+    table: RouteTable
+    rate: int = 32 << 20
+    """Bytes a second that it may receive."""
+    records: int = 0
+    received_bytes: int = 0
+    obstacle: str = ""
+    uncopied: set[int] = field(factory=set)
+    """The slots that no pass has copied yet."""
+    sync: Sync | None = None
+    _left: set[int] = field(factory=set)
+    """The slots that are left of this pass."""
+    _passes: int = 0
+    _records_before: int = 0
+    _is_current: bool = False
+    _next_s: float = 0.0
+    _logged_s: float = 0.0
+    _paced: Callable[[], None] | None = None
+    """Asks for the next page."""
+
+    @property
+    def slots(self) -> frozenset[int]:
+        """The slots that this node learns."""
+        return self.roster.replica.learned
+
+    @property
+    def has_copied(self) -> bool:
+        """Whether a switch would leave little to copy."""
+        return not self.slots or not self.roster.store.capabilities.can_list or self._is_current
+
+    def follow(self, moves: list[Move]) -> None:
+        """Take the moves of a new plan or ring."""
+        roster, mine = self.roster, set[int]()
+        for route in self.table.routes:
+            route.learners, route.is_learned = {}, False
+        for move in moves:
+            peer = roster.peers.get(move.learner)
+            if peer is None:
+                mine.update(move.slots)
+            for route, slots in (
+                self.table.routes_of(move.slots) if roster.store.capabilities.can_list else ()
+            ):
+                if peer is None:
+                    route.is_learned = True
+                else:
+                    route.learners.setdefault(peer, set()).update(slots)
+        for route in self.table.routes:
+            route.is_alone = not (route.learners or any(route.everywhere()))
+        roster.coordinator.routes_changed()
+        if gained := mine - self.slots:
+            self._passes, self._is_current, self._next_s = 0, False, roster.turn.mono_s + GATHER_S
+        self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
+        roster.replica.learned = frozenset(mine)
+        if not mine:
+            self.obstacle = ""
+
+    def tick(self) -> None:
+        """Go on when the rate allows it."""
+        if self.roster.turn.mono_s < self._next_s:
+            return
+        if self._paced is not None:
+            go_on, self._paced = self._paced, None
+            go_on()
+        elif self.slots and self.sync is None and self.roster.store.capabilities.can_list:
+            self._begin()
+
+    def _begin(self) -> None:
+        """Sync the next slots that have a source."""
+        if self.roster.own.state is not NodeState.NORMAL or self.roster.own.handicap:
+            self._wait("cannot copy, because it does not serve or has no room")
+            return
+        self._left = self._left or set(self.slots)
+        sources = {route: self._source(route) for route in self.table.routes if route.is_learned}
+        found = [(slot, sources[self.table.of_slot(slot)]) for slot in sorted(self._left)]
+        source = next((peer for _, peer in found if peer is not None), None)
+        if source is None:
+            owners = ", ".join(self.table.of_slot(found[0][0]).placement.all)
+            self._wait(f"finds no node that serves slot {found[0][0]}: start one of {owners}")
+            return
+        self.obstacle = ""
+        self._copy(source, [slot for slot, peer in found if peer is source][:_SLOTS_A_SYNC])
+
+    def _wait(self, obstacle: str) -> None:
+        self.obstacle, self._is_current = obstacle, False
+        self._next_s = self.roster.turn.mono_s + GATHER_S / 4
+
+    def _source(self, route: Route) -> Peer | None:
+        """Choose the nearest owner that serves."""
+        me = self.roster.node
+        able = [peer for peer in route.everywhere() if route.knows(peer)]
+        return min(
+            able,
+            key=lambda peer: (peer.node.datacenter != me.datacenter, peer.node.rack != me.rack),
+            default=None,
+        )
+
+    def _copy(self, source: Peer, slots: list[int]) -> None:
+        link = source.link
+        assert link is not None
+        counted_bytes, counted_records = link.received_bytes, 0
+
+        def pace(go_on: Callable[[], None]) -> None:
+            nonlocal counted_bytes, counted_records
+            size, counted_bytes = link.received_bytes - counted_bytes, link.received_bytes
+            self.received_bytes += size
+            self.records, counted_records = self.records + sync.records - counted_records, sync.records
+            self._next_s = max(self._next_s, self.roster.turn.mono_s - _BURST_S) + size / self.rate
+            self._paced = go_on
+            self.roster.turn.soon(self.tick)
+
+        def done(complete: bool) -> None:
+            self.sync = None
+            if not sync.slots_left:
+                self._copied(set(slots) - sync.withheld)
+            if sync.slots_left or sync.withheld:
+                self._next_s = max(self._next_s, self.roster.turn.mono_s + GATHER_S / 4)
+            self.roster.turn.soon(self.tick)
+
+        # Its copy may have keys whose tombstones the owners have collected without it.
+        sync = self.sync = Sync(self.roster, source, link, slots, done, is_outdated=True, pace=pace)
+        sync.start()
+
+    def _copied(self, slots: set[int]) -> None:
+        self._left -= slots
+        if self.uncopied and self.roster.turn.mono_s >= self._logged_s + _LOG_S:
+            self._logged_s = self.roster.turn.mono_s
+            self.roster.log("plan.copying", slots=len(self.slots), slots_left=len(self.uncopied - slots))
+        self.uncopied -= slots
+        if not self._left:
+            news, self._records_before = self.records - self._records_before, self.records
+            self._passes += 1
+            self._is_current = news <= _FEW_RECORDS or self._passes >= _PASSES_MAX
+            if self._is_current:
+                self._next_s = max(self._next_s, self.roster.turn.mono_s + _AGAIN_S)

@@ -1,0 +1,202 @@
+"""A node's part in the moves of a planned ring.
+
+No command and no single node carries a move out; all of its state is in the plan. A node without a share asks
+for one, and learners copy. The voters ask the nodes for their progress, and propose the next step
+(`topology/steps.py`). The first voter that is up does so often, and the others now and then.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from functools import partial
+from typing import TYPE_CHECKING
+
+from attrs import define, field
+from msgspec.structs import replace
+
+from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.coordinator.moves.learning import Learning
+from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
+from trio_dynomite.coordinator.moves.voting import Voting
+from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.calls import AskProgress, Progress
+from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.topology import changes, steps
+from trio_dynomite.topology.plan import Plan
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.cluster.repair.handoff import Handoff
+    from trio_dynomite.coordinator.replication.doubts import Doubts
+    from trio_dynomite.coordinator.routing.table import RouteTable
+
+_OFTEN_S, _SELDOM_S = 0.2, 2.0
+_IDLE_DOWNS = 3
+"""A member without a share is forgotten after it was down for this many `down_after`."""
+
+
+@define(eq=False)
+class Moves:
+    """The moves of one node."""
+
+    roster: Roster
+    table: RouteTable
+    handoff: Handoff
+    doubts: Doubts
+    learning: Learning = field(init=False)
+    voting: Voting = field(init=False)
+    proposals: Proposals = field(init=False)
+    obstacle: str = ""
+    """On a voter: why a move does not go on."""
+    refusal: str = ""
+    """Why this node has not got a share."""
+    is_steering: bool = False
+    """This node is a voter, and the plan has steps left."""
+    _is_voter: bool = False
+    _wants_share: bool = False
+    _is_asking: bool = False
+    _next_s: float = 0.0
+    _join_s: float = 0.0
+    _accepted: bytes = b""
+    """The proposal that this node had accepted at the last look."""
+
+    def __attrs_post_init__(self) -> None:
+        roster = self.roster
+        self.learning, self.voting = Learning(roster, self.table), Voting(roster)
+        self.proposals = Proposals(roster, self.voting, self.progress)
+        roster.broadcasts.listen(AskProgress, lambda call: self.progress())
+        roster.own.abilities |= int(Ability.PLANS)
+
+    @property
+    def is_busy(self) -> bool:
+        """Whether ticks have work to do."""
+        is_waiting = self._wants_share and not self.refusal
+        return bool(self.is_steering or self.learning.slots or self.proposals.waiting or is_waiting)
+
+    def follow(self) -> None:
+        """Take up a new plan, or new members."""
+        roster, plans = self.roster, self.roster.members.plans
+        plan, me = plans.plan, roster.node.name
+        if plan is None:
+            self._wants_share = not (roster.settings.has_tokens or roster.own.view.nodes[me].tokens)
+            return
+        absent = plans.absent(roster.members.known)
+        self._wants_share = plan.share(me) is None and not plans.has_left
+        self._is_voter = me in self.voting.voters(plan)
+        self.is_steering = self._is_voter and (plan.is_moving or bool(absent))
+        self.refusal = self.refusal if self._wants_share else ""
+        self.obstacle = self.obstacle if self.is_steering else ""
+        learned = self.learning.slots
+        self.learning.follow(plan.without(absent).moves())
+        if self.learning.slots != learned:
+            self.handoff.ring_changed()
+
+    def progress(self) -> Progress:
+        """Return how far this node is."""
+        roster, own, plan = self.roster, self.roster.own, self.roster.members.plans.plan
+        share = None if plan is None else plan.share(roster.node.name)
+        is_leaving = share is not None and share.is_leaving and not share.tokens
+        has_all_data = own.state is NodeState.NORMAL and own.has_all_data and not own.no_quorum
+        obstacle = self.learning.obstacle or (self.handoff.obstacle if is_leaving else "")
+        if reason := roster.holdings.waits_for or (own.no_quorum and f"a quorum {own.no_quorum}"):
+            obstacle = f"lacks data: {reason}"
+        elif own.state is NodeState.STANDBY:
+            obstacle = "is drained: let it serve again"
+        has_hints = any(
+            [peer.is_open and (peer.hints or peer.is_delivering) for peer in roster.peers.values()]
+        )
+        return Progress(
+            version=0 if plan is None else plan.version,
+            ring=own.view.ring,
+            has_tokens=roster.settings.has_tokens,
+            has_all_data=has_all_data,
+            has_copied=has_all_data and self.learning.has_copied,
+            is_empty=is_leaving and not (has_hints or self.doubts.open) and self.handoff.is_done,
+            obstacle=obstacle,
+        )
+
+    def tick(self) -> None:
+        """Do what is due."""
+        self.learning.tick()
+        self.voting.tick()
+        self.proposals.tick()
+        now_s = self.roster.turn.mono_s
+        if self.proposals.waiting or self.voting.is_busy or self._is_asking:
+            return
+        if self._wants_share and self.roster.has_served and now_s >= self._join_s:
+            self.proposals.add(Proposal(self._join, self._joined))
+        elif self._is_voter and now_s >= self._next_s:
+            self._steer()
+
+    def _join(self, plan: Plan) -> Plan:
+        node, settings = self.roster.node, self.roster.settings
+        if not self._wants_share:  # it has joined, and may have been removed again
+            return plan
+        if settings.replaces:
+            return changes.take_place(plan, node.name, (node.datacenter, node.rack), settings.replaces)
+        return changes.join(plan, node.name, (node.datacenter, node.rack), settings.weight)
+
+    def _joined(self, refusal: str) -> None:
+        self._join_s = self.roster.turn.mono_s + _SELDOM_S
+        if refusal and refusal != self.refusal:
+            self.roster.log("plan.refused", reason=refusal)
+        self.refusal = refusal if self._wants_share else ""
+
+    # A voter's part
+
+    def _steer(self) -> None:
+        roster, plans = self.roster, self.roster.members.plans
+        plan = plans.plan
+        assert plan is not None
+        first = next(name for name in self.voting.voters(plan) if not self._is_down(name))
+        self._next_s = roster.turn.mono_s + (_OFTEN_S if first == roster.node.name else _SELDOM_S)
+        # A proposal that stays has lost its proposer. Any attempt completes it.
+        is_orphan = bool(self._accepted) and self._accepted == plans.vote.proposal
+        self._accepted = plans.vote.proposal
+        if is_orphan or (self.is_steering and plans.absent(roster.members.known)):
+            self._propose(plan, lambda same: same)
+        elif idle := self._idle(plan):
+            self._propose(plan, partial(self._forgetting, idle))
+        elif self.is_steering:
+            self._is_asking = True
+            self.proposals.ask(steps.to_ask(plan), partial(self._step, plan))
+
+    def _step(self, plan: Plan, answers: dict[str, Progress]) -> None:
+        self._is_asking = False
+        roster, members = self.roster, self.roster.members
+        if members.plans.plan is not plan or members.plans.absent(members.known) or self.voting.is_busy:
+            return
+        ring = roster.own.view.ring
+        current = {
+            name: one for name, one in answers.items() if (one.version, one.ring) == (plan.version, ring)
+        }
+        for name in sorted(answers.keys() - current.keys()):
+            members.exchange(roster.peers[name])
+        down = {share.name for share in plan.shares if self._is_down(share.name)}
+        step = steps.next_step(plan, current, down)
+        if (following := step.plan) is None:
+            self.obstacle = step.obstacle
+        else:
+            gone = sorted(down - {share.name for share in following.shares})
+            self._propose(plan, lambda _: self._forgetting(gone, following))
+
+    def _propose(self, plan: Plan, edit: Callable[[Plan], Plan]) -> None:
+        def done(has_won: bool) -> None:
+            self.obstacle = "" if has_won or not self.is_steering else why_no_majority(self.voting, plan)
+
+        self.voting.propose(plan, self.proposals.edited(plan, edit), done)
+
+    def _is_down(self, name: str) -> bool:
+        peer = self.roster.peers.get(name)
+        return peer is not None and peer.liveness is Liveness.DOWN
+
+    def _idle(self, plan: Plan) -> list[str]:
+        """Return the members without a share that have been down for a while."""
+        since_s = self.roster.turn.mono_s - _IDLE_DOWNS * self.roster.settings.down_after_s
+        down = [peer for peer in self.roster.peers.values() if peer.liveness is Liveness.DOWN]
+        return [peer.name for peer in down if peer.since_s < since_s and plan.share(peer.name) is None]
+
+    def _forgetting(self, names: list[str], plan: Plan) -> Plan:
+        """Forget members by the plan: an outdated node would forget one that has got slots since."""
+        known = self.roster.members.known
+        return replace(plan, forgotten=tuple([(name, known[name].incarnation) for name in names]))

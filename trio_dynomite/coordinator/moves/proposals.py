@@ -1,0 +1,174 @@
+"""Make the changes that are asked of this node, one after the other (`topology/changes.py`).
+
+A change that loses against another is applied to the new plan and proposed again. The first change also
+hands the ring to the planner, after all owners have confirmed that they know plans and have the same ring.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Collection, Iterable
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+from msgspec.structs import replace
+
+from trio_dynomite.coordinator.moves.voting import Voting, call_member
+from trio_dynomite.protocol.calls import AskProgress, Progress
+from trio_dynomite.topology.changes import PlanError, forget
+from trio_dynomite.topology.partitioner import SLOTS
+from trio_dynomite.topology.plan import Plan
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.roster import Roster
+
+PATIENCE_S = 10.0
+_PAUSE_S = 0.3
+"""The longest pause between two attempts. It differs between nodes, so that they do not keep colliding."""
+HAS_TOKENS = "the ring has configured tokens: hand it to the planner with `trio-dynomite rebalance --adopt`"
+
+
+@define(eq=False)
+class Proposal:
+    """A change that waits."""
+
+    edit: Callable[[Plan], Plan]
+    """Raises PlanError."""
+    done: Callable[[str], None]
+    """Called with the reason why it has failed, or with "" when the plan has it."""
+    adopts: bool = False
+    """It may hand over a ring with configured tokens."""
+    leavers: Collection[str] = ()
+    """Nodes that need not confirm that."""
+    until_s: float = 0.0
+    attempts: int = 0
+
+
+@define(eq=False)
+class Proposals:
+    """The changes of one node."""
+
+    roster: Roster
+    voting: Voting
+    progress: Callable[[], Progress]
+    """Returns that of this node."""
+    waiting: deque[Proposal] = field(factory=deque)
+    _is_asking: bool = False
+    _next_s: float = 0.0
+
+    def base(self) -> Plan:
+        """Return the plan that a change begins with. Raises PlanError if this cluster can have none."""
+        roster, plans = self.roster, self.roster.members.plans
+        if roster.own.view.partitioner.name != SLOTS:
+            raise PlanError(
+                "Dynomite's partitioners need tokens: add nodes with tokens, and use CLUSTER FORGET"
+            )
+        if not roster.members.is_open:
+            raise PlanError(
+                "the members are fixed: add cluster.seeds to the file, and restart each node in turn"
+            )
+        if not roster.members.is_introduced:
+            raise PlanError(f"{roster.node.name} has not found its cluster yet: ask another node")
+        view = roster.own.view
+        return plans.plan or Plan.of(view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
+
+    def edited(self, base: Plan, edit: Callable[[Plan], Plan]) -> Plan:
+        """Apply a change to a plan, without the nodes that were forgotten since. Raises PlanError."""
+        members, plan = self.roster.members, replace(base, forgotten=())
+        if absent := members.plans.absent(members.known):
+            plan = forget(plan, absent)
+        if not any([share.tokens for share in plan.shares]):  # CLUSTER FORGET has left a learner alone
+            plan = plan.with_shares(Plan.of(self.roster.own.view.nodes.values(), 0, spreads=True).shares)
+        return edit(plan)
+
+    def add(self, proposal: Proposal) -> None:
+        """Make a change."""
+        proposal.until_s = self.roster.turn.mono_s + PATIENCE_S
+        self.waiting.append(proposal)
+        self.tick()
+
+    def tick(self) -> None:
+        """Begin the next attempt."""
+        if (
+            not self.waiting
+            or self._is_asking
+            or self.voting.is_busy
+            or self.roster.turn.mono_s < self._next_s
+        ):
+            return
+        if self.roster.members.plans.plan is not None:
+            self._attempt(self.waiting[0])
+            return
+        owners = [node.name for node in self.roster.own.view.nodes.values() if node.tokens]
+        self._is_asking = True
+        self.ask(owners, partial(self._confirmed, self.waiting[0], owners))
+
+    def ask(self, names: Iterable[str], then: Callable[[dict[str, Progress]], None]) -> None:
+        """Call `then` with the progress of those of these nodes that answer."""
+        awaited, answers = set(names), dict[str, Progress]()
+
+        def answered(name: str, answer: Any) -> None:
+            awaited.remove(name)
+            if isinstance(answer, Progress):
+                answers[name] = answer
+            if not awaited:
+                then(answers)
+
+        if not awaited:
+            then(answers)
+        for name in sorted(awaited):
+            if name == self.roster.node.name:
+                answered(name, self.progress())
+            else:
+                call_member(self.roster, name, AskProgress(), partial(answered, name))
+
+    def _confirmed(self, proposal: Proposal, owners: list[str], answers: dict[str, Progress]) -> None:
+        self._is_asking = False
+        ring, peers = self.roster.own.view.ring, self.roster.peers
+        agreeing = {name for name, answer in answers.items() if answer.ring == ring and not answer.version}
+        excused = {name for name in proposal.leavers if name in peers and not peers[name].is_up}
+        if self.roster.members.plans.plan is not None:
+            self._attempt(proposal)
+        elif not proposal.adopts and any([one.has_tokens and not one.version for one in answers.values()]):
+            self._end(HAS_TOKENS)
+        elif missing := sorted(set(owners) - agreeing - excused):
+            self._failed(proposal, f"the first plan needs all owners: start or upgrade {', '.join(missing)}")
+        else:
+            self._attempt(proposal)
+
+    def _attempt(self, proposal: Proposal) -> None:
+        try:
+            base = self.base()
+            plan = self.edited(base, proposal.edit)
+        except PlanError as refusal:
+            self._end(str(refusal))
+            return
+        self.voting.propose(
+            base, plan, lambda has_won: self._end("") if has_won else self._lost(proposal, base)
+        )
+
+    def _lost(self, proposal: Proposal, base: Plan) -> None:
+        reason = why_no_majority(self.voting, base) or "other changes of the ring came first; try again"
+        self._failed(proposal, f"{reason} (the change may still take effect)")
+
+    def _failed(self, proposal: Proposal, reason: str) -> None:
+        now_s = self.roster.turn.mono_s
+        proposal.attempts += 1
+        self._next_s = now_s + _PAUSE_S * (self.roster.node.id * proposal.attempts % 101 + 1) / 101
+        if now_s >= proposal.until_s:
+            self._end(reason)
+
+    def _end(self, reason: str) -> None:
+        self.waiting.popleft().done(reason)
+
+
+def why_no_majority(voting: Voting, plan: Plan) -> str:
+    """Return why the last attempt has failed, if too few voters have answered."""
+    voters = voting.voters(plan)
+    if 2 * len(voting.silent) < len(voters):
+        return ""
+    return (
+        f"a change of the ring needs a majority of {', '.join(voters)}: start {', '.join(voting.silent)}, or"
+        " use `trio-dynomite remove --force` for a node that is lost"
+    )

@@ -1,0 +1,108 @@
+"""What an operator or a new node can ask of a plan.
+
+Each function returns the plan with new targets; no slot gets another owner here. Each can be repeated without
+effect, so a command that has lost its answer simply asks again.
+"""
+
+from collections.abc import Collection, Iterable, Mapping
+
+from msgspec.structs import replace
+
+from trio_dynomite.errors import DynomiteError
+from trio_dynomite.topology.plan import TARGET, WEIGHT_MAX, Place, Plan, Share
+from trio_dynomite.topology.planner import balanced, owners_of, with_target
+
+
+class PlanError(DynomiteError):
+    """A change of the ring that cannot be made."""
+
+
+def join(plan: Plan, name: str, place: Place, weight: int | None = None) -> Plan:
+    """Give a node a share of its rack, or keep one that is leaving.
+
+    A new rack waits until it is as large as the smallest one. Otherwise its first node would get all keys."""
+    share = plan.share(name)
+    if share is not None and not share.is_leaving:
+        return plan
+    share = replace(share or Share(name, place), is_leaving=False)
+    racks = plan.racks()
+    plan = plan.with_shares([replace(share, weight=_checked(weight or share.weight))])
+    if place in plan.incomplete or place not in racks:
+        sizes = [len(_staying(rack)) for rack in racks.values() if any([one.tokens for one in rack])]
+        is_short = len(_staying(plan.racks()[place])) < min(filter(None, sizes), default=0)
+        waiting = {*plan.incomplete, place} if is_short else set(plan.incomplete) - {place}
+        plan = replace(plan, incomplete=tuple(sorted(waiting)))
+    return balanced(plan, place)
+
+
+def take_place(plan: Plan, name: str, place: Place, old: str) -> Plan:
+    """Give a new node the slots and the weight of `old`, which leaves."""
+    before = plan.share(old)
+    if before is None or before.is_leaving or plan.share(name) is not None:
+        return join(plan, name, place)
+    if before.place != place:
+        raise PlanError(
+            f"{name} cannot replace {old}, which is in {'/'.join(before.place)}: give it that rack"
+        )
+    target = [name if owner == old else owner for owner in owners_of(plan.racks()[place], TARGET)]
+    plan = plan.with_shares([replace(before, is_leaving=True), Share(name, place, before.weight)])
+    return with_target(plan, plan.racks()[place], target)
+
+
+def remove(plan: Plan, names: Collection[str], *, whole_racks: bool = False) -> Plan:
+    """Let nodes hand their slots to the rest of their racks."""
+    leavers = [share for share in _staying(plan.shares) if share.name in names]
+    plan = plan.with_shares([replace(share, is_leaving=True) for share in leavers])
+    copies = {place: rack for place, rack in plan.racks().items() if any([share.tokens for share in rack])}
+    places = sorted({share.place for share in leavers})
+    if not any(map(_staying, copies.values())):
+        raise PlanError("no rack with a copy of the keys would be left")
+    emptied = ["/".join(place) for place in places if place in copies and not _staying(copies[place])]
+    if emptied and not whole_racks:
+        raise PlanError(
+            f"no node would be left in {', '.join(emptied)}, so keys would have fewer replicas: replace"
+            " the node instead, or add --whole-racks"
+        )
+    return _balanced(plan, places)
+
+
+def rebalance(plan: Plan, weights: Mapping[str, int]) -> Plan:
+    """Make the shares of all racks equal, with these new weights. New racks no longer wait for nodes."""
+    if unknown := sorted(weights.keys() - {share.name for share in plan.shares}):
+        raise PlanError(f"{', '.join(unknown)} has no share of the ring")
+    shares = [replace(one, weight=_checked(weights.get(one.name, one.weight))) for one in plan.shares]
+    return _balanced(replace(plan.with_shares(shares), incomplete=()), plan.racks())
+
+
+def cancel(plan: Plan) -> Plan:
+    """Leave all slots with their present owners. Nodes that own none leave."""
+    shares = [replace(share, target=share.tokens, is_leaving=not share.tokens) for share in plan.shares]
+    return replace(plan.with_shares(shares), incomplete=())
+
+
+def forget(plan: Plan, names: Collection[str]) -> Plan:
+    """Even out the racks of nodes that are no members any more.
+
+    If a rack has lost the last node that was to stay, the others stay, and so does its replica."""
+    lost = [share for share in plan.shares if share.name in names]
+    plan = plan.without(names)
+    for place in {share.place for share in _staying(lost)}:
+        if not _staying(rack := plan.racks().get(place, [])):
+            plan = plan.with_shares([replace(share, is_leaving=not share.tokens) for share in rack])
+    return _balanced(plan, sorted({share.place for share in lost}))
+
+
+def _balanced(plan: Plan, places: Iterable[Place]) -> Plan:
+    for place in places:
+        plan = balanced(plan, place)
+    return plan
+
+
+def _staying(shares: Iterable[Share]) -> list[Share]:
+    return [share for share in shares if not share.is_leaving]
+
+
+def _checked(weight: int) -> int:
+    if not 1 <= weight <= WEIGHT_MAX:
+        raise PlanError(f"a weight must be from 1 to {WEIGHT_MAX}, not {weight}")
+    return weight

@@ -1,0 +1,196 @@
+"""The plan: the ring as a stored value with a version, and the moves that lead to its next shape.
+
+A plan replaces the tokens that nodes announce. It still describes the ring by tokens, so the first version
+can be the ring that a cluster has, and no key moves. `planner.py` computes shares, `changes.py` and
+`steps.py` make the next version, and `coordinator/moves/` agrees on it and carries it out.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from itertools import zip_longest
+from operator import attrgetter
+from typing import Annotated, TypeVar
+
+import msgspec
+from attrs import evolve, frozen
+from msgspec.structs import replace
+
+from trio_dynomite.errors import ProtocolError
+from trio_dynomite.model import Node
+from trio_dynomite.topology.partitioner import SLOT_COUNT
+from trio_dynomite.topology.ring import Rack
+
+VOTERS_MAX = 5
+WEIGHT_MAX = 1000
+Place = tuple[str, str]
+"""A datacenter and a rack."""
+Tokens = tuple[Annotated[int, msgspec.Meta(ge=0, lt=SLOT_COUNT)], ...]
+T = TypeVar("T")
+
+
+class Share(msgspec.Struct, array_like=True, frozen=True):
+    """One node's part of its rack."""
+
+    name: str
+    place: Place
+    weight: Annotated[int, msgspec.Meta(ge=1, le=WEIGHT_MAX)] = 1
+    tokens: Tokens = ()
+    """The slots that it owns."""
+    target: Tokens = ()
+    """Those that it will own when its rack has switched."""
+    former: Tokens = ()
+    """Those that it owned before the last switch; equal to `tokens` once the new owners have taken over."""
+    is_leaving: bool = False
+
+
+Layout = Callable[[Share], tuple[int, ...]]
+OWNED: Layout = attrgetter("tokens")
+TARGET: Layout = attrgetter("target")
+FORMER: Layout = attrgetter("former")
+
+
+@frozen
+class Move:
+    """Slots that get another owner in one rack."""
+
+    slots: range
+    source: str | None
+    """None: the rack is new."""
+    learner: str
+
+
+class Plan(msgspec.Struct, array_like=True, frozen=True):
+    """One version of the ring."""
+
+    origin: int
+    """When the first version was made, in milliseconds."""
+    version: int
+    """0: the ring that tokens give, which is not stored."""
+    spreads: bool
+    """Whether primaries are spread over all racks."""
+    shares: tuple[Share, ...]
+    """In the order of their names."""
+    incomplete: tuple[Place, ...] = ()
+    """New racks that wait for more nodes before they copy."""
+    forgotten: tuple[tuple[str, int], ...] = ()
+    """The members that this version forgets, with their incarnations."""
+
+    @classmethod
+    def of(cls, nodes: Iterable[Node], origin: int, *, spreads: bool) -> Plan:
+        """Describe the ring of these nodes."""
+        shares = [
+            Share(node.name, (node.datacenter, node.rack), 1, node.tokens, node.tokens, node.tokens)
+            for node in nodes
+            if node.tokens
+        ]
+        return cls(origin, 0, spreads, ()).with_shares(shares)
+
+    @property
+    def precedence(self) -> tuple[int, int, bytes]:
+        """Of two plans, the one with the higher value is used.
+
+        A node that has lost its data and met nobody may begin a plan of its own, so the older origin wins.
+        Equal versions differ only if voters were lost with their votes; all nodes then choose the same."""
+        return -self.origin, self.version, self.encoded()
+
+    def encoded(self) -> bytes:
+        """Encode the plan for a frame or for storage."""
+        return msgspec.msgpack.encode(self)
+
+    def share(self, name: str) -> Share | None:
+        """Return the share of a node, if it has one."""
+        return next((share for share in self.shares if share.name == name), None)
+
+    def racks(self) -> dict[Place, list[Share]]:
+        """Return the shares of each rack."""
+        racks: dict[Place, list[Share]] = {}
+        for share in self.shares:
+            racks.setdefault(share.place, []).append(share)
+        return dict(sorted(racks.items()))
+
+    def with_shares(self, shares: Iterable[Share]) -> Plan:
+        """Return the plan with these shares added, or in place of those with the same names."""
+        by_name = {share.name: share for share in (*self.shares, *shares)}
+        return replace(self, shares=tuple([by_name[name] for name in sorted(by_name)]))
+
+    def without(self, names: Collection[str]) -> Plan:
+        """Return the plan without these nodes. Their slots belong to the next token of their rack."""
+        shares = tuple([share for share in self.shares if share.name not in names])
+        places = {share.place for share in shares}
+        return replace(self, shares=shares, incomplete=tuple(sorted(places.intersection(self.incomplete))))
+
+    @property
+    def is_moving(self) -> bool:
+        """Whether any step is left."""
+        return any([one.is_leaving or not one.former == one.tokens == one.target for one in self.shares])
+
+    def moves(self) -> list[Move]:
+        """Return the slots that are being copied."""
+        racks = [rack for place, rack in self.racks().items() if place not in self.incomplete]
+        return [move for rack in racks for move in moves_between(rack, OWNED, TARGET)]
+
+    def voters(self) -> list[str]:
+        """Return the owners that decide on the next version: an odd number, spread over the racks."""
+        datacenters: dict[str, list[list[str]]] = {}
+        for (datacenter, _), rack in self.racks().items():
+            datacenters.setdefault(datacenter, []).append([share.name for share in rack if share.tokens])
+        owners = _in_turn([_in_turn(racks) for racks in datacenters.values()])[:VOTERS_MAX]
+        return owners if len(owners) % 2 else owners[:-1]
+
+
+def with_owner(nodes: Sequence[Node]) -> list[Node]:
+    """Return these nodes. If none has a token, the first one owns the ring."""
+    if any([node.tokens for node in nodes]):
+        return list(nodes)
+    return [evolve(nodes[0], tokens=(SLOT_COUNT - 1,)), *nodes[1:]]
+
+
+def _in_turn(lists: Iterable[list[T]]) -> list[T]:
+    return [item for items in zip_longest(*lists) for item in items if item is not None]
+
+
+def stretches(rack: Iterable[Share], layout: Layout) -> Iterator[tuple[range, str]]:
+    """Iterate over the slots of a rack in order, with their owners. A rack without tokens has none."""
+    ends = sorted([(token, share.name) for share in rack for token in layout(share)])
+    first = 0
+    for last, name in [*ends, (SLOT_COUNT - 1, ends[0][1])] if ends else ():
+        if first <= last:
+            yield range(first, last + 1), name
+        first = last + 1
+
+
+def slot_counts(rack: Collection[Share], layout: Layout) -> dict[str, int]:
+    """Return how many slots each node of a rack has."""
+    counts = dict.fromkeys([share.name for share in rack], 0)
+    for slots, name in stretches(rack, layout):
+        counts[name] += len(slots)
+    return counts
+
+
+def moves_between(rack: Collection[Share], before: Layout, after: Layout) -> Iterator[Move]:
+    """Iterate over the slots of a rack whose owners differ in two layouts."""
+    if all([before(share) == after(share) for share in rack]) or not any(map(after, rack)):
+        return
+    old, new = (Rack.of("", {share.name: layout(share) for share in rack}) for layout in (before, after))
+    first = 0
+    for last in sorted({*old.tokens, *new.tokens, SLOT_COUNT - 1}):
+        source = old.owner(last) if old.tokens else None
+        if source != new.owner(last):
+            yield Move(range(first, last + 1), source, new.owner(last))
+        first = last + 1
+
+
+_decoder = msgspec.msgpack.Decoder(Plan)
+
+
+def decode_plan(data: bytes) -> Plan:
+    """Decode a plan. Raises ProtocolError."""
+    try:
+        plan = _decoder.decode(data)
+        for (_, name), rack in plan.racks().items():
+            for layout in (OWNED, TARGET, FORMER):
+                Rack.of(name, {share.name: layout(share) for share in rack})
+    except (ValueError, RecursionError) as error:
+        raise ProtocolError(f"not a plan: {error}") from None
+    return plan

@@ -1,0 +1,95 @@
+"""The steps of a move, from what the nodes report.
+
+    copying ──all learners of a rack have copied──▶ switched ──the new owners have taken over──▶ handoff
+
+One rack switches at a time. So at most one replica of a key is new, and the others keep serving. A node that
+leaves stays in the plan until it has handed everything over, or is down.
+"""
+
+from collections.abc import Collection, Iterable, Mapping
+
+from attrs import frozen
+from msgspec.structs import replace
+
+from trio_dynomite.protocol.calls import Progress
+from trio_dynomite.topology.plan import FORMER, OWNED, TARGET, Layout, Place, Plan, Share, moves_between
+
+
+@frozen
+class Step:
+    """What follows from the nodes' progress."""
+
+    plan: Plan | None = None
+    """The next version, if there is one."""
+    obstacle: str = ""
+    """Why the move does not go on by itself."""
+
+
+def to_ask(plan: Plan) -> list[str]:
+    """Return the nodes on whose progress the next step depends."""
+    switched = _switched(plan)
+    names = [name for place in switched for name in _takers(plan, place, FORMER, OWNED)]
+    if not switched:
+        names += [name for place in _moving(plan) for name in _takers(plan, place, OWNED, TARGET)]
+    return sorted({*names, *[share.name for share in _emptied(plan)]})
+
+
+def next_step(plan: Plan, progress: Mapping[str, Progress], down: Collection[str]) -> Step:
+    """Decide on the next version. `progress` has the nodes that have answered, and know this version."""
+    if switched := _switched(plan):
+        takers = [name for place in switched for name in _takers(plan, place, FORMER, OWNED)]
+        if all([name in progress and progress[name].has_all_data for name in takers]):
+            return Step(plan.with_shares([replace(share, former=share.tokens) for share in plan.shares]))
+        return Step(obstacle=_obstacle(takers, progress))
+    leavers = [share.name for share in _emptied(plan)]
+    if gone := [name for name in leavers if (progress[name].is_empty if name in progress else name in down)]:
+        return Step(plan.without(gone))
+    awaited: list[str] = []
+    for place in _moving(plan):
+        takers = _takers(plan, place, OWNED, TARGET)
+        if all([name in progress and progress[name].has_copied for name in takers]):
+            return Step(plan.with_shares([replace(one, tokens=one.target) for one in plan.racks()[place]]))
+        awaited += takers
+    return Step(obstacle=_obstacle([*awaited, *leavers], progress) or _why_incomplete(plan))
+
+
+def _switched(plan: Plan) -> list[Place]:
+    return sorted({share.place for share in plan.shares if share.former != share.tokens})
+
+
+def _moving(plan: Plan) -> list[Place]:
+    """Return the racks that may switch next. Racks leave last, so that keys keep their replicas till then."""
+    places = sorted({one.place for one in plan.shares if one.target != one.tokens} - set(plan.incomplete))
+    racks = plan.racks()
+    staying = [place for place in places if any(map(TARGET, racks[place]))]
+    return staying or (places if any([share.tokens and share.target for share in plan.shares]) else [])
+
+
+def _takers(plan: Plan, place: Place, before: Layout, after: Layout) -> list[str]:
+    """Return the nodes that get slots of a rack. If the rack leaves, those that keep its keys."""
+    rack, staying = plan.racks()[place], [share for share in plan.shares if not share.is_leaving]
+    if any(map(after, rack)):
+        learners = {move.learner for move in moves_between(rack, before, after)}
+        return [share.name for share in staying if share.name in learners]
+    owners = [share for share in staying if share.tokens]
+    return [share.name for share in [one for one in owners if one.place[0] == place[0]] or owners]
+
+
+def _emptied(plan: Plan) -> list[Share]:
+    return [share for share in plan.shares if share.is_leaving and not (share.tokens or share.former)]
+
+
+def _obstacle(names: Iterable[str], progress: Mapping[str, Progress]) -> str:
+    for name in names:
+        if name not in progress:
+            return f"{name} does not answer: start it, or remove it"
+        if progress[name].obstacle:
+            return f"{name} {progress[name].obstacle}"
+    return ""
+
+
+def _why_incomplete(plan: Plan) -> str:
+    if not plan.incomplete:
+        return ""
+    rack = "/".join(plan.incomplete[0])
+    return f"{rack} has fewer nodes than the other racks: start more, or run `trio-dynomite rebalance`"
