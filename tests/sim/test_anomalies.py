@@ -1,4 +1,4 @@
-"""Anomalies that other databases have shown, each with its fault, in the simulator: see docs/anomalies.md."""
+"""Anomalies that other databases have shown, each with its fault, in the simulator."""
 
 import os
 
@@ -42,7 +42,7 @@ def heal(simulation: Simulation, seconds: float = 4.0) -> None:
     simulation.run_for(seconds)
 
 
-# A3: a tombstone that one node kept for another comes back over a newer write
+# A tombstone that one node kept for another comes back over a newer write
 
 
 @pytest.mark.parametrize("away", NODES)
@@ -67,7 +67,7 @@ def test_a_kept_tombstone_does_not_come_back_over_a_newer_value(away: str) -> No
         assert copies(simulation, b"GET", key) == [b"$3\r\nnew\r\n"] * 3
 
 
-# A4: a node that has lost its data counts and stamps from the beginning again
+# A node that has lost its data counts and stamps from the beginning again
 
 
 @pytest.mark.parametrize("skew_ms", [0, -60_000])
@@ -93,7 +93,7 @@ def test_what_a_wiped_node_writes_is_not_taken_for_old(wiped: str, skew_ms: int)
         assert copies(simulation, b"GET", b"n" + key) == [b"$1\r\n6\r\n"] * 3
 
 
-# A5: a read at a quorum that does not see what was acknowledged before it began
+# A read at a quorum that does not see what was acknowledged before it began
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
@@ -131,7 +131,7 @@ def cut_two(simulation: Simulation) -> None:
         simulation.network.cut(second, first)
 
 
-# A7 and A8: replies are lost, the work was done, and it is told again
+# Replies are lost, the work was done, and it is told again
 
 
 def at_most_once(kind: str) -> tuple[list[bytes], list[bytes]]:
@@ -202,7 +202,7 @@ def test_a_deadline_that_is_told_twice_stays_where_it_is() -> None:
     assert {*copies(simulation, b"PEXPIRETIME", b"key")} == {deadline}
 
 
-# A11: deadlines, cuts and clocks
+# Deadlines, cuts and clocks
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_a_write_older_than_an_expired_one_does_not_come_back(reader: str) -> No
     assert simulation.ask(reader, QUORUM, b"EXISTS", b"key") == b":0\r\n"
 
 
-# A13: a request on several keys of which a part cannot be done
+# A request on several keys of which a part cannot be done
 
 
 def test_a_part_that_cannot_be_done_is_never_passed_over_in_silence() -> None:

@@ -1,4 +1,4 @@
-"""A clock that is wrong (anomaly A10): its node steps back, and no stamp of its time gets anywhere."""
+"""A clock that is wrong: its node steps back, and no stamp of its time gets anywhere."""
 
 import pytest
 

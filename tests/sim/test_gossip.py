@@ -1,4 +1,4 @@
-"""Gossip in a simulated world: deaths are found, the living are left alone, and views become equal (A9)."""
+"""Gossip in a simulated world: deaths are found, the living are left alone, and views become equal."""
 
 import os
 import statistics
