@@ -44,8 +44,9 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
 
 NOT_BORROWED = nothing_done("the keys could not be borrowed from their primaries in time")
-_RECALL_S = 0.1
-"""A recall waits this long for earlier requests. Their other keys may have no primary."""
+_RECALL_S, _RECALL_CALLS = 0.1, 5
+"""A recall waits this long for earlier requests, whose other keys may have no primary; or for the time of
+this many calls. A request may need three to get a key back, and must keep its others meanwhile."""
 _AHEAD = 200
 """This many requests behind a trial are looked at."""
 _FORESEEN_MAX = 2
@@ -213,6 +214,7 @@ class Borrower:
         queue, self._queue = deque(self._queue), []
         behind, names = set[bytes](), set[bytes]()
         done: list[tuple[Waiter, Level, Run]] = []
+        recall_s = max(_RECALL_S, min(_RECALL_CALLS * ledger.call_s, self.post.deadlines.patience_s / 2))
         while queue:
             if not self._still_waits(one := queue.popleft()):
                 continue
@@ -222,7 +224,7 @@ class Borrower:
                 if not is_over:
                     names.add(one.name)
             else:
-                is_due = is_first or self.router.turn.mono_s - one.since_s > _RECALL_S
+                is_due = is_first or self.router.turn.mono_s - one.since_s > recall_s
                 is_over = is_due and ledger.give_back(one.keys, one.answer)
             if not is_over:
                 self._queue.append(one)

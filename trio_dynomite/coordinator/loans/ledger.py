@@ -31,6 +31,8 @@ _IDLE_S = 0.1
 """A key that was not used for this long is returned."""
 _RENEW_S = 2.0
 """A key that is used all the time is borrowed again after this long, which shows that its loan is in use."""
+_FADING = 0.9
+"""With each faster call, this share of a slow one still counts."""
 _KEYS_MAX = 1000
 """The most keys in one call."""
 
@@ -69,6 +71,8 @@ class Ledger:
     loans: dict[bytes, Loan] = field(factory=dict)
     is_open: bool = False
     """Whether a majority has the journal as this term has found it."""
+    call_s: float = 0.0
+    """How long the slower of the recent calls that were served took."""
     _term: int = field(init=False)
     _has_failed: bool = False
     _epoch: bytes = field(init=False)
@@ -267,6 +271,7 @@ class Ledger:
         self, route: Route, call: Borrow | Apply | GiveBack, then: Reply, also: Reply | None = None
     ) -> None:
         """Send a call. `then` gets its answer if it was served, `also` in any case."""
+        since_s = self._now_s
 
         def answered(answer: Any) -> None:
             if isinstance(answer, bytes) and answer[:STAMP_BYTES] > self._epoch:
@@ -276,6 +281,7 @@ class Ledger:
             if answer is None or isinstance(answer, bytes):
                 self._failed += call.keys
             else:
+                self.call_s = max(self._now_s - since_s, _FADING * self.call_s)
                 for key in call.keys:
                     self.loans[key].is_busy = False
                 then(answer)
