@@ -118,18 +118,24 @@ class Paced(Outbox):
             return
         self._backlog += commands
         self.backlog_bytes += size
-        if self.backlog_bytes > BACKLOG_BYTES:
+        if self.backlog_bytes > BACKLOG_BYTES or not self._may_wait_long:
             self.pipe.hold(True)
 
+    @property
+    def _may_wait_long(self) -> bool:
+        """Whether it waits for other clients, so that the node must notice if this one leaves."""
+        return self.server.pause.is_on or self.server.engine.blocking.has(self)
+
     def _put_off(self, commands: list[Any], waits_for: Callable[[], object] | None = None) -> None:
-        """Delay these commands. Until they run, read nothing more, or little if that may take long."""
+        """Delay these commands. Until they run, read nothing more, or little if that may take long: the end
+        of the connection would drop them."""
         stall, self._stall = self._stall, None
         if stall is not None:
             waits_for = lambda: stall.reply is None  # noqa: E731 - a condition, not a function of its own
         self._backlog, self.backlog_bytes = commands, 0
         self._is_put_off = True
         self._waits_for = waits_for
-        if stall is None and not self.server.pause.is_on:
+        if (stall is None or commands) and not self._may_wait_long:
             self.pipe.hold(True)
         self.server.engine.turn.soon(self.go_on)
 

@@ -506,6 +506,10 @@ class Blocking:
             heapq.heappush(self._deadlines, entry)
         return reply
 
+    def has(self, owner: object) -> bool:
+        """Whether a client's command is blocked."""
+        return owner in self.blocked
+
     def forget(self, blocked: Blocked) -> None:
         """Remove a command that has its reply."""
         if self.blocked.get(blocked.owner) is blocked:
