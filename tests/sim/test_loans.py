@@ -2,14 +2,16 @@
 
 from collections.abc import Callable
 from functools import partial
+from hashlib import sha1
 from typing import Any
 
 import pytest
 
-from tests.sim.spanning import ONE, QUORUM, Cluster, started
+from tests.sim.spanning import ONE, QUORUM, Client, Cluster, started
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.simulation import Simulation
 
 TRANSFER = ["EVAL", "redis.call('DECR', KEYS[1]) return redis.call('INCR', ARGV[1])", "1", "$a", "$b"]
@@ -114,6 +116,42 @@ def test_scripts_on_one_primary_do_not_wait_for_each_other() -> None:
         took_s.append(timeline.now_s - start_s)
     assert last == 101
     assert took_s[1] < 10 * took_s[0]
+
+
+@pytest.mark.parametrize(("nodes", "prepare"), [(1, without_core), (2, lambda simulation: None)])
+def test_evalsha_finds_the_script_of_an_eval_in_its_pipeline(
+    nodes: int, prepare: Callable[[Simulation], None]
+) -> None:
+    cluster = started([nodes] * 3, prepare=prepare)
+    for run, name in enumerate(cluster.names, 1):
+        source = f"return redis.call('INCR', KEYS[1]) -- {name}"
+        by_sha = [f"EVALSHA {sha1(source.encode()).hexdigest()} 1 {key}" for key in ("$b", "$c")]
+        assert cluster.client(name).all(["EVAL", source, "1", "$a"], *by_sha) == [run] * 3
+
+
+class Socket(Connection):
+    """A connection whose end the node sees only while it reads."""
+
+    is_read = True
+
+    def hold(self, held: bool) -> None:
+        self.is_read = not held
+
+
+@pytest.mark.parametrize("is_one_piece", [True, False])
+@pytest.mark.parametrize(("first", "runs"), [("MSETNX $a 1 $b 1", True), ("BLPOP $a $b 0", False)])
+def test_commands_run_after_their_client_has_left_unless_it_is_blocked(
+    first: str, runs: bool, is_one_piece: bool
+) -> None:
+    cluster = started()
+    socket = Socket.open(cluster.simulation.nodes[cluster.borrower], ONE)
+    for piece in [(first, "INCR $c")] if is_one_piece else [(first,), ("INCR $c",)]:
+        Client(cluster, socket, []).send(*piece)
+    cluster.simulation.run_for(0.0001)
+    cluster.run_until(lambda: socket.is_read)
+    socket.leave()
+    cluster.simulation.run_for(0.1)
+    assert cluster.client()("GET $c") == (b"1" if runs else None)
 
 
 def test_transaction_sees_the_uses_that_the_lender_has_tracked() -> None:
@@ -234,6 +272,20 @@ def test_flush_deletes_keys_that_are_lent_all_the_time(flush: str) -> None:
     assert max(client(*BOTH)) < 1000
     stop()
     assert all([isinstance(reply, list) for reply in replies])
+
+
+def test_recalls_starve_no_transaction_in_a_slow_network() -> None:
+    cluster, replies = started(), list[Any]()
+    network = cluster.simulation.network
+    network.delay_min_s, network.delay_max_s = 0.03, 0.04
+    add = "redis.call('SET', 'job' .. redis.call('INCR', KEYS[1]), 1) return {redis.call('INCR', KEYS[2])}"
+    for commands, clients in [(["INCR $a"], 3), (["INCR $b"], 3), (BOTH, 2)]:
+        hammer(cluster, commands, clients, replies)
+    hammer(cluster, [["EVAL", add, "2", "$a", "$b"]], 1, replies)
+    cluster.simulation.run_for(2.5)
+
+    assert len([reply for reply in replies if isinstance(reply, list)]) > 5
+    assert not [reply for reply in replies if isinstance(reply, str)]
 
 
 def test_hot_keys_starve_nobody() -> None:

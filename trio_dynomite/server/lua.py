@@ -98,7 +98,7 @@ def host_scripts(server: Server) -> ScriptHost:
         is_full=lambda: engine.eviction.is_full,
         in_cluster=engine.table.view.partitioner.name == SLOTS,
         log=lambda level, text: engine.log("script.log", level=level, text=text.decode("utf-8", "replace")),
-        on_new_script=lambda change: share(server, change, lambda: None),
+        on_new_script=lambda change: engine.common.send_ahead(SCRIPTS, _learn(server, change)),
         on_libraries=lambda: _keep_libraries(server),
     )
     engine.keyspace.scripts = host
@@ -133,16 +133,25 @@ def _why_not_here(engine: Engine, row: Row, args: list[bytes]) -> str | None:
 
 def share(server: Server, change: Change, then: Callable[[], None]) -> None:
     """Apply a change of scripts or libraries, send it to all nodes, and call `then` when they have it."""
+    server.engine.common.send(SCRIPTS, _learn(server, change), then)
+
+
+def _learn(server: Server, change: Change) -> Entries:
+    """Apply a change of this node, and return it for the others."""
     stamp = server.engine.keyspace.clock.next()
     server.scripts.learn(change, stamp)
-    server.engine.common.send(SCRIPTS, [[name, pack(stamp), value] for name, value in change], then)
+    return [[name, pack(stamp), value] for name, value in change]
 
 
 def for_nodes(session: Session, row: Row, args: list[bytes], database: int) -> tuple[Row, list[bytes]]:
     """Return a request as other nodes can run it: with names instead of keys, and for a script with its user
-    and database. Raises CommandError."""
+    and database. Raises CommandError.
+
+    All nodes get a new script from here, so that it arrives before an EVALSHA that follows its EVAL."""
     if row.name not in RUNS_SCRIPTS:
         return named(row, args, database, session.server.databases.number_of)
+    if session.server.scripts.is_new(row.name, args):
+        session.server.scripts.add(args)
     if database:
         row, args = IN, [IN.name.encode(), b"%d" % database, *args]
     if not session.user.is_all:

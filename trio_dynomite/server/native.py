@@ -261,6 +261,8 @@ def _prepare(
                 return None  # it must be shown before its commands are
             if script_of(server.engine.keyspace, row, args) and server.engine.spanning.may_stray():
                 return None  # it may have to go on to the borrower
+            if server.scripts.is_new(row.name, args):
+                return None  # all nodes must get it
             is_free = session.user.is_all
             if not is_free and gate.denial(server.users, session.user, row, args, session.database):
                 return None

@@ -37,7 +37,7 @@ class Broadcasts:
     neighbours: Neighbours[Peer]
     """The roster's."""
     _listeners: dict[type[NodeCall], Callable[[Acceptor, Any, Reply], None]] = field(factory=dict)
-    _unsent: dict[Peer, list[tuple[NodeCall, Reply]]] = field(factory=dict)
+    _unsent: dict[Peer, list[tuple[NodeCall, Reply, bool]]] = field(factory=dict)
     """The calls that wait for a link."""
 
     def listen(self, form: type[C], listener: Callable[[C], Any]) -> None:
@@ -48,20 +48,23 @@ class Broadcasts:
         """Pass the calls of this class to `listener`, with their connection and the function that answers."""
         self._listeners[form] = listener
 
-    def send(self, peer: Peer, call: NodeCall, answer: Reply = _ignore) -> None:
-        """Send a call to a peer that is up. `answer` is called with its answer, or with LOST."""
+    def send(self, peer: Peer, call: NodeCall, answer: Reply = _ignore, *, is_ahead: bool = False) -> None:
+        """Send a call to a peer that is up. `answer` is called with its answer, or with LOST.
+
+        `is_ahead`: it must arrive before the requests that are sent with it."""
         if peer.is_presumed or peer in self._unsent:
-            self._unsent.setdefault(peer, []).append((call, answer))
+            self._unsent.setdefault(peer, []).append((call, answer, is_ahead))
             peer.use()
         else:
             assert peer.link is not None
-            peer.link.ask(call, lambda value, clock=0: answer(value))
+            ask = peer.link.ask_ahead if is_ahead else peer.link.ask
+            ask(call, lambda value, clock=0: answer(value))
 
     def peer_changed(self, peer: Peer) -> None:
         """Send the calls that wait for a peer whose link has opened; or fail them, since it has not."""
-        for call, answer in self._unsent.pop(peer, ()):
+        for call, answer, is_ahead in self._unsent.pop(peer, ()):
             if peer.is_open:
-                self.send(peer, call, answer)
+                self.send(peer, call, answer, is_ahead=is_ahead)
             else:
                 self.neighbours.turn.soon(partial(answer, LOST))
 
@@ -132,6 +135,12 @@ class Common:
     def send(self, topic: bytes, message: Entries, then: Callable[[], None] = lambda: None) -> None:
         """Send a change to all peers that are up. `then` is called when all of them have it."""
         self.broadcasts.send_all(Share(topic, message), lambda answers: then())
+
+    def send_ahead(self, topic: bytes, message: Entries) -> None:
+        """Like `send`, before the requests of this turn, which may need the change."""
+        for peer in self.broadcasts.neighbours.peers.values():
+            if peer.is_up:
+                self.broadcasts.send(peer, Share(topic, message), is_ahead=True)
 
     def peer_opened(self, peer: Peer) -> None:
         """Send everything to a peer that has connected."""

@@ -242,6 +242,10 @@ class Link:
         self._runs.append(call.entry(self._ask(Asked(answer, until_s, call=type(call)))))
         self.roster.unflushed_links.append(self)
 
+    def ask_ahead(self, call: Call, answer: Answer) -> None:
+        """Like `ask`, before the requests and the other calls of this turn."""
+        self.pipe.write(Run([call.entry(self._ask(Asked(answer, call=type(call))))]).encoded())
+
     def ask_digest(
         self, keys: bytes | list[bytes] | Raw, answer: DigestAnswer, ours: int | None = None
     ) -> None:

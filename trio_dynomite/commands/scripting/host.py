@@ -5,6 +5,7 @@ commands' handlers on the same keyspace, so its writes get timestamps and are re
 """
 
 from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from typing import Any, Protocol
 
 from attrs import define, field
@@ -14,7 +15,7 @@ from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.scripting.calls import Calls
 from trio_dynomite.commands.scripting.libraries import Libraries
 from trio_dynomite.commands.scripting.machine import Machine, MakeBridge
-from trio_dynomite.commands.scripting.scripts import NO_SCRIPT, Scripts
+from trio_dynomite.commands.scripting.scripts import NO_SCRIPT, Script, Scripts
 from trio_dynomite.commands.scripting.shared import (
     FLUSH,
     LIBRARY,
@@ -43,6 +44,7 @@ _NO_FUNCTION = "ERR Function not found"
 _BAD_KEY_COUNT = "ERR Bad number of keys provided"
 _NO_ROOM = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
 _SHA_SIZE = 40
+_WITH_SOURCE = frozenset(["eval", "eval_ro"])
 
 
 _SOURCE_BYTES = 1000
@@ -119,10 +121,24 @@ class ScriptHost:
     def eval(self, ks: Keyspace, args: list[bytes], *, readonly: bool = False) -> bytes:
         """Run EVAL script numkeys [key ...] [arg ...]."""
         count = _key_count(args)
-        script, is_new = self.scripts.of_source(args[1])
+        script = self._of_source(args[1])
+        return self._run(self.scripts.machine, script.sha, script.flags, ks, args, count, readonly)
+
+    def is_new(self, command: str, args: list[bytes]) -> bool:
+        """Whether a request is EVAL with a script that this node has not compiled."""
+        return command in _WITH_SOURCE and not self.scripts.is_compiled(args[1])
+
+    def add(self, args: list[bytes]) -> None:
+        """Keep the script of an EVAL without running it. Its run reports any error."""
+        with suppress(CommandError):
+            _key_count(args)
+            self._of_source(args[1])
+
+    def _of_source(self, source: bytes) -> Script:
+        script, is_new = self.scripts.of_source(source)
         if is_new:
             self.on_new_script([(RECENT + script.sha, script.source)])
-        return self._run(self.scripts.machine, script.sha, script.flags, ks, args, count, readonly)
+        return script
 
     def evalsha(self, ks: Keyspace, args: list[bytes], *, readonly: bool = False) -> bytes:
         """Run EVALSHA sha1 numkeys [key ...] [arg ...]."""

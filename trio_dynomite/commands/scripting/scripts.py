@@ -56,6 +56,10 @@ class Scripts:
         """Return the memory of its Lua state; 0 without one."""
         return 0 if self._machine is None else self._machine.memory_used
 
+    def is_compiled(self, source: bytes) -> bool:
+        """Whether the script with this source is compiled."""
+        return source in self._by_source
+
     def of_source(self, source: bytes) -> tuple[Script, bool]:
         """Return the script with this source, for EVAL, and whether it is new. Raises CommandError."""
         script = self._by_source.get(source)
