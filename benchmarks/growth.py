@@ -23,10 +23,15 @@ from trio_dynomite.testing.local import LocalCluster
 
 _SETTLING_S, _IDLE_S = 6.0, 60.0
 """Virtual seconds."""
-_CONNECTIONS, _PIPELINE, _KEYS = 48, 16, 4800
+_CONNECTIONS, _PIPELINE, _KEYS = 16, 16, 4800
 _SECTIONS = {
     "consistency": {"read": "DC_QUORUM", "write": "DC_QUORUM"},
-    "timeouts": {"down_after": "60s", "request": "60s", "connect": "30s", "warm_up": "120s"},
+    "timeouts": {
+        **dict.fromkeys(["down_after", "request", "connect", "warm_up", "max_clock_drift"], "120s"),
+        "heartbeat": "5s",
+    },
+    "gossip": {"interval": "5s", "probe_timeout": "2s"},
+    "repair": {"interval": 0},
 }
 """The nodes share a few processors, so they need patience with each other."""
 _START_S = 600.0
@@ -96,7 +101,8 @@ def plot(found: Sequence[Idle]) -> str:
 def operation_s(cluster: LocalCluster, command: str, rounds: int, *, is_plain: bool) -> float:
     """Return the CPU seconds of all nodes for one SET or GET, without those of idle nodes.
 
-    A plain client sends everything to one node. A cluster client sends each key to its primary."""
+    A plain client sends everything to one node. A cluster client sends each key to its primary, and has as
+    many connections to each, so that the load of a node does not depend on their number."""
     nodes, keys = list(cluster), [f"k:{number}" for number in range(_KEYS)]
     ports = primary_ports(nodes[0].port)
     by_port: dict[int, list[bytes]] = {}
@@ -104,7 +110,7 @@ def operation_s(cluster: LocalCluster, command: str, rounds: int, *, is_plain: b
         request = pack((command, key, "value") if command == "SET" else (command, key))
         by_port.setdefault(nodes[0].port if is_plain else ports[slot_of(key)], []).append(request)
     with ExitStack() as stack:
-        targets = [list(by_port)[number % len(by_port)] for number in range(_CONNECTIONS)]
+        targets = list(by_port) * (3 * _CONNECTIONS if is_plain else _CONNECTIONS)
         clients = [(stack.enter_context(Client(port, timeout_s=_START_S)), by_port[port]) for port in targets]
 
         def run(numbers: range) -> None:
@@ -118,7 +124,7 @@ def operation_s(cluster: LocalCluster, command: str, rounds: int, *, is_plain: b
         run(range(10))
         busy_s, took_s = _cpu_s(cluster, lambda: run(range(rounds)))
         idle_s, waited_s = _cpu_s(cluster, lambda: time.sleep(2))
-    return (busy_s - idle_s * took_s / waited_s) / (rounds * _CONNECTIONS * _PIPELINE)
+    return (busy_s - idle_s * took_s / waited_s) / (rounds * len(clients) * _PIPELINE)
 
 
 def _cpu_s(cluster: LocalCluster, act: Callable[[], None]) -> tuple[float, float]:
@@ -137,6 +143,7 @@ def _load(nodes: int, rounds: int) -> None:
     cluster = LocalCluster({"dc1": [nodes // 3] * 3}, _SECTIONS)
     try:
         cluster.start(_START_S)
+        _write(f"{nodes:3} nodes: ready after {sum([cpu_s(node.pid) for node in cluster]):.0f} s of CPU time")
         for client, is_plain in (("cluster", False), ("plain", True)):
             costs = [operation_s(cluster, one, rounds, is_plain=is_plain) * 1e6 for one in ("SET", "GET")]
             _write(f"{nodes:3} nodes, {client:7} client: SET {costs[0]:5.1f} µs, GET {costs[1]:5.1f} µs")
