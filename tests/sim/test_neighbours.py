@@ -7,6 +7,7 @@ from attrs import evolve
 
 from trio_dynomite.cluster.peers import neighbours
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Claim
@@ -14,6 +15,8 @@ from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.network import Network
 from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.storms.forms import SHORT
+from trio_dynomite.testing.storms.kinds import STORMS
 
 HERE, BESIDE, FAR = "d1r1n1", "d1r2n1", "d1r1n2"
 NEIGHBOURS = {BESIDE, "d1r3n1"}
@@ -130,15 +133,9 @@ def test_a_node_without_loans_waits_for_the_reports_of_sleeping_peers() -> None:
 
 
 def test_a_second_process_cannot_take_the_name_of_a_sleeping_peer() -> None:
-    simulation = idle()
-    twin = Simulation(simulation.settings, 2).nodes[FAR]
-    nodes = [evolve(node, host="elsewhere") if node.name == FAR else node for node in twin.settings.nodes]
-    twin.settings = evolve(twin.settings, nodes=tuple(nodes))
-    twin.start()
-    roster = simulation.nodes[HERE].engine.roster
-    members = twin.engine.roster.members
-    member = [members.packed()[list(members.known).index(FAR)]]
-    refusal = roster.identity.why_refuse(member, Claim.read(twin.engine.roster.identity.claim()))
+    roster = idle().nodes[HERE].engine.roster
+    twin = evolve(roster.members.known[FAR], host="elsewhere")
+    refusal = roster.identity.why_refuse([encode_member(twin)], Claim(run=7))
     assert refusal is not None
     assert "another node" in refusal.reason
 
@@ -195,6 +192,22 @@ def test_commands_on_all_keys_ask_all_nodes_at_once(command: str) -> None:
     began_s = simulation.timeline.now_s
     assert client.ask(command) in (0, b"OK")
     assert simulation.timeline.now_s - began_s < 0.2
+
+
+@pytest.mark.parametrize("kind", ["flushed", "spanning"])
+def test_storms_keep_their_promises_while_requests_wake_peers(
+    kind: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    were_asleep, use = list[bool](), Peer.use
+
+    def noted(self: Peer) -> None:
+        were_asleep.append(self.is_asleep)
+        use(self)
+
+    monkeypatch.setattr(Peer, "use", noted)
+    monkeypatch.setattr(STORMS[kind], "few", (lambda: layout([2, 2, 2]),))
+    assert STORMS[kind](0, SHORT).run() == []
+    assert any(were_asleep)
 
 
 # Messages
