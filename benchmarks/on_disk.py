@@ -35,7 +35,7 @@ from trio_dynomite.testing.local import LocalCluster
 
 Draw = Callable[[Random], Words]
 _CACHE_MIB, _STRINGS, _HASHES, _BOARDS, _HOT_KEYS = 16, 320_000, 32_000, 1000, 20_000
-_IN_FLIGHT, _OPERATIONS = 16, 48_000
+_IN_FLIGHT = 16
 _NOISE = Random(1).randbytes(1 << 19).hex()
 _SLOW_READS = """
 #define _GNU_SOURCE
@@ -85,12 +85,17 @@ def _load(draw: Draw, site: Site, in_flight: int, operations: int, seed: int) ->
 
 
 def _compare(
-    sides: Sequence[_Side], data: Callable[[], Iterable[Words]], draws: dict[str, Draw], rounds: int
+    sides: Sequence[_Side],
+    data: Callable[[], Iterable[Words]],
+    draws: dict[str, Draw],
+    options: argparse.Namespace,
 ) -> None:
     for side in sides:
         side.site.fill(data())
     for name, draw in draws.items():
-        costs = [[side.cost(draw, _OPERATIONS, seed) for side in sides] for seed in range(rounds)]
+        costs = [
+            [side.cost(draw, options.operations, seed) for side in sides] for seed in range(options.rounds)
+        ]
         ours, theirs = map(statistics.median, zip(*costs, strict=True))
         ratio = statistics.median(one / other for one, other in costs)
         print(f"  {name:8} {ours:7.1f} µs, theirs {theirs:7.1f} µs: {ratio:.2f}", flush=True)
@@ -130,20 +135,20 @@ def _strings(count: int) -> Iterator[Words]:
         )
 
 
-def strings(scale: float, rounds: int) -> None:
+def strings(options: argparse.Namespace) -> None:
     """Random values of 500 bytes."""
-    count = int(_STRINGS * scale)
+    count = int(_STRINGS * options.scale)
     draws: dict[str, Draw] = {
         "SET": lambda rng: ("SET", f"app:{rng.randrange(count)}", _value(rng)),
         "GET": lambda rng: ("GET", f"app:{rng.randrange(count)}"),
     }
-    with _beside_kvrocks(scale) as sides:
-        _compare(sides, lambda: _strings(count), draws, rounds)
+    with _beside_kvrocks(options.scale) as sides:
+        _compare(sides, lambda: _strings(count), draws, options)
 
 
-def collections(scale: float, rounds: int) -> None:
+def collections(options: argparse.Namespace) -> None:
     """Hashes with ten such values, and sorted sets of 100 members."""
-    count = int(_HASHES * scale)
+    count = int(_HASHES * options.scale)
 
     def data() -> Iterator[Words]:
         rng = Random(2)
@@ -166,13 +171,13 @@ def collections(scale: float, rounds: int) -> None:
             f"e{rng.randrange(100)}",
         ),
     }
-    with _beside_kvrocks(scale) as sides:
-        _compare(sides, data, draws, rounds)
+    with _beside_kvrocks(options.scale) as sides:
+        _compare(sides, data, draws, options)
 
 
-def quorum(scale: float, rounds: int) -> None:
+def quorum(options: argparse.Namespace) -> None:
     """Values of 100 bytes that fit into the caches. Clients send each request to its primary."""
-    count, value = int(_HOT_KEYS * scale), "v" * 100
+    count, value = int(_HOT_KEYS * options.scale), "v" * 100
     draws: dict[str, Draw] = {
         "SET": lambda rng: ("SET", f"app:{rng.randrange(count)}", value),
         "GET": lambda rng: ("GET", f"app:{rng.randrange(count)}"),
@@ -183,22 +188,25 @@ def quorum(scale: float, rounds: int) -> None:
             client.call("CONFIG", "SET", "appendonly", "yes")
         nodes = list(cluster)
         sides = [_Side(nodes, Site(primary_ports(nodes[0].port))), _Side([redis], Site([redis.port]))]
-        _compare(sides, lambda: [("SET", f"app:{number}", value) for number in range(count)], draws, rounds)
+        _compare(sides, lambda: [("SET", f"app:{number}", value) for number in range(count)], draws, options)
 
 
-def slow(scale: float, rounds: int) -> None:
+def slow(options: argparse.Namespace) -> None:
     """50 clients read the strings, each one at a time. Another sends PING."""
-    count = int(_STRINGS * scale)
+    count = int(_STRINGS * options.scale)
     with tempfile.TemporaryDirectory() as folder:
         library, switch = Path(folder, "slow.so"), Path(folder, "slow")
         compiler = ["cc", "-shared", "-fPIC", "-o", str(library), "-x", "c", "-", "-ldl"]
         subprocess.run(compiler, input=_SLOW_READS, text=True, check=True)
-        with patch.dict(os.environ, LD_PRELOAD=str(library), SLOW_WHILE=str(switch)), _node(scale) as node:
+        with (
+            patch.dict(os.environ, LD_PRELOAD=str(library), SLOW_WHILE=str(switch)),
+            _node(options.scale) as node,
+        ):
             site = Site([node.port])
             site.fill(_strings(count))
             wait_quiet(node.pid)
             switch.touch()
-            for seed in range(rounds):
+            for seed in range(options.rounds):
                 load = _load(lambda rng: ("GET", f"app:{rng.randrange(count)}"), site, 1, 10_000, seed)
                 before_s = cpu_s(node.pid)
                 with _pinging(node.port) as waits:
@@ -241,10 +249,11 @@ def main() -> None:
     parser.add_argument("--only", choices=LOADS, action="append", help="may be repeated; default: all")
     parser.add_argument("--scale", type=float, default=1.0, help="multiplies the data and the caches")
     parser.add_argument("--rounds", type=int, default=3)
+    parser.add_argument("--operations", type=int, default=48_000, help="of a round; a multiple of 800")
     options = parser.parse_args()
     for name in options.only or LOADS:
         print(name, flush=True)
-        LOADS[name](options.scale, options.rounds)
+        LOADS[name](options)
 
 
 if __name__ == "__main__":

@@ -16,7 +16,7 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import journal
 from trio_dynomite.storage.rocksdb.journal import JOURNAL
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
-from trio_dynomite.storage.rocksdb.summaries import packed, unpacked
+from trio_dynomite.storage.rocksdb.summaries import columns_of, packed, unpacked
 from trio_dynomite.topology.partitioner import redis_slot
 
 
@@ -32,11 +32,11 @@ def crashed(path: str) -> str:
 
 
 def test_columns_are_unpacked_as_they_were_packed() -> None:
-    told = unpacked(packed(7, [3, 5], [1, -1], [9, 2**96 - 1], [5], ([1], [2], [3], [True]), [3]))
+    told = unpacked(packed(7, [3, 5], columns_of([1, -1]), [9, 2**96 - 1], [5], ([1], [2], [3], [True]), [3]))
     assert (told.generation, told.slots, told.sums, told.short) == (7, [3, 5], [1, 2**192 - 1], [3])
     assert (told.newests, told.recounted) == ([9, 2**96 - 1], [5])
     assert (told.sizes, told.dead, told.volatile, told.with_dead_cells) == ([1], [2], [3], [True])
-    told = unpacked(packed(7, [3, 5], [1, 2], [9]))
+    told = unpacked(packed(7, [3, 5], columns_of([1, 2]), [9]))
     assert (told.newests, told.recounted, told.with_dead_cells) == ([9, 9], [], [])
 
 

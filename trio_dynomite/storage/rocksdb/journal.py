@@ -16,7 +16,7 @@ from rocksdict import WriteBatch
 
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb.disk import Disk
-from trio_dynomite.storage.rocksdb.summaries import SUMMARIES, generation_of, packed, unpacked
+from trio_dynomite.storage.rocksdb.summaries import SUMMARIES, columns_of, generation_of, packed, unpacked
 
 JOURNAL = b"J"
 _ENTRIES_MAX, _BYTES_MAX = SLOTS, 2 << 20
@@ -37,6 +37,8 @@ class Journal:
 
     def __init__(self, disk: Disk, sums: list[int], dead: list[int], with_dead_cells: set[int]) -> None:
         self._disk, self._sums, self._dead, self._with_dead_cells = disk, sums, dead, with_dead_cells
+        self.columns = lambda slots: columns_of([sums[slot] for slot in slots])
+        """Encodes the sums of some slots. The native core has a faster one."""
         self.counted: Sequence[Counted] = ()
         """For each slot."""
         self.short_sums: set[int] = set()
@@ -105,8 +107,8 @@ class Journal:
         self._pending = (generation, 0, 0)
 
     def _pack(self, generation: int, slots: list[int], newests: list[int], recounted: list[int]) -> bytes:
-        sums, short_sums = self._sums, self.short_sums
-        totals = [sums[slot] for slot in slots]
+        short_sums = self.short_sums
+        totals = self.columns(slots)
         short = [slot for slot in slots if slot in short_sums] if short_sums else []
         if not recounted:
             return packed(generation, slots, totals, newests, short=short)

@@ -329,6 +329,7 @@ class NativeRocksStore(InCore, RocksStore):
 
         self._make_table(self._bodies)
         journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
+        journal.columns = self.sums.columns  # type: ignore[attr-defined]
         packing, make_cache = NativePacking(self._bodies), partial(Cache, self._table)
         return Book(self.disk, self._calendar, journal, packing, make_cache, self.cache_bytes)
 

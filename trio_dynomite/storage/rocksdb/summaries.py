@@ -49,10 +49,16 @@ class Columns:
     """The slots whose sums are short."""
 
 
+def columns_of(sums: list[int]) -> tuple[bytes, bytes]:
+    """Encode the two columns of some sums."""
+    lows = pack(f"<{len(sums)}Q", *[total & DIGEST_MASK for total in sums])
+    return lows, b"".join([((total & SUM_MASK) >> 64).to_bytes(_HIGH_BYTES) for total in sums])
+
+
 def packed(
     generation: int,
     slots: list[int],
-    sums: list[int],
+    sums: tuple[bytes, bytes],
     newests: list[int],
     recounted: Sequence[int] = (),
     counts: Iterable[Iterable[int]] = (),
@@ -62,11 +68,10 @@ def packed(
     many, counted = len(slots), len(recounted)
     stamps = b"".join([newest.to_bytes(STAMP_BYTES) for newest in newests])
     head = (generation, many, len(newests), counted)
-    data = pack(f"<QIII{many}H{many}Q", *head, *slots, *[total & DIGEST_MASK for total in sums]) + stamps
+    data = pack(f"<QIII{many}H", *head, *slots) + sums[0] + stamps
     if counted:
         data += pack(_counts(counted), *recounted, *chain(*counts))
-    highs = b"".join([((total & SUM_MASK) >> 64).to_bytes(_HIGH_BYTES) for total in sums])
-    return data + highs + pack(f"<{len(short)}H", *short)
+    return data + sums[1] + pack(f"<{len(short)}H", *short)
 
 
 def unpacked(data: bytes) -> Columns:
@@ -111,4 +116,4 @@ def packed_rows(rows: list[tuple[int, bytes]]) -> bytes:
     fields = [(slot, *ROW.unpack(data)) for slot, data in rows]
     slots, sums, upper, lower, *counts = [list(column) for column in zip(*fields, strict=True)] or [[]] * 8
     newests = [high << 32 | low for high, low in zip(upper, lower, strict=True)]
-    return packed(1, slots, sums, newests, slots, counts, short=slots)
+    return packed(1, slots, columns_of(sums), newests, slots, counts, short=slots)
