@@ -1,5 +1,6 @@
 """A node on RocksDB serves others while a client waits for the disk, with the native core and without."""
 
+from math import inf
 from typing import Any
 
 import pytest
@@ -90,7 +91,7 @@ def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
     own = next(key for key in keys if route_of(key.encode()).is_primary)
     foreign = next(key for key in keys if not route_of(key.encode()).is_primary)
     stalled, notes = {store.disk}, len(simulation.notes)
-    monkeypatch.setattr(Disk, "would_stall", property(lambda disk: disk in stalled))
+    monkeypatch.setattr(Disk, "stall_s", lambda disk: inf if disk in stalled else 0.0)
     sent(simulation, f"SET {own} last")
     simulation.run_for(0.1)
     commits = store.disk.commits
@@ -107,3 +108,19 @@ def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
     simulation.run_for(0.2)
     assert written == [b"OK"]
     assert simulation.ask(HOME, Level.DC_ONE, b"GET", foreign.encode()) == b"$3\r\nnew\r\n"
+
+
+def test_writes_go_on_at_the_rate_that_rocksdb_allows(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = a_cluster([1], has_core)
+    monkeypatch.setattr(Disk, "stall_s", lambda disk: 0.3)
+    sent(simulation, "INCR k")
+    simulation.run_for(0.1)
+
+    for expected in (2, 3):
+        replies = sent(simulation, "INCR k")
+        simulation.run_for(0.1)
+        assert replies == []
+        simulation.run_for(0.27)
+        assert replies == [expected]

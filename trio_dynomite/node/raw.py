@@ -70,6 +70,8 @@ class RawNode:
             server.native.end()
         if engine.turn.mono_s >= self.pulse.may_s:
             self.pulse.go_on(engine.turn.mono_s)
+            if server.native is not None and server.native.core.is_congested:
+                server.native.end()  # if writers were released: the next commit may congest the disk again
         engine.end()
         if server.touched:
             # A reply may let commands run that waited for it, and those have effects to send.

@@ -262,3 +262,34 @@ def test_a_flush_deletes_few_keys_one_by_one_and_many_as_a_range(
     store = opened(path)
     assert [len(store.records[slot]) for slot in (SLOT, redis_slot(b"stays"))] == [0, 1]
     store.close()
+
+
+def test_a_stall_is_seen_before_a_commit_would_wait_for_it(path: str) -> None:
+    store = open_store(path, redis_slot, "slots")
+    ks, database = keyspace(store), store.disk.database
+    ks.put(b"k", b"v" * 500_000)
+    store.commit()
+    assert not store.is_congested
+
+    store.disk.database = Delayed(database)
+    ks.put(b"k", b"w" * 500_000)
+    store.commit()
+    released: list[None] = []
+    assert not store.when_writable(lambda: released.append(None))
+    for now_s, count in ((10.0, 0), (10.4, 0), (10.6, 1)):
+        store.recover(now_s)
+        assert len(released) == count
+    store.disk.database = database
+    store.close()
+
+
+class Delayed:
+    """A database that takes a megabyte a second."""
+
+    def __init__(self, database: Any) -> None:
+        self.write, self._number = database.write, database.property_int_value
+
+    def property_int_value(self, name: str) -> int:
+        number = self._number(name)
+        assert number is not None, f"RocksDB does not know {name}"
+        return 1_000_000 if name == "rocksdb.actual-delayed-write-rate" else int(number)

@@ -13,6 +13,7 @@ again, so it is used for large ranges only.
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from itertools import islice
+from math import inf
 from typing import Any
 
 from rocksdict import ReadOptions, WriteBatch
@@ -44,6 +45,7 @@ class Disk:
         self.database: Any = opened.database  # its own types allow more than bytes
         self.commits = 0
         """The number of commits that wrote something."""
+        self._last_bytes = 0
         self.reopened = 0
         self.hollow: list[tuple[bytes, bytes]] = []
         """Large deleted ranges, whose disk space is freed by compacting them (`tidying.py`)."""
@@ -81,7 +83,9 @@ class Disk:
         if put_more is None and not self.is_pending:
             return True
         try:
-            self.database.write(self._batch(put_more))
+            batch = self._batch(put_more)
+            self._last_bytes = batch.size_in_bytes()
+            self.database.write(batch)
         except Exception as why:
             self.error = str(why)
             self._hide_wiped()
@@ -130,18 +134,19 @@ class Disk:
         pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=options)
         return pairs
 
-    @property
-    def would_stall(self) -> bool:
-        """Whether a commit may have to wait for RocksDB's flushes or compactions."""
+    def stall_s(self) -> float:
+        """Return for how long the next commit may have to wait for RocksDB's flushes or compactions.
+
+        RocksDB first limits the rate of writes, by delaying each for the size of the one before. Then it
+        stops them."""
         if self.error is not None:
-            return False
+            return 0.0
         number = self.database.property_int_value
-        is_behind = (
-            number("rocksdb.num-immutable-mem-table") >= max(1, self.tuning.write_buffers - 1)
-            or number("rocksdb.actual-delayed-write-rate")
-            or number("rocksdb.is-write-stopped")
-        )
-        return bool(is_behind) and not number("rocksdb.background-errors")  # then a commit gets the error
+        has_no_buffer = number("rocksdb.num-immutable-mem-table") >= max(1, self.tuning.write_buffers - 1)
+        if has_no_buffer or number("rocksdb.is-write-stopped"):
+            return 0.0 if number("rocksdb.background-errors") else inf  # a commit must get the error
+        rate: int = number("rocksdb.actual-delayed-write-rate")
+        return self._last_bytes / rate if rate else 0.0
 
     def recover(self) -> None:
         """Reopen the database, which is necessary after a failed write. Pending changes stay pending.

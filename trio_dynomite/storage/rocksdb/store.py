@@ -18,6 +18,7 @@ end of the process in every case. `syncing.py` describes which writes survive a 
 
 from collections.abc import Callable, Iterable, Sequence
 from functools import partial
+from math import inf
 from typing import ClassVar
 
 from attrs import define, field
@@ -49,6 +50,8 @@ _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, ORIGIN, _MEMBERS = b"F", b"C", b"D", b
 _LIBRARIES, _UNSETTLED, _HIDDEN = b"L", b"U", b"H"
 FORMAT = 4
 _LOOK_EVERY_S = 0.5
+_STALL_MAX_S = 0.01
+"""For so long, RocksDB may delay a turn."""
 _REOPENING_TAKES = 80 << 20
 """Bytes that reopening a database needs, since it writes its log into tables."""
 _FULL = "No space left"
@@ -74,6 +77,8 @@ class RocksStore(Store):
     _has_numbered: bool = False
     _writers: list[Callable[[], None]] = field(factory=list)
     """What waits for the end of a congestion."""
+    _congested_s: float = inf
+    """When the present congestion was first seen."""
     _looked_at: int = 0
     """The last commit after which congestion was checked."""
     records: list[Slot] = field(init=False)
@@ -243,7 +248,7 @@ class RocksStore(Store):
         self._book.fetcher.send()
         if self.disk.commits != self._looked_at:
             self._looked_at = self.disk.commits
-            self.is_congested = self.is_congested or self.disk.would_stall
+            self.is_congested = self.is_congested or self.disk.stall_s() > _STALL_MAX_S
         if self.disk.error is not None:
             self.failure, self.has_unstored = self.disk.error, True
         elif self.gate is not None and self.gate.made != self.disk.commits:
@@ -276,10 +281,8 @@ class RocksStore(Store):
 
     def recover(self, now_s: float) -> None:
         """Check now and then whether the disk has room, and then write the pending changes."""
-        if self.is_congested and not self.disk.would_stall:
-            self.is_congested, writers, self._writers = False, self._writers, []
-            for go_on in writers:
-                go_on()
+        if self.is_congested:
+            self._release_writers(now_s)
         if now_s < self._look_s:
             return
         self._look_s = now_s + _LOOK_EVERY_S
@@ -295,6 +298,15 @@ class RocksStore(Store):
         self.failure, self.has_unstored = self.disk.error, self.disk.error is not None
         if self.failure is None and free < self.reserve:
             self.failure = f"{free} bytes are free there, fewer than storage.reserve ({self.reserve})"
+
+    def _release_writers(self, now_s: float) -> None:
+        """End a congestion if RocksDB has caught up, or the writers have waited as long as it would have."""
+        self._congested_s = min(self._congested_s, now_s)
+        if self.disk.stall_s() <= now_s - self._congested_s + _STALL_MAX_S:
+            self.is_congested, self._congested_s = False, inf
+            writers, self._writers = self._writers, []
+            for go_on in writers:
+                go_on()
 
     def _recovered(self) -> None:
         """Write what was pending: the database was reopened, and its earlier log is in tables."""
