@@ -9,7 +9,7 @@ summaries are written with the next generation. The journal then starts again an
 which are ignored.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Protocol
 
 from rocksdict import WriteBatch
@@ -37,7 +37,7 @@ class Journal:
 
     def __init__(self, disk: Disk, sums: list[int], dead: list[int], with_dead_cells: set[int]) -> None:
         self._disk, self._sums, self._dead, self._with_dead_cells = disk, sums, dead, with_dead_cells
-        self.columns = lambda slots: columns_of([sums[slot] for slot in slots])
+        self.columns: Callable[[list[int]], tuple[bytes, bytes]] = self._columns
         """Encodes the sums of some slots. The native core has a faster one."""
         self.counted: Sequence[Counted] = ()
         """For each slot."""
@@ -52,6 +52,9 @@ class Journal:
         self._generation = self._entries = self._bytes = 0
         self._pending: tuple[int, int, int] | None = None
         """Generation, entries and bytes after the commit."""
+
+    def _columns(self, slots: list[int]) -> tuple[bytes, bytes]:
+        return columns_of([self._sums[slot] for slot in slots])
 
     def load(self) -> None:
         """Read the summaries into the store's lists."""
