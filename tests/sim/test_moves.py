@@ -1,7 +1,8 @@
 """Moves on a planned ring: copy first, own later."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import cycle
 
 from attrs import evolve
 from msgspec.structs import replace
@@ -10,6 +11,7 @@ from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import HAS_TOKENS, Proposal
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
@@ -80,17 +82,40 @@ def replies(simulation: Simulation) -> set[bytes]:
     return {simulation.ask(B, Level.DC_QUORUM, b"GET", key) for key in KEYS[::10]}
 
 
-def test_nodes_without_tokens_divide_their_racks_and_keys_stay_readable_throughout() -> None:
-    simulation = cluster()
+def keep_asking(simulation: Simulation, name: str, requests: Iterator[list[bytes]], seen: set[str]) -> None:
+    """Send quorum requests over a connection: slowly, but without a pause around a switch."""
+    connection, moves = (
+        Connection.open(simulation.nodes[name], Level.DC_QUORUM),
+        simulation.nodes[A].engine.moves,
+    )
+
+    def send() -> None:
+        connection.send([next(requests)], [answered])
+
+    def answered(reply: object) -> None:
+        seen.add(str(reply))
+        if moves.table.is_changing or moves.voting.is_busy:
+            send()
+        else:
+            simulation.timeline.after(0.001 if moves.is_steering and not is_copying() else 0.1, send)
+
+    def is_copying() -> bool:
+        return not all([node.engine.moves.learning.has_copied for node in simulation.nodes.values()])
+
+    send()
+
+
+def test_nodes_without_tokens_divide_their_racks_and_clients_get_no_error() -> None:
+    simulation, seen = cluster(), set[str]()
+    for name in (B, C):
+        keep_asking(simulation, name, cycle([[b"GET", key] for key in KEYS]), seen)
+    keep_asking(simulation, A, cycle([[b"SET", key, VALUE] for key in KEYS]), seen)
+
     for number, beside in enumerate((A, B, C)):
         add(simulation, f"new{number}", beside)
-
-    while held(simulation, A) + held(simulation, B) + held(simulation, C) > 2 * len(KEYS):
-        assert replies(simulation) == FOUND
-        simulation.run_for(0.05)
-        assert simulation.timeline.now_s < 60
     settle(simulation)
 
+    assert seen == {str(VALUE), str(b"OK")}
     assert held(simulation, A) + held(simulation, "new0") == len(KEYS)
     assert held(simulation, "new0") == held(simulation, "new1") == held(simulation, "new2") > 0
 

@@ -69,8 +69,8 @@ def post(options: Namespace, body: Mapping[str, Any], path: str = PATH) -> Docum
     """Send a change to a node that answers. If that one fails, another follows: changes can be repeated."""
     attempts = _ATTEMPTS
     while True:
-        place, _ = ask(targets(options), PATH)
         try:
+            place, _ = ask(targets(options), PATH)
             answer: Document = fetch(place, path, body, token(options))
         except RefusedError as refusal:
             attempts -= 1

@@ -11,6 +11,7 @@ from trio_dynomite.cluster.peers.batch import Batch, nothing_done
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
+from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.coordinator.requests.request import Inner, Request
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
@@ -173,10 +174,13 @@ class Member(Inner):
 def run_each(
     router: Router, whole: Whole, at: int, terms: tuple[Level, Level, int], requests: Sequence[list[bytes]]
 ) -> Part:
-    """Run requests separately. Their replies are delivered after the caller has called `ready`, too."""
+    """Run reads separately. Their replies are delivered after the caller has called `ready`, too.
+
+    They have lanes, so that they wait or are forwarded if the ring has changed."""
+    lanes = Lanes()
     apart = Part(whole, at, replies=[b""] * len(requests), missing=len(requests) + 1)
     for number, args in enumerate(requests):
-        request = Request(row_of(args), args, *terms, None, Member(apart, number, args))
+        request = Request(row_of(args), args, *terms, lanes, Member(apart, number, args))
         reply = router.submit(request.row, args, request)
         if reply is not None:
             apart.have(number, reply)

@@ -1,0 +1,119 @@
+"""`join`, `replace`, `remove` and `rebalance` on real nodes. `test_examples.py` has a move under load."""
+
+import json
+import os
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.clusters import PatientCluster
+from trio_dynomite.cli.launch.command_line import run
+from trio_dynomite.config import load
+from trio_dynomite.testing.local import LocalCluster, wait_until
+
+pytestmark = pytest.mark.integration
+
+SECTIONS: dict[str, dict[str, object]] = {
+    "cluster": {"name": "local", "seeds": []},
+    "admin": {"open_changes": True},
+}
+
+
+@pytest.fixture(scope="module")
+def cluster() -> Iterator[LocalCluster]:
+    """One rack, whose second node has joined by itself."""
+    with PatientCluster({"dc1": [2]}, SECTIONS) as made:
+        wait_until(lambda: "target_slots=8192" in made["node2"].log_text(), "node2 has a share")
+        yield made
+
+
+class Operator:
+    """Types commands."""
+
+    def __init__(self, cluster: LocalCluster, capsys: pytest.CaptureFixture[str]) -> None:
+        self.file, self.capsys = str(cluster.directory / "cluster.toml"), capsys
+
+    def run(self, *words: str) -> tuple[int, Any]:
+        """Return the exit code, and the printed plan or the error."""
+        code = run([*words, "--json", *([] if words[0] == "rebalance" else ["--file"]), self.file])
+        printed = self.capsys.readouterr()
+        return code, " ".join(printed.err.split()) if code else json.loads(printed.out)
+
+    def targets(self, *words: str) -> dict[str, int]:
+        """Return each node's planned slots after a command."""
+        code, plan = self.run(*words)
+        assert code == 0, plan
+        return {node["name"]: node["target_slots"] for node in plan["nodes"]}
+
+
+@pytest.fixture
+def operator(cluster: LocalCluster, capsys: pytest.CaptureFixture[str]) -> Operator:
+    made = Operator(cluster, capsys)
+    wait_until(lambda: made.run("rebalance", "--wait")[0] == 0, "no slots are moving")
+    return made
+
+
+def test_a_preview_changes_nothing(operator: Operator) -> None:
+    joined = operator.targets(
+        "join", "127.0.0.1:1", "--rack", "rack1", "--name", "new", "--weight", "2", "--plan"
+    )
+
+    assert joined == {"new": 8192, "node1": 4096, "node2": 4096}
+    assert operator.targets("replace", "node2", "--name", "new", "--plan") == {
+        "new": 8192,
+        "node1": 8192,
+        "node2": 0,
+    }
+    assert operator.targets("remove", "node1", "--plan") == {"node1": 0, "node2": 16384}
+    assert operator.targets("rebalance", "--wait") == {"node1": 8192, "node2": 8192}
+
+
+@pytest.mark.parametrize(
+    ("words", "reason"),
+    [
+        (("remove", "node1", "node2"), "no rack with a copy of the keys would be left"),
+        (("remove", "node9"), "there is no node 'node9'"),
+        (("rebalance", "--weight", "node1=0"), "a weight must be from 1 to 1000"),
+        (("rebalance", "--weight", "node1"), "NODE=NUMBER"),
+        (("rebalance", "--add", "node9"), "start it first"),
+    ],
+)
+def test_an_impossible_change_is_refused(operator: Operator, words: tuple[str, ...], reason: str) -> None:
+    code, error = operator.run(*words)
+
+    assert (code, reason in error) == (1, True), error
+
+
+def test_replace_runs_a_node_from_a_file_of_its_own(
+    operator: Operator, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    started: list[list[str]] = []
+    monkeypatch.setattr(os, "execv", lambda program, words: started.append(words))
+
+    run(["replace", "node2", "--name", "new", "--base-port", "9000", "--file", operator.file])
+
+    *_, file, _, name = started[0]
+    (node,) = load(Path(file), {}).nodes
+    assert (name, node.replaces, node.rack, node.peer_port) == ("new", "node2", "rack1", 9001)
+    assert f"127.0.0.1:{cluster['node1'].peer_port}" in Path(file).read_text(encoding="utf-8")
+
+
+def test_status_says_why_a_move_is_stuck_and_it_can_be_cancelled(
+    operator: Operator, cluster: LocalCluster
+) -> None:
+    cluster["node2"].kill()
+    assert operator.targets("rebalance", "--weight", "node2=3", "--no-wait") == {
+        "node1": 4096,
+        "node2": 12288,
+    }
+
+    def problems() -> dict[str, str]:
+        run(["status", "--json", operator.file])
+        found = json.loads(operator.capsys.readouterr().out or '{"problems": []}')["problems"]
+        return {problem["kind"]: problem["detail"] for problem in found}
+
+    wait_until(lambda: "node2 does not answer" in problems().get("move_stuck", ""), "status shows the reason")
+    assert operator.targets("rebalance", "--cancel") == {"node1": 8192, "node2": 8192}
+    assert operator.targets("remove", "node2", "--force") == {"node1": 16384}
