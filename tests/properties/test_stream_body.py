@@ -15,6 +15,7 @@ from tests.conformance.stream_requests import storm
 from tests.keyspace import memory_keyspace, replica_of
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.entry_id import encode
+from trio_dynomite.data.shelf import MemoryShelf
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.errors import CommandError, ProtocolError
 
@@ -75,6 +76,11 @@ class Narrow:
         return self.inner.irange(minimum, maximum, inclusive, reverse)
 
 
+class NarrowShelf(MemoryShelf):
+    def entries(self) -> Any:
+        return Narrow()
+
+
 def outcome(body: StreamBody, operation: list[Any]) -> Any:
     try:
         return body.apply(operation)
@@ -98,7 +104,7 @@ def check_owners(body: StreamBody) -> None:
 def test_a_body_that_was_packed_and_unpacked_goes_on_like_the_other(operations: list[list[Any]]) -> None:
     body = StreamBody()
     for operation in operations:
-        other = StreamBody.unpack(wired(body.pack()), Narrow())
+        other = StreamBody.unpack(wired(body.pack()), NarrowShelf())
         assert other == body
         assert outcome(body, operation) == outcome(other, wired(operation))
         assert other == body

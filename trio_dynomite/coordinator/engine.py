@@ -21,6 +21,7 @@ from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
+from trio_dynomite.commands.dump.dump import is_long_restore, restore
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.all_keys.survey import Surveyor, perform
@@ -44,6 +45,7 @@ from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.coordinator.loans.recalls import Recalls
 from trio_dynomite.coordinator.loans.spanning import Spanning
 from trio_dynomite.coordinator.long_replies import LongReplies
+from trio_dynomite.coordinator.long_restores import LongRestores
 from trio_dynomite.coordinator.moves.moves import Moves
 from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.replication.comparison import Comparing
@@ -113,6 +115,7 @@ class Engine:
     serving: Serving = field(init=False)
     quorums: Quorums = field(init=False)
     long_replies: LongReplies = field(init=False)
+    long_restores: LongRestores = field(init=False)
     walker: Walker = field(init=False)
     parking: Parking = field(factory=Parking)
     look_at_clock: Callable[[], None] = lambda: None
@@ -163,6 +166,7 @@ class Engine:
         )
         self.serving = Serving(self, self.turn, self.counters, self.node.name)
         self.long_replies = LongReplies(self.turn, self.load, self.executor.report_bug)
+        self.long_restores = LongRestores(self.forwarder)
         comparing = Comparing(self.replica, *waiting, self.unsettled)
         self.quorums = Quorums(comparing, self.executor, self.forwarder, self.long_replies)
         self.common = Common(self.broadcasts, self.keyspace.clock)
@@ -308,6 +312,8 @@ class Engine:
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""
         if row.write:
+            if row.handler is restore and is_long_restore(row, args):  # the first saves a call
+                return self.long_restores.submit(route, row, args, caller)
             if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
                 if self.lent and self.recalls.holds(route, row, args, caller):
                     return None

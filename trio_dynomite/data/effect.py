@@ -55,6 +55,7 @@ from trio_dynomite.data.record import (
     with_expiry,
     written,
 )
+from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import NODE_BITS, pack, unpack
 from trio_dynomite.errors import ProtocolError
 
@@ -102,6 +103,7 @@ def apply(
     payload: Any,
     expires_ms: int,
     cutoff: int = 0,
+    shelf: Shelf = MEMORY,
 ) -> Record | None:
     """Return `record` after an effect; the same object if nothing changed; None for a gap.
 
@@ -120,7 +122,7 @@ def apply(
     if kind == RECORD:
         return _changed(record, unpack_record(payload))
     if kind == WHOLE:
-        return _changed(record, with_body(stamp, unpack_body(payload), expires_ms))
+        return _changed(record, with_body(stamp, unpack_body(payload, shelf), expires_ms))
     raise ProtocolError(f"effect of unknown kind {kind}; is the peer newer?")
 
 

@@ -29,6 +29,7 @@ from trio_dynomite.data.record import (
     newest,
 )
 from trio_dynomite.data.sequence import LIST, ListBody, unpack_list
+from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial
 from trio_dynomite.data.stream import StreamBody
 
@@ -146,13 +147,13 @@ def pack_body(body: Any) -> list[Any]:
     return [STREAM, packed] if body.kind == STREAM else list(packed)
 
 
-def unpack_body(packed: Any) -> Cells | ListBody | StreamBody | OpaqueBody:
-    """Decode a body from a frame's values, in memory."""
+def unpack_body(packed: Any, shelf: Shelf = MEMORY) -> Cells | ListBody | StreamBody | OpaqueBody:
+    """Decode a body from a frame's values, in memory; a stream onto `shelf`."""
     kind = packed[0]
     if kind == LIST:
         return unpack_list(packed)
     if kind == STREAM:
-        return StreamBody.unpack(packed[1])
+        return StreamBody.unpack(packed[1], shelf)
     if kind == OPAQUE:
         return unpack_opaque(packed)
     return unpack_cells(packed)

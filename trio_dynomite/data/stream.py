@@ -145,14 +145,18 @@ class StreamBody:
     def pack(self) -> list[Any]:
         """Encode the body as nested lists of bytes, integers and None; equal bodies give equal lists."""
         entries = [[encode(number), list(self.entries.get(number))] for number in self.entries.irange()]
+        return self.pack_with(entries)
+
+    def pack_with(self, entries: Any) -> list[Any]:
+        """The same, with entries that are encoded already."""
         groups = [[name, group.pack()] for name, group in sorted(self.groups.items())]
         return [encode(self.last_id), encode(self.max_deleted_id), self.added, entries, groups]
 
     @classmethod
-    def unpack(cls, packed: list[Any], entries: Any = None) -> "StreamBody":
-        """Decode a body; its entries go into the empty `entries` (None: in memory)."""
+    def unpack(cls, packed: list[Any], shelf: Shelf = MEMORY) -> "StreamBody":
+        """Decode a body onto a shelf."""
         last_id, max_deleted_id, added, listed, groups = packed
-        body = cls(SortedDict() if entries is None else entries)
+        body = cls(shelf.entries(), shelf=shelf)
         for entry_id, fields in listed:
             body.entries[decode(entry_id)] = tuple(fields)
         body.set_id(last_id, added, max_deleted_id)
@@ -161,9 +165,7 @@ class StreamBody:
 
     def on(self, shelf: Shelf) -> "StreamBody":
         """Another body like this one, on another shelf."""
-        body = StreamBody.unpack(self.pack(), shelf.entries())
-        body.shelf = shelf
-        return body
+        return StreamBody.unpack(self.pack(), shelf)
 
 
 _OF_ENTRIES = frozenset({b"add", b"trim", b"delete", b"setid"})

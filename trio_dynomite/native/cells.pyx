@@ -14,13 +14,13 @@ from trio_dynomite.data.cells import Cells, packed_extras
 from trio_dynomite.data.record import text
 
 from trio_dynomite.native.body cimport (
-    PART_BITS, PLACE_BITS, Body, Spot, Walk, base_of, count_below, dead_count, due_ms, find_live, forget,
+    PART_BITS, PLACE_BITS, SET, Body, Spot, Walk, base_of, count_below, dead_count, due_ms, find_live, forget,
     is_large, live_count, locate, next_cell, place_of, recount, replace, size_of, walk_from,
 )
 from trio_dynomite.native.buffers cimport write_number
 from trio_dynomite.native.cell cimport (
     BYTES, NOTHING, Cell, Tally, as_tuple, decode, digest_of, from_python, is_before, is_dated, is_same,
-    packed_stamp, plain_value, score_at, tally_of, value_of,
+    new_cell, packed_stamp, plain_value, score_at, set_value, tally_of, value_of,
 )
 from trio_dynomite.native.keys cimport weight_of
 from trio_dynomite.native.keyspace cimport parse_number
@@ -52,6 +52,10 @@ cdef object _sum_as_int(Sum total):
 cdef Sum body_digest(Body body) noexcept:
     """Return the contribution to the record's digest."""
     return plus(body.total, times(sum_of_stamp(body.made_clock, body.made_node), 0x9E3779B97F4A7C15ULL))
+
+
+cdef inline Sum _times_stamp(Sum total, Stamp stamp) noexcept:
+    return plus(times(times(total, stamp.clock), <uint64_t>1 << 32), times(total, stamp.node))
 
 
 cdef Body new_body(int type_):
@@ -320,6 +324,25 @@ cdef class NativeCells(Body, Cells):
         if spot.data == NULL:
             raise KeyError(element)
         forget(self, spot)
+
+    def draft(self, list values not None) -> None:
+        """Add elements, as CELLS lists them, to a body that only this has written. Their timestamp is 1."""
+        cdef Py_ssize_t step = 1 if self.type == SET else 2, at = 0
+        cdef Cell cell
+        while at + step <= len(values):
+            cell = new_cell(text_of(values[at]), Stamp(0, 1))
+            set_value(&cell, b"" if self.type == SET else values[at + 1])
+            replace(self, locate(self, cell.element), &cell)
+            at += step
+
+    def stamp_draft(self, stamp) -> None:
+        """Give all cells of `draft` a timestamp. None is visited: they store their distance from the base."""
+        cdef Stamp new = stamp_from_int(stamp)
+        cdef int at
+        self.base_clock, self.base_node = self.made_clock, self.made_node = new.clock, new.node
+        self.total = _times_stamp(self.total, new)
+        for at in range(1 << PART_BITS if self.trees != NULL and self.trees.parts != NULL else 0):
+            self.trees.parts[at] = _times_stamp(self.trees.parts[at], new)
 
     def verify(self) -> bool:
         return recount(self)

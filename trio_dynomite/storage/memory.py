@@ -77,6 +77,11 @@ class NativeStore(InCore, MemoryStore):
         self.records = [Slot(self._table, slot) for slot in range(SLOTS)]
         self.expiry_index = self._calendar = Calendar(self.strings, self.slot_of)
 
+    @property
+    def shelf(self) -> NativeBodies:
+        """As in `Store`."""
+        return self._bodies
+
     def set(self, slot: int, key: bytes, new: Record, before: int | None = None) -> None:
         """As in `Store`. A new body is copied into the core's containers."""
         super().set(slot, key, self._bodies.adopted(new), before)

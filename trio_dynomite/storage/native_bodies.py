@@ -22,7 +22,7 @@ class NativeBodies(MemoryShelf):
         from trio_dynomite.native.sequence import Sequence  # compiled, or not
         from trio_dynomite.native.tree import free_garbage  # compiled, or not
 
-        self._cells, self._sequence, self._entries = NativeCells, Sequence, Entries
+        self.new_cells, self._sequence, self._entries = NativeCells, Sequence, Entries
         self.free_garbage = free_garbage
 
     def sequence(self) -> Any:
@@ -42,7 +42,7 @@ class NativeBodies(MemoryShelf):
         """Return `record` with a native body, if it has a collection. The old body is not changed."""
         body = record[COUNTS]
         if type(body) is ShelvedCells:
-            cells = self._cells(body.kind)
+            cells = self.new_cells(body.kind)
             cells.merge(body, 0)
             return (*record[:COUNTS], cells)
         if (type(body) is ListBody or type(body) is StreamBody) and body.shelf is not self:

@@ -49,6 +49,7 @@ from trio_dynomite.data.record import (
     newest,
     tombstone,
 )
+from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial
 from trio_dynomite.model import Capabilities
 from trio_dynomite.protocol.frames import decode_effects
@@ -145,6 +146,11 @@ class Store(Listing):
     def peer_gate(self) -> Gate | None:
         """The gate for messages to peers."""
         return self.gate
+
+    @property
+    def shelf(self) -> Shelf:
+        """Where a list or a stream is best made before it is at a key."""
+        return MEMORY
 
     def freeze(self) -> None:
         """Prepare the garbage collector: the node is complete."""
@@ -440,7 +446,7 @@ class Store(Listing):
         if old[STAMP] > stamp and kind in (PATCH, WHOLE):
             self.on_overtaken(key, old[STAMP], stamp)
         before = self.digest_here(slot, key)
-        new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff)
+        new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff, self.shelf)
         if new is None:
             return False
         if (new is not old or isinstance(old[COUNTS], Cells)) and newest(new) >= self.floors[slot]:

@@ -28,12 +28,14 @@ from trio_dynomite.commands.dump.values import (
     dump_list,
     dump_set,
     dump_sorted_set,
+    is_collection,
     load,
 )
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.long_replies import LONG, long_reply
 from trio_dynomite.commands.numeric import INT64_MAX, integer_argument
 from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.row import Row
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, bulk
 
@@ -42,6 +44,10 @@ _VERSION_MAX = 80
 _REDIS_VERSIONS = range(12, 80)
 """Versions of Redis since 7.4, where a code may mean something else than in Valkey."""
 _FOOTER = struct.Struct("<HQ")
+
+BUILT = "built"
+"""In place of the type of a `Loaded` whose value is ready to be `put` at a key (`storage/drafts.py`)."""
+_LONG_BYTES = 1 << 17
 
 _BAD_FOOTER = "ERR DUMP payload version or checksum are wrong"
 _BUSY_KEY = "BUSYKEY Target key name already exists."
@@ -115,8 +121,17 @@ def _sealed_pieces(code: int, pieces: Iterator[bytes]) -> Iterator[bytes]:
     yield checksum.to_bytes(8, "little")
 
 
-def restore(ks: Keyspace, args: list[bytes]) -> bytes:
-    """RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s] [FREQ n]; the last two change nothing here."""
+def is_long_restore(row: Row, args: list[bytes]) -> bool:
+    """Whether a request is a RESTORE whose value should be built in slices."""
+    return (
+        row.handler is restore and len(args) > 3 and len(args[3]) > _LONG_BYTES and is_collection(args[3][0])
+    )
+
+
+def restore(ks: Keyspace, args: list[bytes], loader: Callable[[bytes], Loaded] | None = None) -> bytes:
+    """RESTORE key ttl payload [REPLACE] [ABSTTL] [IDLETIME s] [FREQ n]; the last two change nothing here.
+
+    `loader` replaces `decode`."""
     key = args[1]
     options = _parse_options(args[4:])
     if not options.replace and ks.kind(key) is not None:
@@ -125,7 +140,7 @@ def restore(ks: Keyspace, args: list[bytes]) -> bytes:
     base_ms = ks.now_ms if ttl_ms and not options.absolute else 0
     if not 0 <= ttl_ms <= INT64_MAX - base_ms:
         raise CommandError(_BAD_TTL)
-    loaded = decode(args[3])
+    loaded = (loader or decode)(args[3])
     expires_ms = ttl_ms + base_ms
     if 0 < expires_ms <= ks.now_ms:
         if ks.delete(key) and ks.wants_events:
@@ -157,6 +172,8 @@ def put_loaded(ks: Keyspace, key: bytes, loaded: Loaded, expires_ms: int) -> Non
             stream = ks.stream_at(key)
             for operation in operations(value):
                 stream.change(*operation)
+        case _ if kind == BUILT:
+            value.put(key)
         case _:
             ks.put_opaque(key, kind, value, expires_ms)
             return
@@ -198,10 +215,23 @@ def decode(payload: bytes) -> Loaded:
     return loaded
 
 
+def opened(payload: bytes) -> tuple[Reader, int]:
+    """Return a reader at the value in `payload`, and its type code. Raises CommandError."""
+    body, version = unsealed(payload)
+    reader = Reader(body)
+    code = reader.number(1)
+    _check_code(code, version)
+    return reader, code
+
+
 def load_one(reader: Reader, code: int, version: int) -> Loaded:
     """Read the next value, of type `code` and RDB version `version`. Raises CommandError."""
-    require(code != HASH_2 or version not in _REDIS_VERSIONS)
+    _check_code(code, version)
     return load(code, reader)
+
+
+def _check_code(code: int, version: int) -> None:
+    require(code != HASH_2 or version not in _REDIS_VERSIONS)
 
 
 def unsealed(payload: bytes) -> tuple[bytes, int]:
@@ -210,12 +240,12 @@ def unsealed(payload: bytes) -> tuple[bytes, int]:
     if len(payload) < _FOOTER.size:
         raise CommandError(_BAD_FOOTER)
     version, checksum = _FOOTER.unpack_from(payload, len(payload) - _FOOTER.size)
-    if version > _VERSION_MAX or checksum != crc64(payload[:-8]):
+    if version > _VERSION_MAX or checksum != crc64(memoryview(payload)[:-8]):
         raise CommandError(_BAD_FOOTER)
     return payload[: -_FOOTER.size], version
 
 
-def crc64(data: bytes, before: int = 0) -> int:
+def crc64(data: bytes | memoryview, before: int = 0) -> int:
     """Return the checksum of payloads and files; `before` is that of the preceding bytes."""
     return int(_CRC64.calc(data, before))
 

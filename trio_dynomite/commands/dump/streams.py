@@ -10,6 +10,7 @@ pending entries without a consumer (`XNACK`). Here they belong to `NOBODY`, unti
 """
 
 import enum
+from collections import deque
 from collections.abc import Iterable, Iterator
 from itertools import chain, groupby, islice
 from typing import Any
@@ -50,13 +51,25 @@ class StreamForm(enum.IntEnum):
     REDIS_8_8 = 27
 
 
+STREAM_CODES = frozenset(map(int, StreamForm))
+
+
 def read_stream(reader: Reader, form: StreamForm) -> StreamBody:
     """Read the next stream. Raises CommandError if it is damaged."""
     body = StreamBody()
+    deque(read_entries(reader, form, body), maxlen=0)
+    return body
+
+
+def read_entries(reader: Reader, form: StreamForm, body: StreamBody) -> Iterator[list[Any]]:
+    """Read it into an empty body. Yield the entries of each node, as `StreamBody.pack` lists them."""
     for _ in range(reader.length()):
+        added = []
         for entry_id, fields in _node_entries(reader):
             require(entry_id > body.last_id)
-            body.add(encode(entry_id), fields, None)
+            added.append([encode(entry_id), fields])
+            body.entries[entry_id], body.last_id = tuple(fields), entry_id
+        yield added
     length, last_id = reader.length(), _id(reader)
     require(length == len(body) and last_id >= body.last_id)
     body.last_id, body.added = last_id, length
@@ -69,7 +82,6 @@ def read_stream(reader: Reader, form: StreamForm) -> StreamBody:
         body.groups[name] = _read_group(reader, form, body)
     if form >= StreamForm.REDIS_8_6:
         _skip_producers(reader)
-    return body
 
 
 def operations(body: StreamBody) -> Iterator[list[Any]]:

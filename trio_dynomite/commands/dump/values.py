@@ -8,14 +8,15 @@ written, a count and the elements, because it is also the oldest. Only a hash wh
 import struct
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain
+from operator import itemgetter
 from types import MappingProxyType
 from typing import Any, TypeAlias
 
 from trio_dynomite.commands.dump import listpack
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT, Reader, length_bytes, require, string_bytes
-from trio_dynomite.commands.dump.streams import STREAM, StreamForm, read_stream
+from trio_dynomite.commands.dump.streams import STREAM, STREAM_CODES, StreamForm, read_stream
 from trio_dynomite.commands.dump.ziplist import unpack_intset, unpack_ziplist, unpack_zipmap
-from trio_dynomite.commands.keyspace import Hash, List, Pages, Scored, Set, SortedSet, in_pages
+from trio_dynomite.commands.keyspace import PAGE, Hash, List, Pages, Scored, Set, SortedSet, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
 from trio_dynomite.commands.sorted_sets.scores import score_argument
 from trio_dynomite.errors import CommandError
@@ -44,11 +45,32 @@ _NEVER = -1
 
 def load(code: int, reader: Reader) -> Loaded:
     """Read the next value, of type `code`. Raises CommandError if it is damaged."""
+    if code == STRING:
+        return "string", reader.string()
+    if code in STREAM_CODES:
+        return "stream", read_stream(reader, StreamForm(code))
+    kind, pages = read_pages(code, reader)
+    return checked(kind, list(chain.from_iterable(pages)))
+
+
+def is_collection(code: int) -> bool:
+    """Whether `code` is that of a hash, a list, a set, a sorted set or a stream."""
+    return code in _LOADERS or code in STREAM_CODES
+
+
+def read_pages(code: int, reader: Reader) -> tuple[str, Iterator[list[Any]]]:
+    """Return the type of the next value, and what reads its elements. Both raise CommandError."""
     require(code in _LOADERS)
     kind, read = _LOADERS[code]
-    value = read(reader)
-    require(value or kind in ("string", "stream"))
-    return kind, value
+    return kind, read(reader)
+
+
+def checked(kind: str, elements: list[Any]) -> Loaded:
+    """Return the value with all these elements. Raises CommandError if there is none, or one is repeated."""
+    require(elements)
+    if kind != "list":
+        require(len(set(elements if kind == "set" else map(itemgetter(0), elements))) == len(elements))
+    return kind, elements
 
 
 def dump_list(elements: List) -> Dumped:
@@ -90,8 +112,8 @@ def _counted(code: int, pages: Pages, encode: Callable[[Any], bytes]) -> Dumped:
     return code, chain([length_bytes(pages[0])], (b"".join(map(encode, page)) for page in pages[1]))
 
 
-def _strings(reader: Reader) -> list[bytes]:
-    return reader.strings(_count(reader))
+def _strings(reader: Reader) -> Iterator[list[bytes]]:
+    return map(reader.strings, _page_sizes(reader))
 
 
 def _count(reader: Reader) -> int:
@@ -101,20 +123,13 @@ def _count(reader: Reader) -> int:
     return count
 
 
-def _different(members: list[bytes]) -> list[bytes]:
-    require(len(set(members)) == len(members))
-    return members
-
-
-def _timed(pairs: Iterable[Timed]) -> list[Timed]:
-    found = list(pairs)
-    _different([field for field, _, _ in found])
-    return found
+def _page_sizes(reader: Reader) -> Iterator[int]:
+    """The same, divided into pages."""
+    return (min(left, PAGE) for left in range(_count(reader), 0, -PAGE))
 
 
 def _scored(pairs: Iterable[Scored]) -> list[Scored]:
     found = [(member, score + 0.0) for member, score in pairs]
-    _different([member for member, _ in found])
     require(all(score == score for _, score in found))
     return found
 
@@ -128,8 +143,9 @@ def _text_score(text: bytes) -> float:
     return score_argument(text, BAD_FORMAT)
 
 
-def _zset(reader: Reader) -> list[Scored]:
-    return _scored([(reader.string(), _old_double(reader)) for _ in range(_count(reader))])
+def _zset(reader: Reader) -> Iterator[list[Scored]]:
+    for size in _page_sizes(reader):
+        yield _scored([(reader.string(), _old_double(reader)) for _ in range(size)])
 
 
 def _old_double(reader: Reader) -> float:
@@ -137,8 +153,9 @@ def _old_double(reader: Reader) -> float:
     return _text_score(_WORDS[size] if size in _WORDS else reader.take(size))
 
 
-def _zset_2(reader: Reader) -> list[Scored]:
-    return _scored([(reader.string(), _double(reader)) for _ in range(_count(reader))])
+def _zset_2(reader: Reader) -> Iterator[list[Scored]]:
+    for size in _page_sizes(reader):
+        yield _scored([(reader.string(), _double(reader)) for _ in range(size)])
 
 
 def _double(reader: Reader) -> float:
@@ -146,13 +163,19 @@ def _double(reader: Reader) -> float:
     return score
 
 
-def _hash(reader: Reader) -> list[Timed]:
-    return _timed([(field, value, 0) for field, value in _in_pairs(reader.strings(2 * _count(reader)))])
+def _hash(reader: Reader) -> Iterator[list[Timed]]:
+    for size in _page_sizes(reader):
+        yield _lasting(reader.strings(2 * size))
 
 
-def _hash_2(reader: Reader) -> list[Timed]:
+def _lasting(texts: list[bytes]) -> list[Timed]:
+    return [(field, value, 0) for field, value in _in_pairs(texts)]
+
+
+def _hash_2(reader: Reader) -> Iterator[list[Timed]]:
     """Valkey 9: the expiry time of a field follows its value; -1: none."""
-    return _timed([(reader.string(), reader.string(), _expires_ms(reader)) for _ in range(_count(reader))])
+    for size in _page_sizes(reader):
+        yield [(reader.string(), reader.string(), _expires_ms(reader)) for _ in range(size)]
 
 
 def _expires_ms(reader: Reader) -> int:
@@ -161,25 +184,26 @@ def _expires_ms(reader: Reader) -> int:
     return 0 if at == _NEVER else max(at, 1)
 
 
-def _hash_metadata(reader: Reader) -> list[Timed]:
+def _hash_metadata(reader: Reader) -> Iterator[list[Timed]]:
     """Redis 7.4: the expiry time of a field precedes it, as 1 + the difference to the earliest one; 0:
     none."""
     first = reader.number(8, signed=True)
-    found = []
-    for _ in range(_count(reader)):
-        after = reader.length()
-        at = first + after - 1 if after else 0
-        require(0 <= at <= INT64_MAX)
-        found.append((reader.string(), reader.string(), at))
-    return _timed(found)
+    for size in _page_sizes(reader):
+        found = []
+        for _ in range(size):
+            after = reader.length()
+            at = first + after - 1 if after else 0
+            require(0 <= at <= INT64_MAX)
+            found.append((reader.string(), reader.string(), at))
+        yield found
 
 
-def _hash_listpack_ex(reader: Reader) -> list[Timed]:
+def _hash_listpack_ex(reader: Reader) -> Iterator[list[Timed]]:
     """Redis 7.4, small: after the first expiry time a listpack of fields, values and expiry times."""
     reader.take(8)
     elements = listpack.unpack(reader.string())
     require(len(elements) % 3 == 0)
-    return _timed(zip(elements[::3], elements[1::3], map(_text_expiry, elements[2::3]), strict=True))
+    yield list(zip(elements[::3], elements[1::3], map(_text_expiry, elements[2::3]), strict=True))
 
 
 def _text_expiry(text: bytes) -> int:
@@ -189,56 +213,49 @@ def _text_expiry(text: bytes) -> int:
     return at
 
 
-def _hash_of(unpack: Callable[[bytes], list[bytes]]) -> Callable[[Reader], list[Timed]]:
-    return lambda reader: _timed((*pair, 0) for pair in _in_pairs(unpack(reader.string())))
+def _packed(
+    unpack: Callable[[bytes], list[bytes]], convert: Callable[[list[bytes]], list[Any]] = list
+) -> Callable[[Reader], Iterator[list[Any]]]:
+    """Return what reads a small value, whose elements are packed into one string."""
+    return lambda reader: iter([convert(unpack(reader.string()))])
 
 
-def _zset_of(unpack: Callable[[bytes], list[bytes]]) -> Callable[[Reader], list[Scored]]:
-    return lambda reader: _scored(
-        (member, _text_score(score)) for member, score in _in_pairs(unpack(reader.string()))
-    )
+def _with_scores(texts: list[bytes]) -> list[Scored]:
+    return _scored((member, _text_score(score)) for member, score in _in_pairs(texts))
 
 
-def _quicklist(reader: Reader) -> list[bytes]:
+def _quicklist(reader: Reader) -> Iterator[list[bytes]]:
     """Redis 3.2 to 6.2: a list of ziplists."""
-    return [element for node in _strings(reader) for element in unpack_ziplist(node)]
+    return (unpack_ziplist(reader.string()) for _ in range(_count(reader)))
 
 
-def _quicklist_2(reader: Reader) -> list[bytes]:
+def _quicklist_2(reader: Reader) -> Iterator[list[bytes]]:
     """Redis 7: a list of listpacks, and of single elements that are too long for those."""
-    found: list[bytes] = []
     for _ in range(_count(reader)):
         container, node = reader.length(), reader.string()
         require(container in (_PLAIN_NODE, _PACKED_NODE))
-        found += [node] if container == _PLAIN_NODE else listpack.unpack(node)
-    return found
+        yield [node] if container == _PLAIN_NODE else listpack.unpack(node)
 
 
-_LOADERS: Mapping[int, tuple[str, Callable[[Reader], Any]]] = MappingProxyType(
+_LOADERS: Mapping[int, tuple[str, Callable[[Reader], Iterator[list[Any]]]]] = MappingProxyType(
     {
-        STRING: ("string", Reader.string),
         LIST: ("list", _strings),
-        SET: ("set", lambda reader: _different(_strings(reader))),
+        SET: ("set", _strings),
         3: ("zset", _zset),
         HASH: ("hash", _hash),
         ZSET_2: ("zset", _zset_2),
-        9: ("hash", _hash_of(unpack_zipmap)),
-        10: ("list", lambda reader: unpack_ziplist(reader.string())),
-        11: ("set", lambda reader: _different(unpack_intset(reader.string()))),
-        12: ("zset", _zset_of(unpack_ziplist)),
-        13: ("hash", _hash_of(unpack_ziplist)),
+        9: ("hash", _packed(unpack_zipmap, _lasting)),
+        10: ("list", _packed(unpack_ziplist)),
+        11: ("set", _packed(unpack_intset)),
+        12: ("zset", _packed(unpack_ziplist, _with_scores)),
+        13: ("hash", _packed(unpack_ziplist, _lasting)),
         14: ("list", _quicklist),
-        15: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_5)),
-        16: ("hash", _hash_of(listpack.unpack)),
-        17: ("zset", _zset_of(listpack.unpack)),
+        16: ("hash", _packed(listpack.unpack, _lasting)),
+        17: ("zset", _packed(listpack.unpack, _with_scores)),
         18: ("list", _quicklist_2),
-        STREAM: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_7)),
-        20: ("set", lambda reader: _different(listpack.unpack(reader.string()))),
-        21: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_7_2)),
+        20: ("set", _packed(listpack.unpack)),
         HASH_2: ("hash", _hash_2),
         HASH_METADATA: ("hash", _hash_metadata),
         25: ("hash", _hash_listpack_ex),
-        26: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_8_6)),
-        27: ("stream", lambda reader: read_stream(reader, StreamForm.REDIS_8_8)),
     }
 )

@@ -70,7 +70,7 @@ class Forward(Request):
         if self.forwarder.turn.mono_s >= self.deadline_s and not self._renews():
             self.expire()
             return True
-        if lane.lent and lane.is_behind_loan(self):
+        if lane.waits_here and lane.is_behind_one_here(self):
             return False
         if route.is_retired:
             return not lane.under_way and self._run(lane.client)

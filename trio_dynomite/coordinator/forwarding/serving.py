@@ -9,8 +9,9 @@ from typing import TYPE_CHECKING, Any
 from attrs import define
 
 from trio_dynomite.cluster.peers.acceptor import Answer
+from trio_dynomite.commands.dump.dump import is_long_restore
 from trio_dynomite.commands.refusals import quoted
-from trio_dynomite.commands.table import find
+from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
 from trio_dynomite.coordinator.requests.lanes import Lanes
@@ -127,12 +128,12 @@ class Serving:
             self.run(answer, (*terms, lanes), args, answer.until_s)
 
     def _lanes_for(self, answer: Served, args: list[bytes]) -> Lanes | None:
-        """Return the lanes of a group's next request. If it must wait for a loan, so must the later ones."""
-        router = self.router
-        if answer.lanes is None and router.keyspace.store.watched.lent:
-            row = INTERNAL.get(args[0]) or find(args)
-            keys = [] if row is None else row.keys(args)
-            if not router.are_free(keys) and router.table.of_key(keys[0]).is_ready:
+        """Return the lanes of a group's next request. If it must wait here, so must the later ones."""
+        router, row = self.router, QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
+        if answer.lanes is None and row is not None:
+            keys = row.keys(args) if router.keyspace.store.watched.lent else []
+            is_lent = bool(keys) and not router.are_free(keys) and router.table.of_key(keys[0]).is_ready
+            if is_lent or is_long_restore(row, args):
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
         return answer.lanes
 

@@ -121,7 +121,7 @@ class Recalls:
         request = self.forwarder.hold(route, row, args, caller)
         if route.is_ready:
             if request.lane is not None:
-                request.lane.lent += (request,)
+                request.lane.waits_here += (request,)
             self._wait(route, keys, request.resume, request.lane)
         else:
             self._ask_primary(request)

@@ -61,8 +61,8 @@ class Lane:
     under_way: int = 0
     """Ordered requests without a reply."""
     waiting: deque[Waiting] = field(factory=deque)
-    lent: tuple[Waiting, ...] = ()
-    """Requests that wait here for a loan to end. No later one runs before them."""
+    waits_here: tuple[Waiting, ...] = ()
+    """Requests that wait for a loan to end, or for their value to be built. No later one overtakes them."""
     _is_broken: bool = False
     """A request under way came back undone, so all later ones will."""
     _is_going: bool = False
@@ -99,10 +99,10 @@ class Lane:
             self._is_going = False
         self._look_back()
 
-    def is_behind_loan(self, request: Waiting) -> bool:
-        """Whether an earlier request waits for a loan."""
-        self.lent = tuple([one for one in self.lent if one.is_waiting and one is not request])
-        return any([one.order < request.order for one in self.lent])
+    def is_behind_one_here(self, request: Waiting) -> bool:
+        """Whether an earlier request is in `waits_here`."""
+        self.waits_here = tuple([one for one in self.waits_here if one.is_waiting and one is not request])
+        return any([one.order < request.order for one in self.waits_here])
 
     def retry(self) -> None:
         """Try again, including the nodes that refused."""
