@@ -49,3 +49,18 @@ def test_long_reply_keeps_its_place_in_a_pipeline_on_every_node(
     assert asked(simulation, "d1r1n1", level, script) == [len(ELEMENTS)]
     assert asked(simulation, "d1r1n1", level, [b"MULTI"], whole, [b"EXEC"])[2] == [ELEMENTS]
     assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 4
+
+
+def test_waiting_replies_count_by_their_size() -> None:
+    simulation = Simulation(layout([1]), seed=1)
+    simulation.start()
+    node, replies = simulation.nodes["d1r1n1"], list[Any]()
+    asked(simulation, "d1r1n1", Level.DC_ONE, [b"RPUSH", b"k", *ELEMENTS])
+    node.engine.load.waiting_bytes_max = 1 << 20
+
+    for _ in range(5):
+        Connection.open(node, Level.DC_ONE).send([[b"LRANGE", b"k", b"0", b"-1"]], [replies.append])
+    simulation.run_for(0.3)
+
+    assert replies == [ELEMENTS] * 5
+    assert node.engine.load.waiting_bytes == 0

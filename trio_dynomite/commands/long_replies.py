@@ -4,28 +4,31 @@ The command takes the elements as they are now, and encodes them page by page. L
 """
 
 from collections.abc import Callable, Iterator
+from itertools import chain
 from typing import Any
 
 from trio_dynomite.commands.keyspace import Keyspace, Pages
 
 LONG = 10_000
 """A reply with more elements is long."""
+Pieces = tuple[int, Iterator[bytes]]
+"""The number of a reply's elements, and what encodes it."""
 
 
 class LongReply(Exception):  # noqa: N818 - no error
     """Raised instead of a long reply, if the keyspace `may_slice`. Nothing is read yet.
 
-    Whoever catches it takes the first piece before any other command runs, or drops it."""
+    Whoever catches it calls `take` before any other command runs, or drops it."""
 
-    def __init__(self, pieces: Iterator[bytes]) -> None:
-        self.pieces = pieces
+    def __init__(self, take: Callable[[], Pieces]) -> None:
+        self.take = take
 
 
-def long_reply(ks: Keyspace, pieces: Iterator[bytes]) -> bytes:
+def long_reply(ks: Keyspace, take: Callable[[], Pieces]) -> bytes:
     """Return the reply that these pieces make. Raises LongReply."""
     if ks.may_slice:
-        raise LongReply(pieces)
-    return b"".join(pieces)
+        raise LongReply(take)
+    return b"".join(take()[1])
 
 
 def long_array(
@@ -39,9 +42,8 @@ def long_array(
     """Return an array, or the map or set with this `mark`, with `width` items for each element. Raises
     LongReply."""
 
-    def pieces() -> Iterator[bytes]:
+    def pieces() -> Pieces:
         count, pages = take()
-        yield b"%b%d\r\n" % (mark, count * width)
-        yield from map(encode, pages)
+        return count, chain([b"%b%d\r\n" % (mark, count * width)], map(encode, pages))
 
-    return long_reply(ks, pieces())
+    return long_reply(ks, pieces)

@@ -22,6 +22,7 @@ from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
 from trio_dynomite.commands.dump.dump import is_long_restore, restore
+from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.all_keys.survey import Surveyor, perform
@@ -369,7 +370,7 @@ class Engine:
 
     # Reads, and requests for others
 
-    def _finish_later(self, pieces: Iterator[bytes], caller: Caller) -> bytes | None:
+    def _finish_later(self, pieces: Pieces, caller: Caller) -> bytes | None:
         if (full := over_limit(self.load, caller)) is not None:
             return full
         self.long_replies.finish(pieces, caller.stall())

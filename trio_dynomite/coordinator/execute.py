@@ -9,12 +9,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from itertools import chain
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.commands.long_replies import LongReply
+from trio_dynomite.commands.long_replies import LongReply, Pieces
 from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol import replies
@@ -79,13 +78,13 @@ class Executor:
         except Exception as error:
             return self.failed(row, error)
 
-    def read(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes | Iterator[bytes]:
+    def read(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes | Pieces:
         """Run a read now. Return its reply, or the pieces of a long one, which may be encoded later."""
         self.keyspace.may_slice = row.has_one_key  # the others may run commands within
         try:
             return self.execute(row, args, resp, route)
         except LongReply as reply:
-            return chain([next(reply.pieces)], reply.pieces)
+            return reply.take()
         finally:
             self.keyspace.may_slice = False
 

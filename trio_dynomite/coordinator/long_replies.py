@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from io import BytesIO
 from typing import TYPE_CHECKING
 
@@ -11,11 +11,12 @@ from attrs import define, field
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.commands.long_replies import Pieces
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.turn import Turn
 
-_WEIGHT = 1 << 20
-"""The bytes that a waiting reply counts as."""
+_ELEMENT_BYTES = 8
+"""What a waiting reply holds for each element: its address."""
 
 
 @define(eq=False)
@@ -26,32 +27,32 @@ class LongReplies:
     load: Load
     on_bug: Callable[[str, Exception], bytes]
     """Reports an exception in our code, and returns the reply."""
-    _waiting: deque[tuple[Iterator[bytes], Waiter]] = field(factory=deque, init=False)
+    _waiting: deque[tuple[Pieces, Waiter]] = field(factory=deque, init=False)
     _encoded: BytesIO = field(factory=BytesIO, init=False)
     """The pieces of the first one so far. Joining them at the end would be a pause of its own."""
 
-    def finish(self, pieces: Iterator[bytes], waiter: Waiter) -> None:
+    def finish(self, pieces: Pieces, waiter: Waiter) -> None:
         """Give `waiter` the reply that these pieces make."""
         if not self._waiting:
             self.turn.soon(self._slice)
         self._waiting.append((pieces, waiter))
-        self.load.begin(_WEIGHT)
+        self.load.begin(pieces[0] * _ELEMENT_BYTES)
 
     def _slice(self) -> None:
-        pieces, waiter = self._waiting[0]
+        (_, pieces), _ = self._waiting[0]
         try:
             self._encoded.write(next(pieces))
         except StopIteration:
-            self._answer(waiter, self._encoded.getvalue())
+            self._answer(self._encoded.getvalue())
         except Exception as error:
-            self._answer(waiter, self.on_bug("a long reply", error))
+            self._answer(self.on_bug("a long reply", error))
         else:
             self.turn.soon(self._slice)
 
-    def _answer(self, waiter: Waiter, reply: bytes) -> None:
+    def _answer(self, reply: bytes) -> None:
         self._encoded = BytesIO()
-        self._waiting.popleft()
+        (count, _), waiter = self._waiting.popleft()
         if self._waiting:
             self.turn.soon(self._slice)
-        self.load.end(_WEIGHT)
+        self.load.end(count * _ELEMENT_BYTES)
         waiter.done(reply)

@@ -1,7 +1,6 @@
 """The pieces of a long reply make the usual reply, whatever is written meanwhile."""
 
 from collections.abc import Iterator
-from itertools import chain
 
 import pytest
 
@@ -41,7 +40,7 @@ def begun(ks: StoreKeyspace, request: str) -> Iterator[bytes]:
     with pytest.raises(LongReply) as raised:
         run(ks, request)
     ks.may_slice = False
-    return chain([next(raised.value.pieces)], raised.value.pieces)
+    return raised.value.take()[1]
 
 
 @pytest.mark.parametrize(("is_python", "resp"), [(False, 2), (False, 3), (True, 2)])

@@ -71,7 +71,7 @@ def dump(ks: Keyspace, args: list[bytes]) -> bytes:
         payload = ks.opaque(key)
         return NULL[ks.resp] if payload is None else bulk(payload)
     length, take = found
-    return long_reply(ks, _reply(take)) if length > LONG else b"".join(_reply(take))
+    return long_reply(ks, lambda: (length, _reply(take()))) if length > LONG else b"".join(_reply(take()))
 
 
 def payload_of(ks: Keyspace, key: bytes) -> bytes | None:
@@ -102,9 +102,9 @@ def _dump_string(value: bytes) -> Dumped:
     return STRING, iter([string_bytes(value)])
 
 
-def _reply(take: Callable[[], Dumped]) -> Iterator[bytes]:
+def _reply(dumped: Dumped) -> Iterator[bytes]:
     pieces = []
-    for piece in _sealed_pieces(*take()):
+    for piece in _sealed_pieces(*dumped):
         pieces.append(piece)
         yield b""  # the size comes first
     yield b"$%d\r\n" % sum(map(len, pieces))

@@ -5,13 +5,14 @@ These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUOR
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch, nothing_done
 from trio_dynomite.cluster.peers.link import NO_LANE
+from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
@@ -42,7 +43,7 @@ class QuorumRead(Comparison):
     seen: int = 0
     """The digest of the records that the reply was made from."""
     has_asked_primary: bool = False
-    pieces: Iterator[bytes] | None = None
+    pieces: Pieces | None = None
     """Those of a long reply, which is encoded after the comparison. Until then, `reply` is empty."""
 
     def answer(self) -> bytes:
