@@ -245,6 +245,10 @@ class Keyspace(Protocol):
         """Runs a command within the running one, from its row, arguments and protocol."""
 
     @property
+    def has_types(self) -> bool:
+        """Whether the storage keeps other types than strings."""
+
+    @property
     def now_ms(self) -> int:
         """Wall-clock milliseconds; the same during a whole command."""
 

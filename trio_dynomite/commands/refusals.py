@@ -2,6 +2,7 @@
 
 from trio_dynomite.errors import CommandError
 
+STRINGS_ONLY = "ERR memcached storage keeps strings only"
 SYNTAX = "ERR syntax error"
 NOT_AN_INTEGER = "ERR value is not an integer or out of range"
 OUT_OF_RANGE = "ERR value is out of range"

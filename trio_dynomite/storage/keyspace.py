@@ -109,6 +109,11 @@ class StoreKeyspace(Reads):
     """The slot of `key`."""
 
     @property
+    def has_types(self) -> bool:
+        """As in `Capabilities`."""
+        return self.store.capabilities.has_types
+
+    @property
     def now_ms(self) -> int:
         """Wall-clock milliseconds of the turn."""
         return self.clock.now_ms

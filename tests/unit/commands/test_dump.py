@@ -4,12 +4,13 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from tests.keyspace import Events, Run
-from trio_dynomite.commands.dump.dump import crc64, decode, encode, sealed
+from tests.keyspace import Events, Run, memory_keyspace
+from trio_dynomite.commands.dump.dump import crc64, decode, encode, restore, sealed
 from trio_dynomite.commands.dump.modules import may_be_module_type, module_type
 from trio_dynomite.commands.dump.rdb import string_bytes
-from trio_dynomite.commands.dump.values import STRING
+from trio_dynomite.commands.dump.values import SET, STRING
 from trio_dynomite.errors import CommandError
+from trio_dynomite.model import ENGINES
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 VALKEY_LZF = b"\x00\xc3\t+\x01aa\xe0\x1e\x00\x01aaP\x00\x16\xb7JZ\x0b\xa1\xf7\x1b"
@@ -135,3 +136,14 @@ def test_the_type_of_a_modules_value() -> None:
     assert may_be_module_type(b"rejson-rl")
     assert not may_be_module_type(b"rejson-r")
     assert not may_be_module_type(b"rejson.rl")
+
+
+def test_a_type_that_the_storage_refuses_leaves_the_old_value(monkeypatch: pytest.MonkeyPatch) -> None:
+    ks = memory_keyspace()
+    ks.put(b"k", b"v")
+    monkeypatch.setattr(type(ks.store), "capabilities", ENGINES["memcached"])
+
+    with pytest.raises(CommandError, match="strings only"):
+        restore(ks, [b"RESTORE", b"k", b"0", encode(SET, b"\x01\x01a"), b"REPLACE"])
+
+    assert ks.get(b"k") == b"v"

@@ -34,7 +34,7 @@ from trio_dynomite.commands.dump.values import (
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.long_replies import LONG, long_reply
 from trio_dynomite.commands.numeric import INT64_MAX, integer_argument
-from trio_dynomite.commands.refusals import SYNTAX
+from trio_dynomite.commands.refusals import STRINGS_ONLY, SYNTAX
 from trio_dynomite.commands.row import Row
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, bulk
@@ -158,6 +158,8 @@ def put_loaded(ks: Keyspace, key: bytes, loaded: Loaded, expires_ms: int) -> Non
     if kind == "string":
         ks.put(key, value, expires_ms)
         return
+    if not ks.has_types:
+        raise CommandError(STRINGS_ONLY)  # before the old value is gone
     ks.delete(key)
     match kind:
         case "hash":

@@ -16,6 +16,7 @@ from types import NoneType
 
 from attrs import frozen
 
+from trio_dynomite.commands.refusals import STRINGS_ONLY
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record, has_body
 from trio_dynomite.data.stamp import TICK
 from trio_dynomite.errors import CommandError, ProtocolError
@@ -59,7 +60,7 @@ class MemcachedDriver:
     def check(self, key: bytes, record: Record) -> None:
         """Refuse what is no string, or too large for an item."""
         if has_body(record) or type(record[COUNTS]) is int:
-            raise CommandError("ERR memcached storage keeps strings only")
+            raise CommandError(STRINGS_ONLY)
         if record[VALUE] is not None and len(record[VALUE]) > self.item_max - _OVERHEAD:
             raise CommandError(
                 f"ERR memcached storage takes values of up to {self.item_max - _OVERHEAD} bytes"
