@@ -177,6 +177,8 @@ class Blocked(Request):
                 self._stake_again()
             elif stake is not None and not stake.is_parked:
                 self._attempt(stake)
+            elif stake is not None and stake.route.primary is not None and stake.route.primary.is_presumed:
+                return  # its link opens: the keys are tried even after the timeout
             elif stake is None and due and not self.waits:
                 self.finish(nothing_done("no primary became ready in time"))
             elif self.is_expired or (stake is None and len(left) < len(self.stakes)):

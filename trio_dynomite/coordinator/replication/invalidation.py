@@ -87,11 +87,11 @@ class Invalidation:
             return
         for peer in self.followed.keys() - wanted.keys():
             if peer.is_open:
-                self.broadcasts.send(peer, Follow(is_wanted=False))
+                self.broadcasts.send(peer, Follow(is_wanted=False), is_ahead=True)
         before, self.followed = self.followed, wanted
         for peer, link in wanted.items():
             if before.get(peer) is not link:
-                self.broadcasts.send(peer, Follow(is_wanted=True))
+                self.broadcasts.send(peer, Follow(is_wanted=True), is_ahead=True)
         if before:
             self.on_written([FLUSHED])
 
