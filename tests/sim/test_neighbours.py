@@ -1,5 +1,6 @@
 """Nodes keep links only to their neighbours, and everything still works with the peers that sleep."""
 
+from functools import partial
 from typing import Any
 
 import pytest
@@ -7,6 +8,7 @@ from attrs import evolve
 
 from trio_dynomite.cluster.peers import neighbours
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
+from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability
@@ -95,6 +97,13 @@ def test_the_death_of_an_unrelated_node_is_noticed_and_ends_no_agreement() -> No
     assert engine.own.view_number == view_number
 
 
+def test_all_nodes_soon_name_the_successor_of_a_killed_primary() -> None:
+    simulation = idle()
+    simulation.crash(FAR)
+    simulation.run_for(0.5)
+    assert FAR not in str(Client(simulation).ask("CLUSTER", "SLOTS"))
+
+
 def test_a_request_finds_a_dead_primary_before_gossip_does() -> None:
     simulation = idle()
     key = far_key(simulation)
@@ -173,6 +182,54 @@ def test_blocked_and_tracking_clients_keep_their_links() -> None:
     assert blocked.next() == [key.encode(), b"job"]
     simulation.run_for(0.05)
     assert tracking.heard[2] == [b"invalidate", [key.encode()]]
+
+
+def test_a_blocking_command_tries_its_keys_although_connecting_outlasts_its_timeout() -> None:
+    simulation = idle()
+    key = far_key(simulation)
+    Client(simulation, FAR).ask("RPUSH", key, "job")
+    simulation.network.slow[HERE] = 0.2
+    assert Client(simulation).ask("BLPOP", key, "0.01") == [key.encode(), b"job"]
+
+
+def test_tracking_begins_before_the_next_write_of_its_pipeline() -> None:
+    simulation = idle()
+    client, key = Client(simulation), far_key(simulation).encode()
+    client.ask("DBSIZE")
+    requests = [[b"CLIENT", b"TRACKING", b"ON", b"BCAST"], [b"SET", key, b"1"]]
+    client.connection.send(requests, [client.heard.append] * 2)
+    simulation.run_for(0.1)
+    assert [b"invalidate", [key]] in client.heard
+
+
+@pytest.mark.parametrize(
+    ("racks", "lag_ms"), [([2, 2, 2], 0), ([2, 1, 2], 20)], ids=["stranger", "neighbour"]
+)
+def test_replicas_keep_up_with_the_timestamps_of_a_node_that_hears_a_fast_clock(
+    racks: list[int], lag_ms: int
+) -> None:
+    """Else the last write of a killed primary would replace a later one of its successor."""
+    simulation = idle(racks)
+    Client(simulation, BESIDE).send("BLPOP", far_key(simulation), "0")
+    simulation.nodes[FAR].skew_ms = 500
+    simulation.run_for(1.0)
+    nodes = [simulation.nodes[name] for name in (BESIDE, HERE)]
+    for node in nodes:
+        node.turn(lambda: None)
+    former, successor = (milliseconds(node.engine.keyspace.clock.last) for node in nodes)
+    assert former - successor <= lag_ms
+
+
+def test_the_clocks_of_removed_nodes_outvote_nobody() -> None:
+    simulation = idle([1] * 5, drift_s=1.0)
+    staying = [simulation.nodes[name] for name in (HERE, BESIDE)]
+    for name in simulation.nodes.keys() - {HERE, BESIDE}:
+        simulation.crash(name)
+    for node in staying:
+        node.turn(partial(node.engine.adopt, [one.engine.node for one in staying]))
+        node.skew_ms = 60_000
+    simulation.run_for(1.0)
+    assert not any(node.engine.roster.clocks.is_off for node in staying)
 
 
 @pytest.mark.parametrize("racks", [[3], [2, 2], [2, 2, 2]])

@@ -549,6 +549,7 @@ class Engine:
         peer.liveness = Liveness.DOWN
         self.broadcasts.peer_changed(peer)
         peer.hints.clear()
+        self.roster.clocks.forget(peer.name)
         self.roster.members.on_left(peer)
 
     # Requests of peers

@@ -138,6 +138,12 @@ class Gossip:
         if member is not None and name != self.table.me:
             self.prober.ping(member)
 
+    def declare_dead(self, name: str, now_s: float) -> None:
+        """Spread the death of a member that is certain without a probe. If it lives, it refutes that."""
+        member = self.table.get(name)
+        if member is not None and member.is_active and member.incarnation:
+            self.table.put(evolve(member, status=Status.DEAD), now_s)
+
     def acked_s(self, name: str) -> float:
         """The time at which this member last answered a ping itself."""
         record = self.table.records.get(name)

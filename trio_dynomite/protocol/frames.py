@@ -71,6 +71,7 @@ class Ability(enum.IntEnum):
     PLANS = 1 << 28  # the node follows a plan of the ring, and votes on its versions
     LOANS_IN_USE = 1 << 22  # the node has loans or may get more, so nodes without LOANS must wait
     PARTS = 1 << 19  # the node compares a huge slot part by part
+    STAMPS = 1 << 15  # heartbeats with the time of the sender's timestamps
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
 
 

@@ -114,11 +114,13 @@ class Ping(Report):
     kind = Kind.PING
     identity: Any = None
     """Sent if the founders have changed."""
+    stamp_ms: int = 0
+    """The time of the sender's timestamps, if that is ahead of its clock."""
 
     @classmethod
-    def of(cls, report: Report, identity: Any) -> Ping:
+    def of(cls, report: Report, identity: Any, stamp_ms: int = 0) -> Ping:
         """Make a ping with this report."""
-        return cls(*astuple(report), identity=identity)  # type: ignore[misc]
+        return cls(*astuple(report), identity=identity, stamp_ms=stamp_ms)  # type: ignore[misc]
 
 
 class Pong(Report):

@@ -329,6 +329,8 @@ class Acceptor:
         assert self.peer is not None
         self.pinged_s = self.peer.pinged_s = self.roster.turn.mono_s
         self.roster.peer_reported(self.peer, ping)
+        if ping.stamp_ms:
+            self.roster.follow_stamps(ping.stamp_ms)
         if ping.identity is not None:
             self.roster.identity.hear(self, Claim.read(ping.identity))
         self.pipe.write(Pong.of(self.roster.report(self.peer)).encoded())

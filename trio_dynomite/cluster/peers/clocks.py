@@ -6,12 +6,15 @@ that differ from the median by more than `drift_max_ms` are ignored. A node whos
 primary and serves no reads (expiry depends on the clock) until it is right again. Two nodes cannot tell whose
 clock is wrong.
 
+Only the clocks of neighbours are followed. Their own neighbours may be others, so heartbeats also carry the
+time of the sender's timestamps while that is ahead of its clock.
+
 A clock is measured by its **offset** from this node's monotonic time, which never jumps. A delayed heartbeat
 makes a clock look slow. So only prompt heartbeats count, and of the last few the one with the largest offset.
 """
 
 from collections import deque
-from collections.abc import Iterable
+from collections.abc import Container, Iterable
 
 from attrs import define, field, frozen
 
@@ -91,7 +94,7 @@ class Clocks:
         return self._offsets.setdefault(peer, Offset())
 
     def forget(self, peer: str) -> None:
-        """Leave out the clock of a peer that sleeps: without heartbeats, its offset would drift."""
+        """Leave out the clock of a peer that sleeps or has left: its offset would become outdated."""
         self._offsets.pop(peer, None)
 
     def add_reading(self, clock: Offset, their_ms: int, mono_s: float, *, is_prompt: bool) -> None:
@@ -110,14 +113,19 @@ class Clocks:
                 clock.heard(their_ms, mono_s, is_prompt=is_prompt)
             self._readings = []
 
-    def look(self, now_ms: int, mono_s: float) -> bool:
-        """Compare this node's clock, which reads `now_ms`, with the others; whether `is_off` has changed."""
+    def look(self, now_ms: int, mono_s: float, witnesses: Container[str] = ()) -> bool:
+        """Compare this node's clock, which reads `now_ms`, with the others; whether `is_off` has changed.
+
+        `witnesses` only count for the median: the other replicas of this node's keys may not hear them."""
         own_ms, others_ms = now_ms - int(mono_s * 1000), [one.ms for one in self._offsets.values()]
         verdict = judge(own_ms, others_ms, self.drift_max_ms)
         self.is_disputed = any([abs(other_ms - own_ms) > self.drift_max_ms for other_ms in others_ms])
         self.beyond_ms, self._follow_ms = verdict.beyond_ms, verdict.follow_ms
         before, limit = self.is_off, self.drift_max_ms // (2 if self.is_off else 1)
         self.is_off = abs(self.beyond_ms) > limit
+        if not self.is_off:
+            followed = [one.ms for name, one in self._offsets.items() if name not in witnesses]
+            self._follow_ms = max([own_ms, *[ms for ms in followed if ms <= verdict.follow_ms]])
         return self.is_off is not before
 
     def stamp_ms(self, now_ms: int, mono_s: float) -> int:

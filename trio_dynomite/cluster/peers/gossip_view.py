@@ -52,6 +52,9 @@ class NoGossip:
     def keep_step(self) -> None:
         """Probe now, because this node sends heartbeats anyway."""
 
+    def refused(self, peer: Peer) -> None:
+        """Tell the nodes for which a peer sleeps that nothing listens at its port any more."""
+
 
 @define(eq=False)
 class GossipView(NoGossip):
@@ -107,6 +110,11 @@ class GossipView(NoGossip):
     def keep_step(self) -> None:
         """Probe now, so that this node and the probed one need not wake up again soon."""
         self.gossip.prober.start_early(self.roster.turn.mono_s)
+
+    def refused(self, peer: Peer) -> None:
+        """Spread the peer's death. Until probes found it, others would send cluster clients there."""
+        if peer.state is NodeState.NORMAL:  # one that stops announces that itself
+            self.gossip.declare_dead(peer.name, self.roster.turn.mono_s)
 
     def hear(self, events: list[Event]) -> None:
         """Log gossip events, and follow announced addresses."""

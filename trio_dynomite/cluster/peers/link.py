@@ -279,8 +279,8 @@ class Link:
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
         self._asked_s.append(self.roster.turn.mono_s)
-        news = self.roster.identity.news(self)
-        self.pipe.write(Ping.of(self.roster.report(self.peer), news).encoded())
+        news, stamp_ms = self.roster.identity.news(self), self.roster.stamp_ms_for(self.peer)
+        self.pipe.write(Ping.of(self.roster.report(self.peer), news, stamp_ms).encoded())
 
     def flush(self) -> None:
         """Send what the turn collected."""

@@ -33,7 +33,12 @@ class OwnState:
     primaries: list[str] = field(factory=list)
     """The name of each route's primary, as this node sees it."""
     abilities: int = int(
-        Ability.GROUPS | Ability.DATABASES | Ability.PASSES_OVER | Ability.DIGESTS | Ability.DELTAS
+        Ability.GROUPS
+        | Ability.DATABASES
+        | Ability.PASSES_OVER
+        | Ability.DIGESTS
+        | Ability.DELTAS
+        | Ability.STAMPS
     )
     """The protocol features that this node announces."""
 

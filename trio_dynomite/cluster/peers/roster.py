@@ -38,6 +38,7 @@ from trio_dynomite.cluster.peers.runs import Runs
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX, Strangers
 from trio_dynomite.cluster.peers.sync import Syncs
+from trio_dynomite.data.stamp import cutoff_at, milliseconds
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
 
@@ -53,7 +54,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
-_NO_NEED = int(Ability.NO_NEED)
+_NO_NEED, _STAMPS = int(Ability.NO_NEED), int(Ability.STAMPS)
 
 _STAMPED_S = 0.01
 """A write gets its timestamp up to this long before its frame is sent."""
@@ -234,6 +235,7 @@ class Roster:
             peer.fail_unanswered(self.turn.mono_s, is_gone=True)
         if refused and peer.liveness is not Liveness.DOWN and not peer.is_open:
             self._declare_down(peer, reason)
+            self.gossip_view.refused(peer)
         elif peer.is_presumed:
             called_s = peer.since_s
             self._become(peer, Liveness.LIMBO, reason)
@@ -452,7 +454,8 @@ class Roster:
     def look_at_clocks(self) -> None:
         """Stop being primary and serving reads while this node's clock is wrong."""
         clocks = self.clocks
-        if clocks.look(self.turn.now_ms, self.turn.mono_s):
+        witnesses = {peer.name for peer in self.awake if not peer.is_neighbour}
+        if clocks.look(self.turn.now_ms, self.turn.mono_s, witnesses):
             what = "clock.off" if clocks.is_off else "clock.right_again"
             self.log(what, ahead_ms=clocks.beyond_ms, limit="timeouts.max_clock_drift")
             if clocks.is_off and self.own.state is NodeState.NORMAL:
@@ -470,6 +473,17 @@ class Roster:
             self.keyspace.clock.advance(now_ms, stamp_ms, int(self.turn.mono_s * 1000))
         else:
             self.keyspace.clock.now_ms = now_ms
+
+    def stamp_ms_for(self, peer: Peer) -> int:
+        """Return the time of this node's timestamps for a heartbeat; 0 if the peer does not need it."""
+        stamp_ms = milliseconds(self.keyspace.clock.last)
+        is_needed = stamp_ms > self.turn.now_ms and peer.is_neighbour and peer.abilities & _STAMPS
+        return stamp_ms if is_needed else 0
+
+    def follow_stamps(self, stamp_ms: int) -> None:
+        """Keep up with the timestamps of a neighbour, which this node may have to replace as primary."""
+        if stamp_ms - self.turn.now_ms <= self.settings.clock_drift_max_ms:
+            self.keyspace.clock.observe(cutoff_at(stamp_ms))
 
     def set_handicap(self, handicap: int) -> None:
         """Report how far this node cannot write, so that another replica becomes primary.
