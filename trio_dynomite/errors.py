@@ -34,6 +34,10 @@ class NoRoomError(DynomiteError):
     """A disk is so full that a node cannot start: the same works once there is room."""
 
 
+class UnreadableError(DynomiteError):
+    """A part of a node's data on disk is damaged, or the disk does not deliver it."""
+
+
 class TakenError(DynomiteError):
     """Another process has this node's ports, data or name."""
 

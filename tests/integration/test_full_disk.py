@@ -1,5 +1,6 @@
 """A disk that is really full: a clear refusal, reads, and life goes on when there is room."""
 
+import resource
 import subprocess
 from collections.abc import Iterator
 from contextlib import suppress
@@ -88,6 +89,21 @@ def test_a_write_that_fails_is_done_when_there_is_room(
     node.wait_ready()
     assert int(node.command("DBSIZE")) == held + 1
     assert node.command("GET", "after") == b"1"
+
+
+@pytest.mark.parametrize("has_core", ["1", "0"])
+def test_no_write_is_acknowledged_that_the_disk_has_refused(
+    make_cluster: MakeCluster, tmp_path: Path, has_core: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("TRIO_DYNOMITE_NATIVE", has_core)
+    (node,) = make_cluster({"dc1": [1]}, settings(tmp_path, 0, "rocksdb"))
+    resource.prlimit(node.pid, resource.RLIMIT_FSIZE, (200_000, resource.RLIM_INFINITY))
+    node.command("SET", "small", "x")
+
+    with pytest.raises(ConnectionError):
+        node.command("SET", "large", "x" * 300_000)
+
+    assert "MISCONF" in repr(node.command("SET", "small", "y"))
 
 
 def settings(place: Path, reserve: object, engine: str) -> dict[str, dict[str, object]]:

@@ -2,11 +2,15 @@
 
 from math import inf
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
+from trio_dynomite.cluster.peers.frame_queue import FrameQueue
 from trio_dynomite.config.settings import Repair
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.messages import Gap
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.testing import slow_disk
@@ -78,6 +82,73 @@ def test_a_read_that_a_write_has_overtaken_is_dropped(has_core: bool, words: str
     simulation.run_for(2 * READ_S)
 
     assert replies == [expected]
+
+
+def test_nothing_more_is_read_while_the_rest_of_a_long_pipeline_waits(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The end of the connection would drop it. Commands run 64 at a time."""
+    simulation, held = a_cluster([1, 1], has_core), [False]
+    monkeypatch.setattr(Connection, "hold", lambda connection, is_held: held.append(is_held))
+
+    replies = sent(simulation, *["PING"] * 63, "FLUSHALL", "SET k v")
+    simulation.run_for(1)
+
+    assert (held[1], replies[63:]) == (True, [b"OK", b"OK"])
+
+
+def make_unreadable(monkeypatch: pytest.MonkeyPatch, store: RocksStore, key: bytes) -> None:
+    """Let all reads in threads fail, and those of this key within a turn."""
+    stored = store._book.stored
+
+    def fail(name: bytes) -> bytes | None:
+        if name.endswith(key):
+            raise UnreadableError("Corruption")
+        return stored(name)
+
+    store._book.forget()
+    monkeypatch.setattr(slow_disk, "_FAILS", 1)
+    monkeypatch.setattr(store._book, "stored", fail)
+
+
+def test_an_unreadable_record_fails_only_its_requests(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = a_cluster([1], has_core)
+    make_unreadable(monkeypatch, store_of(simulation), b"bad")
+
+    replies = sent(simulation, "INCR n", "GET bad", "MGET n bad", "SET bad 1", "INCR n")
+    simulation.run_for(1)
+
+    assert [reply if type(reply) is int else "internal" in str(reply) for reply in replies] == [
+        1,
+        *[True] * 3,
+        2,
+    ]
+
+
+@pytest.mark.parametrize("words", ["KEYS *", "RANDOMKEY", "FLUSHDB"])
+def test_a_listing_that_meets_a_damaged_block_fails(words: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    sent(simulation, "SET {b}k v", "SELECT 1", "SET k v")
+    simulation.run_for(0.3)
+    monkeypatch.setattr(Disk, "pairs", Mock(side_effect=UnreadableError("Corruption")))
+
+    replies = sent(simulation, words, "PING")
+    simulation.run_for(1)
+
+    assert ("cannot read some keys" in str(replies[0]), replies[1]) == (True, b"PONG")
+
+
+def test_a_frame_that_fails_after_its_wait_closes_the_connection() -> None:
+    store, pipe = Mock(is_congested=False, **{"capabilities.is_remote": False}), Mock()
+    store.when_here.return_value = False
+    FrameQueue(store, pipe, Mock(side_effect=UnreadableError), Mock()).take(Gap([b"bad"]))
+
+    with pytest.raises(UnreadableError):
+        store.when_here.call_args.args[1]()
+
+    pipe.close.assert_called_once()
 
 
 def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(

@@ -196,6 +196,8 @@ cdef class Core:
         if self.keyspace.table.source is not None:
             fetched = data + <int>client.has_fetched
         client.has_fetched = False
+        while tallies.untimed:  # an exception has ended another client's lap
+            (<Command>tallies.untimed.pop()).untimed = tallies.number = 0
         self.end, self.last_write, self.unanswered = data + size, NULL, 0
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
         while at < self.end and _reply_bytes(client) <= LONG_BYTES:

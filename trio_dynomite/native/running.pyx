@@ -99,7 +99,11 @@ cdef class Runner:
             route.effects = route.owner.batch.effects
         if command.form == TRANSACTION:
             self._run_transaction(route, request, out, resp)
-        elif command.native == NULL or not self._run_natively(route, command, request, out, resp):
+        elif command.native == NULL:
+            self._call(route, command, request, out, resp)
+        elif self.keyspace.table.source is not None:
+            _run_on_disk(self, route, command, request, out, resp)
+        elif not self._run_natively(route, command, request, out, resp):
             self._call(route, command, request, out, resp)
         if command.writes and route.effects is not None:
             if request.last >= request.first + request.step or command.form == TRANSACTION:
@@ -223,3 +227,18 @@ cdef class Runner:
             reply = self.executor.execute(command.row, args, resp, owner, owner.batch if command.writes else None)
             self.has_news |= self.wants_events or command.form == IRREGULAR  # a script may publish
         return add(out, <const char*>reply, len(reply))
+
+
+cdef int _run_on_disk(Runner runner, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
+    """Run a command with a native function. A record that cannot be read fails only this request."""
+    cdef size_t before = out.size
+    cdef bytes reply
+    try:
+        if runner._run_natively(route, command, request, out, resp):
+            return 0
+    except Exception as error:
+        out.size, runner.keyspace.effects = before, None
+        runner.to_python()
+        reply = runner.executor.failed(command.row, error)
+        return add(out, <const char*>reply, len(reply))
+    return runner._call(route, command, request, out, resp)

@@ -34,6 +34,7 @@ WARNINGS = {
     "write.discarded": "write each list and stream in one datacenter only, and at DC_QUORUM",
     "command.failed": _REPORT,
     "disk.full": _CHECK_DISK,
+    "disk.damaged": "check the disk, and give the node an empty directory or a backup",
     "memory.full": "delete keys, or give the storage server more memory (redis.memory)",
     "hints.damaged": _CHECK_DISK,
     "hints.log_failed": _CHECK_DISK,

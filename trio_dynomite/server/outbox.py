@@ -55,6 +55,12 @@ class Outbox:
     _queued_pushes: int = field(default=0, init=False)
     """Bytes of messages in the queue, until it is empty again."""
 
+    @property
+    def has_replies(self) -> bool:
+        """Whether replies may have been made, and not sent."""
+        is_in_core = self.client is not None and self.client.has_work()
+        return is_in_core or self.pipe.unsent > 0 or any(place.reply is not None for place in self._queue)
+
     def wait(self, reading: Route | None = None) -> Place:
         """Append and return a place for a later reply. `reading` is the route if it is that of a read."""
         place = Place(self, reading=reading)

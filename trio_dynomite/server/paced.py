@@ -100,12 +100,17 @@ class Paced(Outbox):
             if self.is_closing:
                 return
             if self._is_put_off:
-                self._backlog += commands[at + _AHEAD :]
+                if rest := commands[at + _AHEAD :]:
+                    self._put_off(self._backlog + rest, self._waits_for)
                 return
 
     def _stored(self) -> None:
         self._waits_for_store = False
-        self.go_on()
+        try:
+            self.go_on()
+        except Exception:
+            self.pipe.close("internal error")  # later replies would be taken for the missing ones
+            raise
 
     def _forget(self) -> None:
         """Clean up after the end of the connection."""

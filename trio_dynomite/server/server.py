@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from heapq import heappop, heappush
 from math import ceil, inf
 from typing import TYPE_CHECKING
@@ -81,6 +81,8 @@ class Server:
     """Makes snapshots or backups, if the storage has any."""
     session_kind: type[Session] = Session
     sessions: dict[int, Session] = field(factory=dict)
+    item_sessions: Collection[Outbox] = ()
+    """Those of memcached's clients."""
     statistics: Statistics = field(init=False)
     work: Work = field(init=False)
     """The progress of syncs, comparisons and hint delivery."""
@@ -250,6 +252,12 @@ class Server:
             return route.is_replica
         roster = self.engine.roster
         return next(iter(alive(replicas_of(route, roster), roster)), None) is roster.node
+
+    def withhold(self) -> None:
+        """Close the connections that have replies to send, since the turn's writes could not be stored."""
+        for session in [*self.sessions.values(), *self.item_sessions]:
+            if session.has_replies:
+                session.pipe.close("a write could not be stored")
 
     def forget(self, session: Session) -> None:
         """A session has ended."""

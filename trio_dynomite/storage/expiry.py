@@ -6,6 +6,7 @@ Nothing is replicated for this: the expiry time is part of the record, and diges
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, shell
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.store import Store
 
 
@@ -19,14 +20,17 @@ def expire(store: Store, now_ms: int, limit: int) -> int:
 def expire_keys(store: Store, keys: list[bytes], now_ms: int) -> None:
     """Check the keys that were last taken from the calendar."""
     for key in keys:
-        expire_key(store, key, now_ms)
+        try:
+            expire_key(store, key, now_ms)
+        except UnreadableError as error:
+            store.on_unreadable(error)
     store.checked_expiry()
 
 
 def expire_key(store: Store, key: bytes, now_ms: int) -> None:
     """Remove what has expired of one key, or plan the next check."""
     if key in store.hidden.loans:  # the borrower may have changed its expiry time
-        store.expiry_index.plan(key, now_ms + 1)
+        store.check_again(key, now_ms + 1)
         return
     slot = store.slot_of(key)
     record = store.records[slot].get(key, ABSENT)

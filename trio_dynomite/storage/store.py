@@ -13,6 +13,7 @@ Everything happens inside a turn. For each slot the store keeps:
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from typing import Any, ClassVar
 
 from attrs import define, field
@@ -51,6 +52,7 @@ from trio_dynomite.data.record import (
 )
 from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Capabilities
 from trio_dynomite.protocol.frames import decode_effects
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS, hash_of
@@ -132,7 +134,9 @@ class Store(Listing):
     has_unstored: bool = False
     """Whether some writes are only in memory, because storage refused them."""
     on_refused: Callable[[], None] = lambda: None
-    """Called when storage refuses writes after their turn has ended."""
+    """Called when storage refuses writes that have run."""
+    on_unreadable: Callable[[UnreadableError], None] = lambda error: None
+    """Called by background work that leaves out damaged records."""
     gate: Gate | None = None
     """Holds replies until storage confirms the writes; None if that happens within the turn."""
     usage: Usage | None = None
@@ -189,6 +193,14 @@ class Store(Listing):
 
     def recover(self, now_s: float) -> None:
         """Check whether storage accepts writes again. Called a few times a second."""
+
+    @contextmanager
+    def beside_damage(self) -> Iterator[None]:
+        """Give up a step of background work that needs a damaged record, and report that."""
+        try:
+            yield
+        except UnreadableError as error:
+            self.on_unreadable(error)
 
     def figures(self) -> dict[str, object]:
         """Return the engine's fields for INFO."""
@@ -483,6 +495,10 @@ class Store(Listing):
         """Take keys that are due from the calendar. Return how many strings the native core has removed
         among them, and the keys that are left to `expiry.expire_key`."""
         return 0, list(self.expiry_index.take(now_ms, others_max))
+
+    def check_again(self, key: bytes, at_ms: int) -> None:
+        """Plan another check of a key that is due, and cannot be removed now."""
+        self.expiry_index.plan(key, at_ms)
 
     def checked_expiry(self) -> None:
         """Note that the keys that were last taken from the calendar have been checked."""

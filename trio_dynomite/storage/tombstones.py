@@ -92,14 +92,20 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page |
     store.with_dead_cells.discard(slot)
     if store.is_huge(slot):
         return 0, [Sweep(slot, cutoff, store.keys(slot))]
-    return _collect_all(store, slot, cutoff, store.walk(slot))
+    gone, rest = 0, list[Page | Sweep]()
+    with store.beside_damage():
+        gone, rest = _collect_all(store, slot, cutoff, store.walk(slot))
+    return gone, rest
 
 
 def sweep(store: Store, left: Sweep) -> tuple[int, list[Page | Sweep]]:
     """Process the next keys of a huge slot. The result is like that of `raise_cutoff`."""
-    keys = list(islice(left.keys, KEYS_A_STEP))
-    gone, rest = _collect_all(store, left.slot, left.cutoff, store.found(left.slot, keys))
-    return gone, [*rest, left] if keys else rest
+    gone, rest = 0, list[Page | Sweep]()
+    with store.beside_damage():
+        keys = list(islice(left.keys, KEYS_A_STEP))
+        gone, rest = _collect_all(store, left.slot, left.cutoff, store.found(left.slot, keys))
+        rest += [left] if keys else []
+    return gone, rest
 
 
 def _collect_all(
@@ -128,6 +134,13 @@ def _may_be_garbage(record: Record, cutoff: int) -> bool:
 def purge(store: Store, page: Page, limit: int) -> tuple[int, Page | None]:
     """Process about `limit` elements of a large collection. Return how many were removed, and what is
     left."""
+    gone, rest = 0, None
+    with store.beside_damage():
+        gone, rest = _purge_page(store, page, limit)
+    return gone, rest
+
+
+def _purge_page(store: Store, page: Page, limit: int) -> tuple[int, Page | None]:
     record = store.records[page.slot].get(page.key, ABSENT)
     body = record[COUNTS]
     if not isinstance(body, Cells):

@@ -96,7 +96,9 @@ class Verifier:
             if not len(store.records[slot]) or self._checked.get(slot) == store.sums[slot]:
                 return None
         check = self._check or Check(store, slot)
-        self._check = None if check.step() else check
+        self._check = None
+        with store.beside_damage():
+            self._check = None if check.step() else check
         if store.capabilities.is_on_disk:
             self._checked[check.slot] = store.sums[check.slot]
             self._next_s = now_s + check.read / _RECORDS_A_SECOND

@@ -15,6 +15,7 @@ from tests.writes import NOW
 from trio_dynomite.data.effect import FLUSH
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.errors import ConfigError
+from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.topology.partitioner import redis_slot
@@ -216,10 +217,12 @@ class Counting:
         self.asked.append(key)
         return self.database.get(key)
 
-    def items(self, **options: Any) -> Iterator[Any]:
-        for pair in self.database.items(**options):
-            self.asked.append(pair[0])
-            yield pair
+    def iter(self, options: Any) -> "Counting":
+        return Counting(self.database.iter(options), self.asked)
+
+    def value(self) -> Any:
+        self.asked.append(self.database.key())
+        return self.database.value()
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.database, name)
@@ -230,7 +233,9 @@ def test_ranks_are_found_without_a_look_at_all(store: RocksStore) -> None:
     view = ks.sorted_set_at(b"k")
     for at in range(0, 20_000, 500):
         view.put([(b"%05d" % number, float(number)) for number in range(at, at + 500)])
-    assert view.rank(b"12345") == 12345
+    store.commit()
+    view = ks.sorted_set_at(b"k")
+    assert view.rank(b"12345") == 12345  # the first one counts the blocks
     store.commit()
     view = ks.sorted_set_at(b"k")
     asked: list[bytes] = []
@@ -262,6 +267,22 @@ def test_a_flush_deletes_few_keys_one_by_one_and_many_as_a_range(
     store = opened(path)
     assert [len(store.records[slot]) for slot in (SLOT, redis_slot(b"stays"))] == [0, 1]
     store.close()
+
+
+def test_a_key_that_is_due_while_it_is_lent_expires_afterwards(store: RocksStore) -> None:
+    store.put(SLOT, b"k", 1 << 40, b"v", NOW)
+    store.commit()
+    store.hidden.loans[b"k"] = 0.0
+    for now_ms in (NOW, NOW + 100):
+        expire(store, now_ms, 10)
+        store.commit()
+    assert store.key_count(SLOT, SLOT) == 1
+
+    store.hidden.loans.clear()
+    expire(store, NOW + 200, 10)
+    store.commit()
+
+    assert (store.key_count(SLOT, SLOT), store.expiry_index.all_keys(), faults(store)) == (0, set(), [])
 
 
 def test_a_stall_is_seen_before_a_commit_would_wait_for_it(path: str) -> None:

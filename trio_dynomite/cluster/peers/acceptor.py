@@ -18,7 +18,7 @@ from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.parts import Parts
 from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked
 from trio_dynomite.data.stamp import NODE_BITS, pack
-from trio_dynomite.errors import ProtocolError
+from trio_dynomite.errors import ProtocolError, UnreadableError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.protocol.frames import (
     FRAME_MAX,
@@ -216,11 +216,18 @@ class Acceptor:
         self._parts = parts_asked(self.roster.store, asked, self._parts)
         self._make_page(asked, self._parts)
 
+    def _make_page_late(self, asked: SyncSlots, parts: Parts) -> None:
+        try:
+            self._make_page(asked, parts)
+        except UnreadableError as error:
+            self.roster.store.on_unreadable(error)
+            self.pipe.close("a slot cannot be read from the disk")
+
     def _make_page(self, asked: SyncSlots, parts: Parts | None) -> None:
         peer = self.peer
         assert peer is not None
         if parts is not None and not parts.sort():
-            self.roster.turn.soon(partial(self._make_page, asked, parts))
+            self.roster.turn.soon(partial(self._make_page_late, asked, parts))
             return
         making = SyncPage(
             self.roster.store, self.roster.own, asked, peer.takes_deltas, peer.compares_parts, parts
@@ -443,6 +450,11 @@ class Acceptor:
             self.pipe.write(Results(self._results).encoded())
             self._results = []
             self._result_bytes = 0
+
+    def withhold(self) -> None:
+        """Close the connection if the turn has made replies, since its writes could not be stored."""
+        if (self._answers or self._results) and not self.is_closed:
+            self.pipe.close("a write could not be stored")
 
     def _acknowledge(self) -> None:
         complete = self._gaps.complete_frames(self._frames)

@@ -113,7 +113,11 @@ class FrameQueue:
             if store.capabilities.is_remote and not store.when_here(self._keys_of(message), self._go_on):
                 return
             self._heartbeats -= isinstance(message, Report)
-            self.handle(self._frames.popleft().message)
+            try:
+                self.handle(self._frames.popleft().message)
+            except Exception:
+                self.pipe.close("internal error")  # the next acknowledgement would include this frame
+                raise
         self._bytes = 0
         if self._is_holding:
             self._is_holding = False

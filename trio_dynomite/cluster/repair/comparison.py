@@ -19,6 +19,7 @@ from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.calls import (
     AskMixedSlotDigests,
     AskSlotDigests,
@@ -162,9 +163,17 @@ class Comparison:
             form = AskMixedSlotDigests if self._is_mixed else AskSlotDigests
             self._ask(form(suspects), lambda answer: self._slots(suspects, answer))
         elif self.left:
-            self._compare_keys()
+            self._read(self._compare_keys)
         else:
             self.is_complete = True
+            self._end()
+
+    def _read(self, step: Callable[[], None]) -> None:
+        """Take a step that reads records. A damaged one ends the comparison."""
+        try:
+            step()
+        except UnreadableError as error:
+            self.whole.roster.store.on_unreadable(error)
             self._end()
 
     def _end(self) -> None:
@@ -220,7 +229,7 @@ class Comparison:
     def _send_part(self, parts: Parts) -> None:
         self._is_waiting = True
         if not parts.sort():
-            self.whole.roster.turn.soon(lambda: self._send_part(parts))
+            self.whole.roster.turn.soon(lambda: self._read(lambda: self._send_part(parts)))
             return
         keys = self._slot_keys(parts.slot, parts.digests(self._part), is_mixed=True)
         self._pace((len(keys.digests) // 2 + 1) * _COSTLY_KEY_BYTES)

@@ -23,6 +23,7 @@ from trio_dynomite.coordinator.requests.internal_commands import DROP
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.coordinator.requests.router import ask
 from trio_dynomite.data.databases import key_of
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, ScanPage, Survey
 from trio_dynomite.protocol.replies import OK, error, is_error
@@ -86,7 +87,16 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     elif surveyor.store.when_open(
         _to_look_at(surveyor, survey), lambda: _perform(surveyor, survey, answer), is_full=False
     ):
-        answer(_LOOKS[type(survey)](surveyor, survey))
+        try:
+            found = _LOOKS[type(survey)](surveyor, survey)
+        except UnreadableError as why:
+            found = _unreadable(surveyor, why)
+        answer(found)
+
+
+def _unreadable(surveyor: Surveyor, why: UnreadableError) -> bytes:
+    surveyor.store.on_unreadable(why)
+    return error(f"ERR {surveyor.disk.roster.node.name} cannot read some keys from its disk; see its log")
 
 
 def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) -> bool:
@@ -311,7 +321,11 @@ class Emptying:
             if not store.when_open(opened, self.go_on, is_full=False):
                 return
             for slot in opened:
-                self._found += self.names(slot)
+                try:
+                    self._found += self.names(slot)
+                except UnreadableError as why:
+                    self.answer(_unreadable(self.surveyor, why))
+                    return
                 self.slots = self.slots[1:]
                 if len(self._found) >= _A_TURN:
                     break

@@ -12,6 +12,7 @@ deletes.
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -37,6 +38,7 @@ if TYPE_CHECKING:
 
 
 BEHIND_MAX = 64 << 20
+_LOG_EVERY_S = 60.0
 
 
 @define(eq=False)
@@ -51,12 +53,21 @@ class FullDisk:
     """Number of writes refused."""
     behind_bytes: int = 0
     """Approximate bytes of effects from peers that are not written yet."""
+    on_unstored: Callable[[], None] = lambda: None
+    """Called when the replies of this turn must not leave, because its writes are only in memory."""
+    _logs_damage_s: float = 0.0
     _logged_failure: str | None = None
     _logged_shortage: str | None = None
     _had_unstored: bool = False
 
     def __attrs_post_init__(self) -> None:
         self.roster.store.on_refused = self._refused
+        self.roster.store.on_unreadable = self._unreadable
+
+    def _unreadable(self, error: Exception) -> None:
+        if (now_s := self.roster.turn.mono_s) >= self._logs_damage_s:
+            self._logs_damage_s = now_s + _LOG_EVERY_S
+            self.roster.log("disk.damaged", reason=str(error))
 
     def _refused(self) -> None:
         """Fail what waits for acknowledgements, and refuse new writes: storage has just failed to write."""
@@ -66,6 +77,10 @@ class FullDisk:
         for peer in self.roster.peers.values():
             if peer.link is not None:
                 peer.link.give_up_waiting()
+        if not self.roster.store.capabilities.is_remote:  # there, the gate has held them
+            for acceptor in list(self.roster.acceptors):
+                acceptor.withhold()
+            self.on_unstored()
 
     @property
     def is_troubled(self) -> bool:

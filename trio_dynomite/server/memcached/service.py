@@ -50,6 +50,7 @@ class Memcached:
     _version: int = 0
 
     def __attrs_post_init__(self) -> None:
+        self.server.item_sessions = self.sessions
         if self.server.native is not None:
             self.server.native.on_items = self._count
 

@@ -59,17 +59,21 @@ class DiskExpiryIndex:
 
     def move(self, slot: int, key: bytes, before: int, after: int) -> None:
         """Move a record's entry from `before` to `after`; 0: no entry."""
-        rest = slot.to_bytes(2) + key
         if before:
-            name = DATES + unsigned(before) + rest
+            name = DATES + unsigned(before) + slot.to_bytes(2) + key
             self._area.put(name, None)
             self._taken.discard(name)
             self.count -= 1
         if after:
-            name = DATES + unsigned(after) + rest
-            self._area.put(name, b"")
+            self.add(slot, key, after)
             self.count += 1
-            self._low, self._first_ms = min(self._low, name), min(self._first_ms, after)
+
+    def add(self, slot: int, key: bytes, at_ms: int) -> None:
+        """Write an entry. Unless it is the record's own, it is deleted after its check."""
+        name = DATES + unsigned(at_ms) + slot.to_bytes(2) + key
+        self._area.put(name, b"")
+        self._taken.discard(name)
+        self._low, self._first_ms = min(self._low, name), min(self._first_ms, at_ms)
 
     def take(self, now_ms: int, limit: int) -> Iterator[bytes]:
         """Return up to `limit` keys that are due. For a crash, their entries stay until `drop_taken`."""

@@ -7,7 +7,7 @@ would block the node.
 
 Traps of rocksdict 0.3.29: an iterator keeps the database locked after `close`, so none outlives a call here;
 `set_iterate_lower_bound` sets the upper bound; each `delete_range` makes the next read sort all of them
-again, so it is used for large ranges only.
+again, so it is used for large ranges only; `items` ends at a damaged block as if nothing followed.
 """
 
 from collections.abc import Callable, Iterator
@@ -19,7 +19,7 @@ from typing import Any
 from rocksdict import ReadOptions, WriteBatch
 from sortedcontainers import SortedList
 
-from trio_dynomite.errors import NoRoomError
+from trio_dynomite.errors import NoRoomError, UnreadableError
 from trio_dynomite.storage.rocksdb.opening import Opened, Tuning, open_database
 
 Pair = tuple[bytes, bytes]
@@ -134,6 +134,31 @@ class Disk:
         pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=options)
         return pairs
 
+    def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
+        """Return up to `limit` committed pairs from one end of a range. Raises UnreadableError."""
+        options = ReadOptions()
+        options.set_iterate_upper_bound(upper)
+        cursor, pairs = self.database.iter(options), list[Pair]()
+        try:
+            if reverse:
+                cursor.seek_to_last()
+            else:
+                cursor.seek(lower)
+            while (key := cursor.key()) is not None and key >= lower:
+                pairs.append((key, cursor.value()))
+                if len(pairs) == limit:
+                    break
+                if reverse:
+                    cursor.prev()
+                else:
+                    cursor.next()
+            cursor.status()
+        except Exception as why:  # RocksDB's errors have no type of their own
+            raise UnreadableError(str(why)) from None
+        finally:
+            del cursor  # or an exception would keep it
+        return pairs
+
     def stall_s(self) -> float:
         """Return for how long the next commit may have to wait for RocksDB's flushes or compactions.
 
@@ -176,8 +201,10 @@ class Disk:
     def wipe(self, lower: bytes, upper: bytes) -> None:
         """Delete the committed keys with lower <= key < upper. The caller must not read them before the
         next commit."""
-        keys = [key for key, _ in islice(self._committed(lower, upper), _RANGE_FROM)]
-        if len(keys) == _RANGE_FROM:
+        keys = None
+        with suppress(UnreadableError):
+            keys = [key for key, _ in self.pairs(lower, upper, _RANGE_FROM)]
+        if keys is None or len(keys) == _RANGE_FROM:
             self._wiped.append((lower, upper))
             self.hollow.append((lower, upper))
         else:
@@ -225,12 +252,16 @@ class Area:
         """The pending keys in order, after a walk over many of them."""
 
     def get(self, key: bytes) -> bytes | None:
-        """Return the value of `key`."""
+        """Return the value of `key`. Raises UnreadableError."""
         value = self.pending.get(key, _UNKNOWN) if self.pending else _UNKNOWN
-        if value is _UNKNOWN:
-            found: bytes | None = self._disk.database.get(key)
-            return found
-        return value
+        if value is not _UNKNOWN:
+            return value
+        get = self._disk.database.get
+        try:
+            found: bytes | None = get(key)
+        except Exception as why:  # RocksDB's errors have no type of their own
+            raise UnreadableError(str(why)) from None
+        return found
 
     def put(self, key: bytes, value: bytes | None) -> None:
         """Set the value of `key`; None: delete it."""
@@ -273,7 +304,7 @@ class Area:
     def _chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
         """Return some pairs from one end of a range; an empty list if there are none."""
         while True:
-            stored = self._stored(lower, upper, limit, reverse)
+            stored = self._disk.pairs(lower, upper, limit, reverse=reverse)
             near = self._near(lower, upper, limit, reverse) if self.pending else []
             if not near:
                 return stored
@@ -300,16 +331,6 @@ class Area:
         if self._order is None:
             self._order = SortedList(self.pending)
         return list(islice(self._order.irange(lower, upper, (True, False), reverse), limit))
-
-    def _stored(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
-        options = ReadOptions()
-        options.set_iterate_upper_bound(upper)
-        if not reverse:
-            return list(islice(self._disk.database.items(from_key=lower, read_opt=options), limit))
-        pairs = list(islice(self._disk.database.items(backwards=True, read_opt=options), limit))
-        while pairs and pairs[-1][0] < lower:
-            del pairs[-1]
-        return pairs
 
     def _merged(
         self, stored: list[Pair], near: list[bytes], lower: bytes, upper: bytes, reverse: bool

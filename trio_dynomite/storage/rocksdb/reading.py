@@ -67,8 +67,8 @@ class Reading:
 
     def peek(self, name: bytes) -> tuple[bool, bytes | None]:
         """As in `Reader`."""
-        found: tuple[bool, bytes | None] = self.fetcher.disk.database.key_may_exist(name, True)
-        return found
+        may_exist, data = self.fetcher.disk.database.key_may_exist(name, True)
+        return may_exist, data or None  # RocksDB finds an empty value if it lacks a block of the index
 
     def read(self, batch: Batch) -> None:
         """As in `Reader`."""

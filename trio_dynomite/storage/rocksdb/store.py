@@ -81,6 +81,8 @@ class RocksStore(Store):
     """When the present congestion was first seen."""
     _looked_at: int = 0
     """The last commit after which congestion was checked."""
+    _refused_at: int = -1
+    """The last commit before the newest failure that was reported."""
     records: list[Slot] = field(init=False)
     _book: Book = field(init=False)
     _calendar: DiskExpiryIndex = field(init=False)
@@ -209,6 +211,10 @@ class RocksStore(Store):
             self.sums[slot] = self.dead[slot] = 0
             self.with_dead_cells.discard(slot)
 
+    def check_again(self, key: bytes, at_ms: int) -> None:
+        """As in `Store`."""
+        self._calendar.add(self.slot_of(key), key, at_ms)
+
     def checked_expiry(self) -> None:
         """As in `Store`."""
         self._calendar.drop_taken()
@@ -251,6 +257,9 @@ class RocksStore(Store):
             self.is_congested = self.is_congested or self.disk.stall_s() > _STALL_MAX_S
         if self.disk.error is not None:
             self.failure, self.has_unstored = self.disk.error, True
+            if self._refused_at != self.disk.commits:
+                self._refused_at = self.disk.commits
+                self.on_refused()
         elif self.gate is not None and self.gate.made != self.disk.commits:
             self.gate.made = self.disk.commits
             self.on_commit()
@@ -306,7 +315,8 @@ class RocksStore(Store):
             self.is_congested, self._congested_s = False, inf
             writers, self._writers = self._writers, []
             for go_on in writers:
-                go_on()
+                with self.beside_damage():
+                    go_on()
 
     def _recovered(self) -> None:
         """Write what was pending: the database was reopened, and its earlier log is in tables."""

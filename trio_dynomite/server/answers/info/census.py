@@ -56,7 +56,10 @@ class Census:
         slots = self._left[: store.slots_at_once(max(1, most))]
         if not store.when_open(slots, self._go_on, is_full=False):
             return
-        for database, more in store.tally(slots, self.engine.turn.now_ms).items():
+        tallies: Mapping[int, Tally] = {}
+        with store.beside_damage():
+            tallies = store.tally(slots, self.engine.turn.now_ms)
+        for database, more in tallies.items():
             keys, expiring, left_ms = self._counted.get(database, NOTHING)
             self._counted[database] = (keys + more[0], expiring + more[1], left_ms + more[2])
         self._left = self._left[len(slots) :]
