@@ -1,6 +1,6 @@
 # Every rack holds a full copy of the data.
 racks: 3
-# They share the copy of their rack. To grow, double it (1, 2, 4, 8, 16): half of each node's keys moves.
+# They share the copy of their rack: 1, 2, 4, 8 or 16. Before you change it or `racks`, read docs/containers.md.
 nodesPerRack: 1
 
 image:

@@ -1,6 +1,7 @@
 """The chart, as helm renders it, configures nodes that start."""
 
 import json
+import re
 import shutil
 import subprocess
 from pathlib import Path
@@ -17,9 +18,9 @@ CHART = Path(__file__).parents[3] / "deploy" / "helm" / "trio-dynomite"
 pytestmark = pytest.mark.skipif(shutil.which("helm") is None, reason="helm is not installed")
 
 
-def render(**values: Any) -> dict[str, Any]:
+def render(chart: Path = CHART, **values: Any) -> dict[str, Any]:
     """The objects by kind and name."""
-    command = ["helm", "template", "db", str(CHART), "--values", "-"]
+    command = ["helm", "template", "db", str(chart), "--values", "-"]
     done = subprocess.run(command, input=json.dumps(values), capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(done.stdout)}
@@ -71,3 +72,49 @@ def test_the_service_monitor_reads_each_node_once_as_a_viewer(tmp_path: Path) ->
     assert chosen == ["Service/db-nodes"]
     assert monitor["endpoints"][0]["authorization"]["credentials"]["key"] in objects["Secret/db"]["data"]
     assert [one.role for one in settings_of(objects, tmp_path).admin.tokens] == ["viewer"]
+
+
+def hooks(folder: Path, racks: int, pods: int) -> dict[str, list[str]]:
+    """The commands of each hook, in an upgrade from so many racks and pods to two racks of two."""
+    labels = {"app.kubernetes.io/name": "trio-dynomite"}
+    items = [
+        {
+            "metadata": {
+                "name": f"{name}-rack{rack + 1}",
+                "labels": labels | {"app.kubernetes.io/instance": name},
+            },
+            "spec": {"replicas": pods},
+        }
+        for name in ("db", "other")
+        for rack in range(racks)
+    ]
+    helpers = shutil.copytree(CHART, folder / "chart") / "templates" / "_helpers.tpl"
+    text = helpers.read_text(encoding="utf-8")
+    lookup = 'lookup "apps/v1" "StatefulSet" .Release.Namespace ""'
+    helpers.write_text(text.replace(lookup, ".Values.found"), encoding="utf-8")
+    found = {}
+    for job in render(folder / "chart", found={"items": items}, racks=2, nodesPerRack=2).values():
+        if job["kind"] == "Job":
+            command = job["spec"]["template"]["spec"]["containers"][0]["command"][-1]
+            steps = re.findall(r"trio-dynomite (.*?) --at db-rack1-0\.db-nodes\.", command)
+            found[job["metadata"]["annotations"]["helm.sh/hook"]] = steps
+    return found
+
+
+ADOPT = "rebalance --adopt --no-wait"
+
+
+@pytest.mark.parametrize(
+    ("racks", "pods", "expected"),
+    [
+        (2, 2, {}),
+        (2, 4, {"pre": [ADOPT, "remove db-rack1-2 db-rack1-3 db-rack2-2 db-rack2-3 --ignore-unknown"]}),
+        (3, 2, {"pre": [ADOPT, "remove db-rack3-0 db-rack3-1 --ignore-unknown --whole-racks"]}),
+        (2, 1, {"pre": [ADOPT], "post": ["rebalance --add db-rack1-1 --add db-rack2-1 --no-wait"]}),
+    ],
+)
+def test_an_upgrade_moves_slots_before_pods_go_and_after_they_come(
+    racks: int, pods: int, expected: dict[str, list[str]], tmp_path: Path
+) -> None:
+    found = hooks(tmp_path, racks, pods)
+    assert found == {f"{when}-upgrade": steps for when, steps in expected.items()}

@@ -8,6 +8,19 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 {{ .Release.Name }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
+{{- /* The StatefulSets that exist, as JSON: their replicas by name. `helm template` finds none. */ -}}
+{{- define "running" -}}
+{{- $found := dict }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+{{- $labels := .metadata.labels | default dict }}
+{{- $owner := list (get $labels "app.kubernetes.io/name") (get $labels "app.kubernetes.io/instance") }}
+{{- if deepEqual $owner (list $.Chart.Name $.Release.Name) }}
+{{- $_ := set $found .metadata.name .spec.replicas }}
+{{- end }}
+{{- end }}
+{{- toJson $found }}
+{{- end }}
+
 {{- define "secret" -}}
 {{ .Values.existingSecret | default .Release.Name }}
 {{- end }}

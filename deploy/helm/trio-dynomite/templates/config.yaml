@@ -1,4 +1,4 @@
-{{- /* The last slots of the nodes of a rack: those that are there keep theirs when it is doubled. */ -}}
+{{- /* The last slots of the nodes of a rack. They count until the ring has a plan (resizing.yaml). */ -}}
 {{- $tokens := list 16383 8191 4095 12287 2047 10239 6143 14335 1023 9215 5119 13311 3071 11263 7167 15359 -}}
 {{- if not (has (int .Values.nodesPerRack) (list 1 2 4 8 16)) }}
 {{- fail "nodesPerRack must be 1, 2, 4, 8 or 16" }}
