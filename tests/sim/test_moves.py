@@ -4,13 +4,16 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import cycle
 
+import pytest
 from attrs import evolve
 from msgspec.structs import replace
 
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.moves.proposals import HAS_TOKENS, Proposal
+from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.storage.saving import OnSaved
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -168,6 +171,82 @@ def test_a_key_that_is_deleted_and_collected_while_a_learner_is_down_stays_delet
     assert [held(simulation, name) for name in simulation.nodes] == [0] * 4
 
 
+def test_deleted_keys_of_a_removed_node_stay_deleted_if_it_is_taken_back_during_its_handoff() -> None:
+    simulation = cluster(repair=evolve(QUICKLY, interval=0.3, tombstone_grace=1.0))
+    add(simulation, "new")
+    settle(simulation)
+    simulation.crash("new")
+    ask(simulation, B, partial(changes.remove, names=["new"]))
+    settle(simulation)
+    simulation.ask(A, Level.DC_QUORUM, b"DEL", *KEYS)
+    until(simulation, lambda: not held(simulation, A))
+
+    simulation.restart("new")
+    store = simulation.nodes["new"].engine.store
+    slots = [slot for slot in map(store.slot_of, KEYS) if len(store.records[slot])]
+    while not any([store.cutoffs[slot] for slot in slots]):
+        simulation.run_for(0.001)
+    simulation.crash("new")
+    ask(simulation, B, partial(changes.join, name="new", place=simulation.settings.node(A).place))
+    simulation.run_for(0.5)
+    simulation.restart("new")
+    settle(simulation)
+
+    assert plan_of(simulation).share("new")
+    assert [held(simulation, name) for name in simulation.nodes] == [0] * 4
+
+
+def test_a_rack_switches_only_when_the_learner_has_written_a_snapshot() -> None:
+    simulation, wanted = cluster(1), list[OnSaved]()
+    add(simulation, "new")
+    learner = simulation.nodes["new"]
+    learner.engine.moves.learning.save = wanted.append
+
+    until(simulation, lambda: wanted)
+    learner.turn(lambda: wanted.pop()("the disk is full"))
+    until(simulation, lambda: "the disk is full" in simulation.nodes[A].engine.moves.obstacle and wanted)
+    assert held(simulation, A) == len(KEYS)
+
+    learner.turn(lambda: wanted.pop()(None))
+    settle(simulation)
+    assert held(simulation, A) < len(KEYS)
+    assert wanted, "another one has the last writes"
+
+
+@pytest.mark.parametrize("has_disks", [False, True])
+def test_nodes_without_tokens_keep_their_keys_when_seeds_are_turned_on(has_disks: bool) -> None:
+    simulation = Simulation(layout([2, 2], repair=QUICKLY), 1)
+    if has_disks:
+        simulation.give_disks()
+    simulation.start()
+    ring = simulation.nodes[B].engine.table.view.ring
+    for key in KEYS[::10]:
+        simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE)
+
+    for name, node in simulation.nodes.items():
+        simulation.crash(name)
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=ListedSeeds(())))
+        simulation.restart(name)
+        until(simulation, lambda: all([one.is_serving for one in simulation.nodes.values()]))
+        assert replies(simulation) == FOUND
+
+    if has_disks:
+        assert simulation.nodes[B].engine.table.view.ring == ring
+
+
+def test_a_node_whose_data_shows_that_it_is_alone_does_not_wait_for_others() -> None:
+    simulation = Simulation(layout([1]), 1)
+    node = simulation.add(simulation.settings.node(A), [])
+    simulation.give_disks()
+    for may_serve in (False, False, True):
+        node.start()
+        simulation.run_for(1.0)
+        assert node.is_serving is may_serve
+        if simulation.crashes:
+            until(simulation, lambda: node.is_serving)
+        simulation.crash(A)
+
+
 def test_a_cancelled_join_leaves_the_ring_as_it_was_also_after_a_restart() -> None:
     simulation = cluster(repair=SLOWLY)
     ring = simulation.nodes[B].engine.table.view.ring
@@ -226,16 +305,17 @@ def test_a_change_that_a_majority_has_accepted_survives_its_proposer() -> None:
     until(simulation, lambda: not plan_of(simulation, C).spreads)
 
 
-def test_a_dead_node_is_replaced_and_forgotten() -> None:
+def test_a_dead_node_is_replaced_also_as_the_first_change_and_stays_out() -> None:
     simulation = cluster()
-    ask(simulation, A, lambda plan: plan)
-    settle(simulation)
     simulation.crash(C)
 
     add(simulation, "new", C, replaces=C)
     until(simulation, lambda: C not in simulation.nodes[B].engine.table.view.nodes)
 
     assert held(simulation, "new") == len(KEYS)
+    simulation.restart(C)
+    until(simulation, lambda: not held(simulation, C))
+    assert plan_of(simulation).share(C) is None
 
 
 def test_a_forgotten_owner_leaves_the_plan() -> None:

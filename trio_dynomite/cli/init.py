@@ -113,6 +113,8 @@ def run(options: Namespace) -> int:
         with path.open("x", encoding="utf-8") as file:
             made = text(port, options.nodes, start, secret.name, is_full=options.full, has_tls=options.tls)
             file.write(made)
+        if options.nodes == 1:
+            _note_alone(path.parent / "data" / "node1")
     except OSError as error:
         raise RefusedError(f"{error.filename or path} cannot be written: {error.strerror}", FAILED) from None
     if options.json:
@@ -129,6 +131,16 @@ def run(options: Namespace) -> int:
         f"{token} has the operator's token, which `drain` and `repair now` need. Treat it the same way.\n"
     )
     return DONE
+
+
+def _note_alone(folder: Path) -> None:
+    """Store that a new node has no other members, or it would wait for them as after a loss of its data."""
+    from trio_dynomite.membership.stored import encode_members
+    from trio_dynomite.storage.snapshotter import MEMBERS, write_members
+
+    if not folder.exists():
+        folder.mkdir(parents=True)
+        write_members(folder / MEMBERS, encode_members("demo", folder.name, []))
 
 
 def _file(typed: str) -> str:

@@ -116,6 +116,8 @@ class NodeProcess:
         self.alarm = Alarm(self.hub)
         raw.pulse.set_alarm = self.alarm.set
         self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)
+        if self.snapshots is not None:
+            engine.moves.learning.save = self.snapshots.want
         self.storage = self._make_storage()
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
         server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots

@@ -141,7 +141,7 @@ def restored(
     Raises ConfigError if the snapshot was made with other settings."""
     store = _loaded(folder, make_store, partitioner, log)
     store.members = _read_members(folder / MEMBERS, log) or store.members
-    store.on_members = partial(_write_members, folder / MEMBERS, log)
+    store.on_members = partial(_keep_members, folder / MEMBERS, log)
     return store
 
 
@@ -159,9 +159,14 @@ def _read_members(path: Path, log: Callable[..., None]) -> bytes:
     return data[4:]
 
 
-def _write_members(path: Path, log: Callable[..., None], members: bytes) -> None:
+def write_members(path: Path, members: bytes) -> None:
+    """Write the file of the members. Raises OSError."""
+    write_whole(path, [crc32(members).to_bytes(4), members])
+
+
+def _keep_members(path: Path, log: Callable[..., None], members: bytes) -> None:
     try:
-        write_whole(path, [crc32(members).to_bytes(4), members])
+        write_members(path, members)
     except OSError as why:
         log("members.file_failed", reason=str(why))
         with suppress(OSError):  # the next snapshot has newer members than this file

@@ -13,6 +13,10 @@ from tests.unit.cli.running import Typed
 from trio_dynomite import cli
 from trio_dynomite.cli import init
 from trio_dynomite.config import load
+from trio_dynomite.membership.stored import decode_members
+from trio_dynomite.node.store_factory import folder_of
+from trio_dynomite.storage.memory import memory_store
+from trio_dynomite.storage.snapshotter import restored
 
 
 @pytest.fixture(autouse=True)
@@ -136,3 +140,12 @@ def test_the_help_lists_all_commands(typed: Typed) -> None:
 
 def test_a_command_with_a_wrong_letter_is_no_file(typed: Typed) -> None:
     assert "no command 'statsu', and no such file; did you mean 'status'?" in typed("statsu")[2]
+
+
+def test_a_single_node_is_told_that_it_is_alone(typed: Typed) -> None:
+    assert typed("init", "--nodes", "1", "--port", "7100")[0] == 0
+    settings = load("cluster.toml", {})
+
+    store = restored(folder_of(settings, "node1"), lambda: memory_store(len), "", print)
+
+    assert decode_members(store.members, settings.cluster.name) == ("node1", [], b"")

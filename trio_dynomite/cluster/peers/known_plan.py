@@ -36,8 +36,10 @@ class KnownPlan:
         """The plan for a frame; empty without one."""
         return self.vote.plan
 
-    def take(self, packed: bytes, members: Mapping[str, Member]) -> bool:
-        """Use another node's plan if it is newer. Return whether it is."""
+    def take(self, packed: bytes, members: Mapping[str, Member], last_ring: Mapping[str, Node]) -> bool:
+        """Use another node's plan if it is newer. Return whether it is.
+
+        `last_ring` is that of this node's last run. The first plan may have removed it while it was down."""
         if not packed or packed == self.packed:
             return False
         plan, before = decode_plan(packed), self.plan
@@ -45,10 +47,12 @@ class KnownPlan:
             return False
         if not all([share.name in members for share in plan.shares]):
             return False
-        was_in = (
-            before is not None and before.origin == plan.origin and (self.has_left or before.share(self.me))
-        )
-        self.has_left = bool(was_in) and plan.share(self.me) is None
+        if before is None:
+            owners = {name for name, node in last_ring.items() if node.tokens}
+            was_in = self.me in owners and any([share.name in owners for share in plan.shares])
+        else:
+            was_in = before.origin == plan.origin and (self.has_left or before.share(self.me) is not None)
+        self.has_left = was_in and plan.share(self.me) is None
         self.plan, self.vote = plan, msgspec.structs.replace(NO_VOTE, plan=packed)
         return True
 

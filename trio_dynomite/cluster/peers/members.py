@@ -80,6 +80,8 @@ class Members:
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
+    _recalled: list[str] | None = None
+    """The members that its own data names, unless that may be outdated. `init` writes an empty list."""
     _is_refused: bool = False
     """A seed refused this node's last question."""
     _ourselves: set[Address] = field(factory=set)
@@ -123,7 +125,26 @@ class Members:
             is_renamed = member.name == owner and why_not_beside(member, [self.own], self._ring_size)
             if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
                 self._put(member)
+        self._keep_tokens(stored)
+        if owner == self.own.name and not self.roster.store.may_lack_writes:
+            self._recalled = [one.name for one in stored if one.status is not Status.FORGOTTEN]
         self._update_ring()
+
+    def _keep_tokens(self, members: Iterable[Member]) -> bool:
+        """Take the tokens of an earlier run, if the file gives none. Return whether that changes them.
+
+        Without seeds, such a file divides a rack evenly. With them, it gives all slots to the first node."""
+        roster, own = self.roster, self.own
+        before = next((member for member in members if member.name == own.name), own)
+        if roster.settings.has_tokens or roster.has_served or self.plans.plan is not None:
+            return False
+        is_here = (before.datacenter, before.rack) == (own.datacenter, own.rack)
+        if not is_here or before.status is Status.FORGOTTEN or before.tokens in ((), own.tokens):
+            return False
+        if why_not_beside(before, self.known.values(), self._ring_size):
+            return False
+        self._put(evolve(own, tokens=before.tokens, incarnation=after(own.incarnation)))
+        return True
 
     def keep(self) -> None:
         """Store the members and the plan. A cache stores none: it has nothing to lose by starting alone."""
@@ -236,11 +257,14 @@ class Members:
         """Merge members that another node has sent, and its plan."""
         if not self.is_open:
             return
+        members = list(members)
         news = [member for member in members if self._is_news(member)]
         newcomers = [member.name for member in news if member.name not in self.known]
         for member in news:
             self._put(member)
-        is_new_plan = self.plans.take(plan, self.known)
+        is_new_plan = self.plans.take(plan, self.known, self.roster.holdings.former_nodes)
+        if self._keep_tokens(members):
+            news.append(self.own)
         if news or is_new_plan:
             self._digest = None
             self.keep()
@@ -425,10 +449,16 @@ class Members:
             return  # it joins a cluster, and begins none
         if any(peer.is_serving for peer in self.roster.peers.values()):
             self._introduced("a serving node sent the members")
-        elif self.has_nobody and waited_s > FIRST_S:
+        elif self.has_nobody and (self._was_alone or waited_s > FIRST_S):
             self._introduced("there is no other node to ask")
         elif waited_s > self.wait_s and not self._is_refused and not self._may_be_missing_others:
             self._introduced("no seed answered in time")
+
+    @property
+    def _was_alone(self) -> bool:
+        """Whether its data shows that no node will call. A run that has not served has not found that out."""
+        has_served = self.roster.holdings.ring is not None
+        return self._recalled == [] or (self._recalled == [self.own.name] and has_served)
 
     @property
     def _may_be_missing_others(self) -> bool:

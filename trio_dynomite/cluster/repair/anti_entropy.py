@@ -182,6 +182,10 @@ class AntiEntropy:
             self.comparison = Comparison(self, peer, peer.link, slots, now_s, is_whole=False)
             self.comparison.start()
 
+    def take_cutoff(self, slot: int, cutoff: int) -> None:
+        """Apply the cutoff of another replica."""
+        self.tombstones.adopt(slot, cutoff)
+
     def ended(self, comparison: Comparison) -> None:
         """Count a comparison that has ended."""
         self.comparison = None

@@ -293,7 +293,7 @@ class Comparison:
         for part in answer:
             slot, cutoff = part.slot, unpack(part.cutoff)
             replica.merge_floor(slot, unpack(part.floor))
-            self.whole.tombstones.adopt(slot, cutoff)
+            self.whole.take_cutoff(slot, cutoff)
             self.records += replica.merge_records(part.effects, {slot: cutoff})
             self._pace(part.weight)
             if part.wanted:

@@ -15,6 +15,7 @@ from attrs import define, field
 from trio_dynomite.cluster.repair.comparison import Comparison
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.tombstones import drop_until
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -70,6 +71,14 @@ class Handoff:
     def tombstones(self) -> TombstoneCollection:
         """The node's tombstone collection."""
         return self.repair.tombstones
+
+    def take_cutoff(self, slot: int, cutoff: int) -> None:
+        """Apply a cutoff that was decided without this node. What is as old here may have been deleted.
+
+        With the same cutoff as the replicas, it would count as valid if the slot came back to this node."""
+        if cutoff > self.roster.store.cutoffs[slot]:
+            drop_until(self.roster.store, slot, cutoff)
+        self.tombstones.adopt(slot, cutoff)
 
     def ended(self, comparison: Comparison) -> None:
         """Go on after a comparison."""

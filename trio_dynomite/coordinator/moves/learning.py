@@ -4,6 +4,9 @@ It is in no placement, so it counts for no level and is never primary. Primaries
 effects, without waiting for it and without hints. It syncs each slot with one owner, at a limited rate, and
 repeats that until little is left. Nothing depends on this copy: after the switch, the node syncs with the
 former and present replicas like any new owner (`routing/transition.py`), and finds its slots equal.
+
+A node with snapshots makes one before the switch, and one after it. Otherwise, the former owner's next one
+would replace the only file with these keys.
 """
 
 from __future__ import annotations
@@ -21,6 +24,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
+    from trio_dynomite.storage.saving import OnSaved
     from trio_dynomite.topology.plan import Move
 
 GATHER_S = 1.0
@@ -41,6 +45,8 @@ class Learning:
     table: RouteTable
     rate: int = 32 << 20
     """Bytes a second that it may receive."""
+    save: Callable[[OnSaved], None] | None = None
+    """Requests a snapshot, if this node makes any."""
     records: int = 0
     received_bytes: int = 0
     obstacle: str = ""
@@ -52,6 +58,10 @@ class Learning:
     _passes: int = 0
     _records_before: int = 0
     _is_current: bool = False
+    _saved: frozenset[int] = frozenset()
+    """The slots whose copy is in a snapshot."""
+    _is_saving: bool = False
+    _save_failure: str | None = None
     _next_s: float = 0.0
     _logged_s: float = 0.0
     _paced: Callable[[], None] | None = None
@@ -65,7 +75,9 @@ class Learning:
     @property
     def has_copied(self) -> bool:
         """Whether a switch would leave little to copy."""
-        return not self.slots or not self.roster.store.capabilities.can_list or self._is_current
+        if not self.slots or not self.roster.store.capabilities.can_list:
+            return True
+        return self._is_current and (self.save is None or self.slots <= self._saved)
 
     def follow(self, moves: list[Move]) -> None:
         """Take the moves of a new plan or ring."""
@@ -89,9 +101,11 @@ class Learning:
         if gained := mine - self.slots:
             self._passes, self._is_current, self._next_s = 0, False, roster.turn.mono_s + GATHER_S
         self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
-        roster.replica.learned = frozenset(mine)
+        if self.save is not None and (self.slots - mine) & roster.replica.own_slots():
+            self.save(lambda failure: None)
+        roster.replica.learned, self._saved = frozenset(mine), self._saved & mine
         if not mine:
-            self.obstacle = ""
+            self.obstacle, self._save_failure = "", None
 
     def tick(self) -> None:
         """Go on when the rate allows it."""
@@ -116,7 +130,7 @@ class Learning:
             owners = ", ".join(self.table.of_slot(found[0][0]).placement.all)
             self._wait(f"finds no node that serves slot {found[0][0]}: start one of {owners}")
             return
-        self.obstacle = ""
+        self.obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
         self._copy(source, [slot for slot, peer in found if peer is source][:_SLOTS_A_SYNC])
 
     def _wait(self, obstacle: str) -> None:
@@ -171,3 +185,16 @@ class Learning:
             self._is_current = news <= _FEW_RECORDS or self._passes >= _PASSES_MAX
             if self._is_current:
                 self._next_s = max(self._next_s, self.roster.turn.mono_s + _AGAIN_S)
+                self._save()
+
+    def _save(self) -> None:
+        slots = self.slots
+
+        def saved(failure: str | None) -> None:
+            self._is_saving, self._save_failure = False, failure
+            if failure is None:
+                self._saved = (slots & self.slots) - self.uncopied
+
+        if self.save is not None and not self._is_saving and not slots <= self._saved:
+            self._is_saving = True
+            self.save(saved)

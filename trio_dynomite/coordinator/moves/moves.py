@@ -124,7 +124,7 @@ class Moves:
         if self.proposals.waiting or self.voting.is_busy or self._is_asking:
             return
         if self._wants_share and self.roster.has_served and now_s >= self._join_s:
-            self.proposals.add(Proposal(self._join, self._joined))
+            self.proposals.add(Proposal(self._join, self._joined, leavers=[self.roster.settings.replaces]))
         elif self._is_voter and now_s >= self._next_s:
             self._steer()
 
