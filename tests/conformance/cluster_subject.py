@@ -5,6 +5,7 @@ slot, or apart, in slots of several primaries. After a conversation every node's
 Valkey has.
 """
 
+import re
 import socket
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
@@ -16,6 +17,7 @@ from tests.conformance.compare import Request, assert_same, comparable, planted
 from tests.conformance.draws import assert_same_draw, draws
 from tests.conformance.families import KEYS_OF_ALL
 from tests.conformance.oracle import Connection
+from trio_dynomite.testing.contents import parsed
 from trio_dynomite.testing.local import LocalCluster, wait_until
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -43,6 +45,8 @@ class ClusterSubject:
     nodes: list[Connection]
     copies: list[Connection]
     rng: Random
+    is_compared: bool = False
+    """The last conversation has left both sides with the same keys."""
 
     def __call__(self, *args: bytes) -> bytes:
         """The raw reply of some node."""
@@ -51,13 +55,25 @@ class ClusterSubject:
     def begin(self, valkey: Connection, level: str, seed: int) -> None:
         """No keys on either side, and everybody in one database; chance begins anew."""
         self._choose("DC_EACH_SAFE_QUORUM")  # all copies are empty then
-        wait_until(lambda: self(b"FLUSHALL") == b"+OK\r\n", "the cluster is empty")
+        if self.is_compared:
+            self._delete_keys_of(valkey)
+        else:
+            wait_until(lambda: self(b"FLUSHALL") == b"+OK\r\n", "the cluster is empty")
+        self.is_compared = False
         assert valkey(b"FLUSHALL") == b"+OK\r\n"
         self.rng.seed(seed)
         self._choose(level)
         database = b"%d" % self.rng.choice([0, 1, 15])
         for connection in (*self.nodes, *self.copies, valkey):
             assert connection(b"SELECT", database) == b"+OK\r\n"
+
+    def _delete_keys_of(self, valkey: Connection) -> None:
+        """A flush writes to every slot of every engine, which takes longer than a conversation."""
+        node = self.nodes[0]
+        for database in re.findall(rb"db(\d+):keys", valkey(b"INFO", b"keyspace")):
+            assert node(b"SELECT", database) == valkey(b"SELECT", database) == b"+OK\r\n"
+            for key in parsed(valkey(b"KEYS", b"*")):
+                assert node(b"DEL", key).startswith(b":")
 
     def _choose(self, level: str) -> None:
         for node in self.nodes:
@@ -112,6 +128,7 @@ def assert_same_copies(subject: ClusterSubject, valkey: Connection, keys: list[b
     for key in keys:
         for request in (*readings(subject.copies[0], key), (b"PEXPIRETIME", key)):
             assert_same(request, subject.copies[0](*request), valkey(*request))
+    subject.is_compared = True
 
 
 def _agree(subject: ClusterSubject, keys: list[bytes]) -> bool:
