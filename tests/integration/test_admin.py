@@ -44,7 +44,7 @@ def test_every_path_answers_as_it_says(own_cluster: LocalCluster) -> None:
     """Those that are asked with GET; `test_changes_do_what_the_commands_do` has the others."""
     node = own_cluster["node2"]
     known = {"name": "dashboard.css", "key": "user:42", "factor": "1", "level": "6", "peer": "all"}
-    refused = {"backup": 409, "takesnapshot": 409}  # this cluster keeps no snapshots
+    refused = {"backup": 409, "takesnapshot": 409, "plan": 409}  # it has no snapshots, and fixed members
     for one in [one for part in ENDPOINTS.values() for one in part if one.method == "GET"]:
         given = {field.name: field.choices[0] if field.choices else known[field.name] for field in one.fields}
         reply = httpx.get(base(node) + one.path.format(**given), params=given, headers=BEARER, timeout=20)

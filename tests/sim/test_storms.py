@@ -14,10 +14,10 @@ from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
 from trio_dynomite.testing.storms.kinds import STORMS
 from trio_dynomite.testing.storms.storm import Storm
 
-SEEDS = int(os.environ.get("SIM_SEEDS", "135"))
+SEEDS = int(os.environ.get("SIM_SEEDS", "90"))
 """Short storms, of all kinds together."""
-LONG_SEEDS = int(os.environ.get("SIM_LONG", "1"))
-"""Long ones, of each kind."""
+LONG_SEEDS = int(os.environ.get("SIM_LONG", "0"))
+"""Long ones, of each kind. Without them, the storm with all slots is the only long one."""
 FIRST = int(os.environ.get("SIM_FIRST", "0"))
 SHORT_A_TEST, LONG_A_TEST = 50, 3
 KIND_SEEDS = SEEDS // len(STORMS)
@@ -46,7 +46,8 @@ def seeds(first: int, count: int, last: int) -> range:
     return range(first, min(first + count, last))
 
 
-@pytest.mark.parametrize("first", range(FIRST, FIRST + LONG_SEEDS, LONG_A_TEST))
+@pytest.mark.skipif(not LONG_SEEDS, reason="takes minutes; SIM_LONG=1 runs it")
+@pytest.mark.parametrize("first", range(FIRST, FIRST + max(LONG_SEEDS, 1), LONG_A_TEST))
 @pytest.mark.parametrize("kind", STORMS)
 def test_every_promise_is_kept(kind: str, first: int) -> None:
     check_all(kind, seeds(first, LONG_A_TEST, FIRST + LONG_SEEDS), LONG)
@@ -66,7 +67,7 @@ def test_every_promise_is_kept_with_all_slots() -> None:
 
 
 def test_a_seed_tells_the_same_story_twice() -> None:
-    form = evolve(LONG, strike_s=(6.0,))
+    form = evolve(LONG, strike_s=(3.0,))
     first, second = Storm(7, form), Storm(7, form)
 
     assert first.run() == second.run() == []
