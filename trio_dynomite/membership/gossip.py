@@ -267,9 +267,8 @@ class Gossip:
         self.counters.datagrams_in += 1
         self.counters.bytes_in += len(data)
         try:
-            message = decode(
-                self.other_head if data[: len(self.head)] == self.other_head else self.head, data
-            )
+            is_other = self.other_head and data[: len(self.head)] == self.other_head
+            message = decode(self.other_head if is_other else self.head, data)
         except ForeignError:
             self.counters.foreign += 1
         except ProtocolError:

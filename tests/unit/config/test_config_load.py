@@ -121,9 +121,10 @@ def test_the_error_reads_as_a_list(file: File) -> None:
 
     assert str(caught.value).splitlines() == [
         f"{file.path}: 1 mistake",
-        "  nodes[0].colour: unknown setting; known here: name, datacenter, rack, tokens, host, client_port, "
-        "peer_port, admin_port, memcached_port, shard_port, client_tls_port, memcached_tls_port, "
-        "admin_tls_port, announce_host, announce_client_port, announce_peer_port, storage, storage_address",
+        "  nodes[0].colour: unknown setting; known here: name, datacenter, rack, tokens, weight, joins, "
+        "replaces, host, client_port, peer_port, admin_port, memcached_port, shard_port, client_tls_port, "
+        "memcached_tls_port, admin_tls_port, announce_host, announce_client_port, announce_peer_port, "
+        "storage, storage_address",
     ]
 
 
@@ -172,7 +173,7 @@ def test_a_syntax_error_has_line_and_column(file: File) -> None:
 
 
 def test_a_file_that_is_not_there_is_said_to_be_missing(tmp_path: Path) -> None:
-    with pytest.raises(ConfigError, match=r"none\.toml: 1 mistake\(s\)\n  cannot be read: No such file"):
+    with pytest.raises(ConfigError, match=r"none\.toml: 1 mistake\n  cannot be read: No such file"):
         load(tmp_path / "none.toml", {})
 
 
