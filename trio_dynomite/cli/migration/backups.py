@@ -19,8 +19,12 @@ from attrs import frozen
 from trio_dynomite.cli.migration.entries import Entry, Item, Library
 from trio_dynomite.commands.dump.dump import payload_of
 from trio_dynomite.commands.scripting.shared import LIBRARY, Shared
+from trio_dynomite.coordinator.loans.journal import effects_in
+from trio_dynomite.coordinator.loans.messages import Effect
 from trio_dynomite.data.databases import is_hidden, split
 from trio_dynomite.data.effect import pack_record, unpack_record
+from trio_dynomite.data.record import COUNTS, STAMP, VALUE
+from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stamp import HybridClock, unpack
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.member import decode_member
@@ -119,12 +123,26 @@ def _items(backups: list[_Backup], now_ms: int) -> Iterator[Item]:
     store, clock = MemoryStore(backups[0].store.slot_of), HybridClock(1)
     clock.advance(now_ms)
     keyspace = StoreKeyspace(store, clock, origin=clock.next(), effects=None, rng=Random())
+    committed = _committed(backups)
     for slot in range(SLOTS):
         _merge(backups, slot, store)
+        for origin, effect in committed.get(slot, ()):
+            store.apply(origin, effect)
         for name in list(store.records[slot]):
             if (payload := payload_of(keyspace, name)) is not None:
                 yield Entry(*split(name), payload, keyspace.expires_ms(name))
             store.forget(slot, name)
+
+
+def _committed(backups: list[_Backup]) -> dict[int, list[Effect]]:
+    """The effects in the newest journals, by slot: transactions that their keys' nodes may still lack."""
+    by_slot: dict[int, list[Effect]] = {}
+    hidden = {(slot, name) for one in backups for name, (slot, _) in one.store.hidden.records.items()}
+    for slot, name in sorted(hidden):
+        record = max([one.store.get(slot, name) for one in backups], key=lambda record: record[STAMP])
+        for origin, effect in effects_in(record[COUNTS].items) if record[VALUE] == LIST else ():
+            by_slot.setdefault(effect[1], []).append((origin, effect))
+    return by_slot
 
 
 def _merge(backups: list[_Backup], slot: int, store: Store) -> None:

@@ -6,7 +6,7 @@ Effects are idempotent, and may stay here after they were merged.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -25,6 +25,16 @@ _SLACK = 200
 """The journal is rewritten when it is this much longer than twice the effects that are still needed."""
 
 
+def effects_in(elements: Iterable[bytes]) -> list[Effect]:
+    """Decode the elements of a journal."""
+    bodies = [body for element in elements for body in decode_body(element)]
+    return [
+        (origin, effects[at : at + FIELDS])
+        for origin, effects in [decode_effects(memoryview(body)) for body in bodies]
+        for at in range(0, len(effects), FIELDS)
+    ]
+
+
 @define(eq=False)
 class Journal:
     """The journal in one term of its primary. Its record must be in memory."""
@@ -37,12 +47,7 @@ class Journal:
     def take_over(self, then: Outcome) -> list[Effect]:
         """Return the effects in the journal. They are committed once `then` is called without an error."""
         self.post.roster.keyspace.looked = NOT_READ
-        bodies = [body for element in self._elements() for body in decode_body(element)]
-        found = [
-            (origin, effects[at : at + FIELDS])
-            for origin, effects in [decode_effects(memoryview(body)) for body in bodies]
-            for at in range(0, len(effects), FIELDS)
-        ]
+        found = effects_in(self._elements())
         self._write(found, then, replaces=True)
         return found
 

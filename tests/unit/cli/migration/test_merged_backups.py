@@ -12,7 +12,12 @@ from tests.writes import NOW
 from trio_dynomite.cli.migration.backups import backups_at, merged
 from trio_dynomite.cli.migration.entries import Entry
 from trio_dynomite.commands.dump.dump import decode
+from trio_dynomite.coordinator.loans.messages import bodies_of
+from trio_dynomite.data.databases import journal_of
+from trio_dynomite.data.effect import PUT
+from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.errors import MigrationError
+from trio_dynomite.protocol.frames import encode_body
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.rocksdb.store import open_store
 from trio_dynomite.storage.tombstones import raise_cutoff
@@ -60,6 +65,18 @@ def test_an_older_backup_brings_no_deleted_key_back(tmp_path: Path, behind: str,
     strings = {(0, b"stays"): b"old", (0, b"changed"): b"new", (0, b"only here"): b"v", (3, b"other"): b"old"}
     assert read(tmp_path) == {**strings, (0, b"{collected}set"): [b"b"]}
     assert {file: file.stat().st_mtime_ns for file in tmp_path.rglob("*")} == files
+
+
+def test_a_transaction_that_is_only_in_the_journal_is_copied(tmp_path: Path) -> None:
+    def commit(ks: StoreKeyspace) -> None:
+        effect = [PUT, redis_slot(b"changed"), b"changed", ks.clock.next() >> NODE_BITS, b"new", 0]
+        element = encode_body(bodies_of([(1, effect)]))
+        StoreKeyspace.list_at(ks, journal_of("dc1")).push([element], left=False)
+
+    back_up(tmp_path / "node1", early)
+    back_up(tmp_path / "node2", lambda ks: None, commit)
+
+    assert read(tmp_path)[0, b"changed"] == b"new"
 
 
 def test_data_of_the_released_version_is_read(tmp_path: Path) -> None:
