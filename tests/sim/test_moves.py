@@ -123,6 +123,33 @@ def test_nodes_without_tokens_divide_their_racks_and_clients_get_no_error() -> N
     assert held(simulation, "new0") == held(simulation, "new1") == held(simulation, "new2") > 0
 
 
+def test_small_racks_that_start_late_become_replicas_and_keep_the_keys_of_a_crashed_node() -> None:
+    simulation = Simulation(layout([2, 1, 1]), 1)
+    for node in simulation.settings.nodes:
+        simulation.add(node, [A, "d1r1n2"]).start()
+        simulation.run_for(1.0)
+    settle(simulation)
+    for key in KEYS[::10]:
+        assert len(simulation.nodes[B].engine.table.of_key(key).placement.all) == 3
+        assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE) == b"+OK\r\n"
+
+    simulation.crash(A)
+    simulation.restart(A)
+    simulation.run_for(2.0)
+    assert replies(simulation) == FOUND
+
+
+@pytest.mark.parametrize(("joins", "listed", "waits"), [(False, 1, False), (False, 2, True), (True, 1, True)])
+def test_a_new_rack_waits_only_for_nodes_that_may_come(joins: bool, listed: int, waits: bool) -> None:
+    simulation = cluster(2, 2)
+    first, *others = layout([2, 2, listed]).nodes[4:]
+    made = simulation.add(evolve(first, joins=joins), [A])
+    made.settings = evolve(made.settings, nodes=(*made.settings.nodes, *others))
+    made.start()
+    until(simulation, lambda: plan_of(simulation, A).share(C))
+    assert bool(plan_of(simulation, A).incomplete) == waits
+
+
 def test_a_learner_copies_at_the_rate_and_its_death_costs_no_replica() -> None:
     simulation = cluster(repair=SLOWLY)
     ring = simulation.nodes[B].engine.table.view.ring

@@ -142,6 +142,7 @@ def _roster_settings(
         other_fingerprint=fingerprint_of(evolve(settings, cluster=other), partitioner, able),
         has_tokens=node.tokens is not None or not cluster.may_be_planned,
         weight=node.weight,
+        rack_size=sum([one.place == node.place for one in settings.nodes]) if node.may_be_first else None,
         replaces=node.replaces or "",
         spreads=settings.cluster.spreads,
         heartbeat_s=settings.timeouts.heartbeat,

@@ -17,10 +17,13 @@ class PlanError(DynomiteError):
     """A change of the ring that cannot be made."""
 
 
-def join(plan: Plan, name: str, place: Place, weight: int | None = None) -> Plan:
+def join(
+    plan: Plan, name: str, place: Place, weight: int | None = None, rack_size: int | None = None
+) -> Plan:
     """Give a node a share of its rack, or keep one that is leaving.
 
-    A new rack waits until it is as large as the smallest one. Otherwise its first node would get all keys."""
+    A new rack waits for more nodes, or its first one would get all keys. It is complete when it is as large
+    as the smallest rack, or has the `rack_size` that the node expects."""
     share = plan.share(name)
     if share is not None and not share.is_leaving:
         return plan
@@ -29,7 +32,7 @@ def join(plan: Plan, name: str, place: Place, weight: int | None = None) -> Plan
     plan = plan.with_shares([replace(share, weight=_checked(weight or share.weight))])
     if place in plan.incomplete or place not in racks:
         sizes = [len(_staying(rack)) for rack in racks.values() if any([one.tokens for one in rack])]
-        is_short = len(_staying(plan.racks()[place])) < min(filter(None, sizes), default=0)
+        is_short = len(_staying(plan.racks()[place])) < min(filter(None, [*sizes, rack_size]), default=0)
         waiting = {*plan.incomplete, place} if is_short else set(plan.incomplete) - {place}
         plan = replace(plan, incomplete=tuple(sorted(waiting)))
     return balanced(plan, place)

@@ -27,6 +27,8 @@ class RosterSettings:
     has_tokens: bool = True
     """This node has configured tokens, or those that Dynomite's partitioners give it."""
     weight: int = 1
+    rack_size: int | None = None
+    """How many nodes its file lists in its rack; None if it only joins, since that file lists no others."""
     replaces: str = ""
     """The node whose slots this one takes when it joins."""
     hints_per_peer_max: int

@@ -132,9 +132,10 @@ class Moves:
         node, settings = self.roster.node, self.roster.settings
         if not self._wants_share:  # it has joined, and may have been removed again
             return plan
+        place = node.datacenter, node.rack
         if settings.replaces:
-            return changes.take_place(plan, node.name, (node.datacenter, node.rack), settings.replaces)
-        return changes.join(plan, node.name, (node.datacenter, node.rack), settings.weight)
+            return changes.take_place(plan, node.name, place, settings.replaces)
+        return changes.join(plan, node.name, place, settings.weight, settings.rack_size)
 
     def _joined(self, refusal: str) -> None:
         self._join_s = self.roster.turn.mono_s + _SELDOM_S

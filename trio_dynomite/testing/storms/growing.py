@@ -16,6 +16,7 @@ from trio_dynomite.testing.sim_node import PEER_PORT
 from trio_dynomite.testing.storms.storm import Storm
 
 _NODES_MAX = 9
+_FORMING_S = 20.0
 
 
 @define(eq=False)
@@ -45,13 +46,22 @@ class GrowingStorm(Storm):
             simulation.add(node, first[:2])
 
     def _start(self) -> None:
-        """Start the nodes in random order, some before their seeds."""
+        """Start the nodes in random order, some before their seeds.
+
+        Late racks may have to copy first. Until then, the keys have too few replicas for a fault."""
         names = list(self.simulation.nodes)
         self.rng.shuffle(names)
         for name in names:
             self.simulation.nodes[name].start()
             self.simulation.run_for(self.rng.choice((0.0, 0.1, 1.0)))
         self._recover()
+        end_s = self.simulation.timeline.now_s + _FORMING_S
+        while any([node.engine.moves.is_busy for node in self.simulation.nodes.values()]):
+            if self.simulation.timeline.now_s > end_s:
+                self.workload.fault("the first nodes have not got their slots")
+                return
+            self.simulation.run_for(0.1)
+            self._recover()
 
     def _begin(self) -> None:
         """Start the clients. Every fifth storm has only random changes and FLUSHALL."""
