@@ -9,7 +9,7 @@ cd "$(dirname "$0")/.."
 export TRIO_DYNOMITE_NATIVE="$PWD/build/sanitized"
 python="${VENV:-.venv}/bin/python"
 # -fno-wrapv: an overflow is defined in the usual core, and a mistake all the same.
-CC=gcc CFLAGS="-O1 -g1 -fno-omit-frame-pointer -fno-wrapv -fsanitize=address,undefined -fno-sanitize-recover" \
+CC=gcc CFLAGS="-O0 -g1 -fno-omit-frame-pointer -fno-wrapv -fsanitize=address,undefined -fno-sanitize-recover" \
     "$python" hatch_build.py "$TRIO_DYNOMITE_NATIVE"
 
 # Python is not compiled for sanitizers, so their runtime has to be loaded first. PYTHONMALLOC: Python's own allocator
