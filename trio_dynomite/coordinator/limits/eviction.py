@@ -195,7 +195,7 @@ class Eviction:
         if usage is None or not usage.limit or self.turn.mono_s < self._slack_s:
             return
         self._slack_s, usage.limit = self.turn.mono_s + _SLACK_EVERY_S, self.limit
-        if not self.policy.startswith("allkeys") or usage.used < _FAIR * self.limit or self.share in (0, 1):
+        if self.policy == NO_EVICTION or usage.used < _FAIR * self.limit or self.share in (0, 1):
             return
         keys, slots, slot_of = [0, 0], [0, 0], view.partitioner.slot_of_position
         for part in view.ranges:
