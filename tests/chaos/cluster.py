@@ -81,6 +81,8 @@ class Cluster:
     directory: Path
     lab: Lab | RelayLab
     are_all_on_disk: bool = False
+    is_crowded: bool = False
+    """Other processes leave each node a small part of a processor."""
     hosts: dict[int, Host] = field(factory=dict)
 
     def make(self) -> None:
@@ -124,8 +126,9 @@ class Cluster:
     def _toml(self) -> str:
         lines = ['[cluster]\nname = "chaos"', '[consistency]\nread = "DC_QUORUM"\nwrite = "DC_QUORUM"']
         lines += ["[access]\nallow_unprotected = true", '[repair]\ntombstone_grace = "2s"']
-        # The load has endless scripts. The default of 5 s of CPU time takes a minute on a crowded machine.
-        lines += ['[timeouts]\nscript = "500ms"']
+        # The load has endless scripts, and each round trip of a sync may wait for one. On a crowded machine,
+        # 500 ms of CPU time take 7 s.
+        lines += [f'[timeouts]\nscript = "{100 if self.is_crowded else 500}ms"']
         for host in self:
             node = host.node
             lines += [

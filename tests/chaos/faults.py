@@ -23,7 +23,8 @@ from tests.chaos.deadlines import JUMP_S
 from tests.chaos.lab import Pair
 from tests.chaos.wire import LostError
 
-_READY_S = 60.0
+_READY_S, _READY_CROWDED_S = 60.0, 180.0
+"""These only end a hang. On a crowded machine, the 2 s of CPU time of a start alone take half a minute."""
 _WHOLE_S = 40.0
 _CHUNK = b"\0" * (1 << 20)
 
@@ -114,11 +115,12 @@ class Faults:
         """Start a node that is not running, and wait until it serves."""
         self.say(f"start {host.name}")
         host.node.start()
-        with trio.move_on_after(_READY_S) as waiting:
+        ready_s = _READY_CROWDED_S if self.cluster.is_crowded else _READY_S
+        with trio.move_on_after(ready_s) as waiting:
             while host.node.is_running and not await self._is_serving(host):
                 await trio.sleep(0.1)
         if waiting.cancelled_caught:
-            self.surprises.append(f"{host.name} did not serve within {_READY_S:.0f} s of its start")
+            self.surprises.append(f"{host.name} did not serve within {ready_s:.0f} s of its start")
         self.say(f"{host.name} serves")
 
     async def _is_serving(self, host: Host) -> bool:

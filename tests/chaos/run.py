@@ -82,7 +82,7 @@ class Run:
     def __attrs_post_init__(self) -> None:
         self.rng = random.Random(self.seed)
         self.cluster = Cluster(
-            self.directory, RelayLab(6) if self.has_relay else Lab(6), self.are_all_on_disk
+            self.directory, RelayLab(6) if self.has_relay else Lab(6), self.are_all_on_disk, self.hogs > 0
         )
         self.faults = Faults(self.cluster, random.Random(self.seed + 1), self.say)
 

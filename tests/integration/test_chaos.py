@@ -19,7 +19,7 @@ pytestmark = pytest.mark.integration
 SECONDS = int(os.environ.get("CHAOS_SECONDS", "8"))
 SEED = os.environ.get("CHAOS_SEED", "3")
 LOAD = 20
-AROUND_S = 200
+AROUND_S = 320
 """The start, the last faults' ends, and as long as the copies may take to become equal."""
 
 
