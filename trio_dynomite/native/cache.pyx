@@ -13,7 +13,7 @@ from libc.string cimport memcpy
 from trio_dynomite.native.records import Slot
 
 from trio_dynomite.native.body cimport SORTED_SET, Body, dead_count, due_ms, live_count, size_of
-from trio_dynomite.native.cell cimport is_before, read_stamp
+from trio_dynomite.native.cell cimport is_before, read_stamp, write_stamp
 from trio_dynomite.native.cells cimport is_native, kind_of
 from trio_dynomite.native.packing cimport cells_size, read_cells, write_cells
 from trio_dynomite.native.records cimport (
@@ -42,14 +42,6 @@ cdef bytes _name_of(int slot, const uint8_t* key, size_t size):
 
 cdef inline int _slot_in(bytes name) noexcept:
     return (<const uint8_t*>name)[1] << 8 | (<const uint8_t*>name)[2]
-
-
-cdef void _write_stamp(uint8_t* to, Stamp stamp) noexcept:
-    cdef int at
-    for at in range(8):
-        to[at] = <uint8_t>(stamp.clock >> (56 - 8 * at))
-    for at in range(4):
-        to[8 + at] = <uint8_t>(stamp.node >> (24 - 8 * at))
 
 
 @cython.final
@@ -212,7 +204,7 @@ cdef class Cache(Source):
         cdef bytes data = PyBytes_FromStringAndSize(NULL, VALUE_AT + <size_t>entry.value_size)
         cdef uint8_t* to = <uint8_t*>PyBytes_AS_STRING(data)
         to[0] = c"b" if entry.form else c"-"
-        _write_stamp(to + 1, stamp)
+        write_stamp(to + 1, stamp)
         memcpy(to + VALUE_AT, value_of(entry), entry.value_size)
         self._saw(stamp)
         return data
@@ -231,7 +223,7 @@ cdef class Cache(Source):
         cdef bytes data = PyBytes_FromStringAndSize(NULL, size)
         cdef uint8_t* to = <uint8_t*>PyBytes_AS_STRING(data)
         to[0], to[1] = c"p", IS_FILLED + body.type
-        _write_stamp(to + 2, stamp)
+        write_stamp(to + 2, stamp)
         write_cells(to + BODY_AT, body)
         self._saw(stamp)
         self._saw(Stamp(body.made_clock, body.made_node))

@@ -46,6 +46,7 @@ cdef object value_of(Cell* cell)
 cdef object from_python(Cell* cell, object element, object kept)
 cdef tuple as_tuple(Cell* cell)
 cdef Stamp read_stamp(const uint8_t* packed) noexcept
+cdef void write_stamp(uint8_t* to, Stamp stamp) noexcept
 cdef bytes packed_stamp(Stamp stamp)
 
 

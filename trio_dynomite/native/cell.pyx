@@ -199,13 +199,18 @@ cdef Stamp read_stamp(const uint8_t* packed) noexcept:
     return Stamp(_big_endian(packed, 8), <uint32_t>_big_endian(packed + 8, 4))
 
 
-cdef bytes packed_stamp(Stamp stamp):
-    cdef uint8_t[12] packed
+cdef void write_stamp(uint8_t* to, Stamp stamp) noexcept:
+    """Encode a timestamp in 12 bytes."""
     cdef int at
     for at in range(8):
-        packed[at] = <uint8_t>(stamp.clock >> (56 - 8 * at))
+        to[at] = <uint8_t>(stamp.clock >> (56 - 8 * at))
     for at in range(4):
-        packed[8 + at] = <uint8_t>(stamp.node >> (24 - 8 * at))
+        to[8 + at] = <uint8_t>(stamp.node >> (24 - 8 * at))
+
+
+cdef bytes packed_stamp(Stamp stamp):
+    cdef uint8_t[12] packed
+    write_stamp(packed, stamp)
     return PyBytes_FromStringAndSize(<char*>packed, 12)
 
 

@@ -10,7 +10,7 @@ from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcpy
 
 from trio_dynomite.native.body cimport Body, Walk, base_of, locate, next_cell, recount, replace, walk_from
-from trio_dynomite.native.cell cimport NOTHING, Cell, decode, read_stamp
+from trio_dynomite.native.cell cimport NOTHING, Cell, decode, read_stamp, write_stamp
 from trio_dynomite.native.cells cimport new_body
 from trio_dynomite.native.records cimport Stamp
 from trio_dynomite.native.sequence cimport Chunks, Sequence, insert_at, length
@@ -22,14 +22,6 @@ cdef enum:
     CELLS_AT = 2 * STAMP_SIZE
     INLINE_MAX = 255
     COPIED_MAX = 128  # as many cells as every type keeps packed
-
-
-cdef void _write_stamp(uint8_t* to, Stamp stamp) noexcept:
-    cdef int at
-    for at in range(8):
-        to[at] = <uint8_t>(stamp.clock >> (56 - 8 * at))
-    for at in range(4):
-        to[8 + at] = <uint8_t>(stamp.node >> (24 - 8 * at))
 
 
 cdef size_t _write_walk(uint8_t* to, Walk walk) noexcept:
@@ -59,8 +51,8 @@ cdef size_t cells_size(Body body) noexcept:
 
 cdef void write_cells(uint8_t* to, Body body) noexcept:
     """Write `cells_size` bytes."""
-    _write_stamp(to, Stamp(body.made_clock, body.made_node))
-    _write_stamp(to + STAMP_SIZE, base_of(body))
+    write_stamp(to, Stamp(body.made_clock, body.made_node))
+    write_stamp(to + STAMP_SIZE, base_of(body))
     if body.trees != NULL:
         _write_all(to + CELLS_AT, body)
     elif body.packed_size:
