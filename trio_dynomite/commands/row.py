@@ -80,6 +80,8 @@ class Row:
     fetched. It never raises, like `keys_of`."""
     blocking: Callable[[list[bytes]], float] | None = None
     """Parses the timeout of a blocking command, in seconds; 0: no limit. Raises CommandError."""
+    waits_if: Callable[[list[bytes]], bool] | None = None
+    """Whether a request waits at its primary while its value is built (`coordinator/long_restores.py`)."""
     own_arity: int = 0
     """The number of arguments with an option that Valkey lacks. COMMAND reports only Valkey's arity."""
     write: bool = field(init=False)
@@ -147,6 +149,7 @@ def row(
     gather: Gather = Gather.NO,
     more_keys: Callable[[Keyspace, list[bytes]], list[bytes]] | None = None,
     blocking: Callable[[list[bytes]], float] | None = None,
+    waits_if: Callable[[list[bytes]], bool] | None = None,
 ) -> Row:
     """A row, with flags and categories as words, and `keys` the first, the last and the step between."""
     first, last, step = keys
@@ -164,6 +167,7 @@ def row(
         gather=gather,
         more_keys=more_keys,
         blocking=blocking,
+        waits_if=waits_if,
     )
 
 

@@ -21,7 +21,6 @@ from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair.anti_entropy import AntiEntropy
-from trio_dynomite.commands.dump.dump import is_long_restore, restore
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
@@ -313,7 +312,7 @@ class Engine:
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""
         if row.write:
-            if row.handler is restore and is_long_restore(row, args):  # the first saves a call
+            if row.waits_if is not None and row.waits_if(args):
                 return self.long_restores.submit(route, row, args, caller)
             if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
                 if self.lent and self.recalls.holds(route, row, args, caller):

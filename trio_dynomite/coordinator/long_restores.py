@@ -81,6 +81,7 @@ class LongRestores:
 def _run(request: Forward, outcomes: list[Loaded | Exception]) -> None:
     request.row = copy(request.row)
     request.row.handler = partial(restore, loader=partial(_decoded, outcomes))
+    request.row.waits_if = None
     request.resume()
     if not request.is_waiting:  # its deadline keeps it for long
         request.args = []

@@ -9,7 +9,6 @@ from __future__ import annotations
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.databases import MOVE
-from trio_dynomite.commands.dump.dump import restore
 from trio_dynomite.commands.memcached import rows as items
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.table import QUICK, ROWS, SUBCOMMANDS
@@ -32,9 +31,7 @@ def is_on_keys(row: Row) -> bool:
 
 def _is_regular(row: Row) -> bool:
     has_places = row.first > 0 and not (row.keys_of or row.more_keys or row.blocking)
-    return (
-        has_places and "|" not in row.name and row.name not in NAME_DATABASES and row.handler is not restore
-    )
+    return has_places and "|" not in row.name and row.name not in NAME_DATABASES and row.waits_if is None
 
 
 def core_commands() -> Commands:

@@ -17,7 +17,6 @@ from attrs import define, field
 
 from trio_dynomite.access import gate
 from trio_dynomite.access.grants import grants
-from trio_dynomite.commands.dump.dump import is_long_restore
 from trio_dynomite.commands.memcached.rows import NAMES, shown_as
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import find, lookup
@@ -255,7 +254,7 @@ def _prepare(
         asked = row = INTERNAL.get(args[0]) or lookup(args)
         if not is_on_keys(row) or (row.blocking is not None and row.blocking(args) >= 0):
             return None
-        if is_long_restore(row, args):
+        if row.waits_if is not None and row.waits_if(args):
             return None
         if row.more_keys is not None and reads_more_keys(server.engine, row, args):
             return None

@@ -35,7 +35,6 @@ from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.long_replies import LONG, long_reply
 from trio_dynomite.commands.numeric import INT64_MAX, integer_argument
 from trio_dynomite.commands.refusals import STRINGS_ONLY, SYNTAX
-from trio_dynomite.commands.row import Row
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, OK, bulk
 
@@ -121,11 +120,9 @@ def _sealed_pieces(code: int, pieces: Iterator[bytes]) -> Iterator[bytes]:
     yield checksum.to_bytes(8, "little")
 
 
-def is_long_restore(row: Row, args: list[bytes]) -> bool:
-    """Whether a request is a RESTORE whose value should be built in slices."""
-    return (
-        row.handler is restore and len(args) > 3 and len(args[3]) > _LONG_BYTES and is_collection(args[3][0])
-    )
+def is_long(args: list[bytes]) -> bool:
+    """Whether the value of a RESTORE should be built in slices."""
+    return len(args) > 3 and len(args[3]) > _LONG_BYTES and is_collection(args[3][0])
 
 
 def restore(ks: Keyspace, args: list[bytes], loader: Callable[[bytes], Loaded] | None = None) -> bytes:

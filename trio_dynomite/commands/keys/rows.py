@@ -50,8 +50,15 @@ GENERIC_ROWS = (
     row("object|idletime", 3, "readonly", "keyspace read slow", keys.object_idletime, keys=AFTER_SUBCOMMAND),
     row("object|refcount", 3, "readonly", "keyspace read slow", keys.object_refcount, keys=AFTER_SUBCOMMAND),
     row("dump", 2, "readonly", "keyspace read slow", dump.dump),
-    row("restore", -4, "write denyoom", "keyspace write slow dangerous", dump.restore),
-    row("restore-asking", -4, "write denyoom asking", "keyspace write slow dangerous", dump.restore),
+    row("restore", -4, "write denyoom", "keyspace write slow dangerous", dump.restore, waits_if=dump.is_long),
+    row(
+        "restore-asking",
+        -4,
+        "write denyoom asking",
+        "keyspace write slow dangerous",
+        dump.restore,
+        waits_if=dump.is_long,
+    ),
 )
 
 SORT_ROWS = (

@@ -12,7 +12,6 @@ from typing import TYPE_CHECKING, Protocol
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Waiter
-from trio_dynomite.commands.dump.dump import is_long_restore
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import QUICK
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun
@@ -145,7 +144,7 @@ def divide(forwarder: Forwarder, client: Client, commands: Sequence[list[bytes]]
         route = locate(named[row.first])
         if row.announces and unanswered.hold(row.announces, route):
             break
-        if named[row.first] in lent or is_long_restore(row, args):
+        if named[row.first] in lent or (row.waits_if is not None and row.waits_if(args)):
             break  # it waits in its lane
         part = parts.get(route)
         if part is None:

@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 from attrs import define
 
 from trio_dynomite.cluster.peers.acceptor import Answer
-from trio_dynomite.commands.dump.dump import is_long_restore
 from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
@@ -133,7 +132,7 @@ class Serving:
         if answer.lanes is None and row is not None:
             keys = row.keys(args) if router.keyspace.store.watched.lent else []
             is_lent = bool(keys) and not router.are_free(keys) and router.table.of_key(keys[0]).is_ready
-            if is_lent or is_long_restore(row, args):
+            if is_lent or (row.waits_if is not None and row.waits_if(args)):
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)
         return answer.lanes
 

@@ -10,7 +10,6 @@ from typing import TYPE_CHECKING, TypeGuard
 
 from attrs import define, field
 
-from trio_dynomite.commands.dump.dump import is_long_restore
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.forward import Forward
@@ -69,7 +68,7 @@ class FetchingEngine(Engine):
         """Route a command to `route`, after fetching the records that are missing."""
         if row.has_one_key and args[row.first] in self.store.cache.young:  # type: ignore[attr-defined]
             return Engine.submit_to(self, route, row, args, caller)  # most of all requests
-        if is_long_restore(row, args):
+        if row.waits_if is not None and row.waits_if(args):
             return self.long_restores.submit(route, row, args, caller)
         store = self.store
         assert isinstance(store, RemoteStore)
