@@ -8,11 +8,13 @@ import threading
 import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 from attrs import frozen
 
 from benchmarks.load import Words
+from benchmarks.slots import primary_ports, slot_of
 from benchmarks.tables import Cells, verdict
 from benchmarks.wire import Client, pack, parse_info
 from trio_dynomite.testing.local import LocalCluster, wait_until
@@ -75,6 +77,21 @@ def measure(kind: Kind, elements: int = ELEMENTS) -> Iterator[Pause]:
         yield during("expiry", lambda: client.call("PEXPIRE", "k", "1"))
         _fill(client, kind, elements)
         yield during("FLUSHALL", lambda: client.call("FLUSHALL"))
+    yield from _at_replica(kind, dumped[0])
+
+
+def _at_replica(kind: Kind, payload: bytes) -> Iterator[Pause]:
+    """Measure a replica that gets the collection whole. For a COPY, it gets the same record as in a sync."""
+    with LocalCluster({"dc1": [1, 1]}, {"timeouts": {"request": "60s", "down_after": "60s"}}) as cluster:
+        cluster.wait_stable()
+        primary, replica = cluster
+        if primary_ports(primary.port)[slot_of("k")] not in (primary.port, primary.shard_port):
+            primary, replica = replica, primary
+        with Client(primary.port, timeout_s=_PATIENCE_S) as client:
+            for words in (("RESTORE", "k", "0", payload), ("COPY", "k", "{k}2")):
+                work = partial(client.call_all, pack(words) + pack(("WAIT", "1", "0")), 2)
+                ms = _longest_pause_ms(replica.pid, replica.port, work)
+                yield Pause(kind.name, f"{words[0]}, at a replica", ms)
 
 
 def _fill(client: Client, kind: Kind, elements: int) -> None:

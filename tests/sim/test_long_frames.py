@@ -1,28 +1,158 @@
-"""A replica that merges a long frame is silent meanwhile, and not down."""
+"""A replica builds a large collection in steps, serves others meanwhile, and shows it only as a whole."""
+
+from collections.abc import Iterator
+from typing import Any
 
 import pytest
+from attrs import evolve
 
-from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.cluster.peers.rhythm import MERGED_A_SECOND
+from tests.keyspace import memory_keyspace
+from tests.sim.test_long_restores import in_order, sent, value
+from trio_dynomite.cluster.peers import long_frames
+from trio_dynomite.commands.dump.dump import decode, payload_of, put_loaded
+from trio_dynomite.config.settings import Repair, Timeouts
+from trio_dynomite.data.built import Built
 from trio_dynomite.model import Level
+from trio_dynomite.native import why_missing
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
-A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
-DOWN_AFTER_S = 1.0
+pytestmark = pytest.mark.skipif(bool(why_missing()), reason="needs the native core")
+KINDS = ("hash", "set", "zset", "list", "stream")
 
 
-@pytest.mark.parametrize(("seconds", "liveness"), [(0.0, Liveness.DOWN), (2.0, Liveness.UP)])
-def test_a_replica_may_be_silent_for_longer_after_a_long_frame(seconds: float, liveness: Liveness) -> None:
-    simulation = Simulation(layout([1, 1, 1]), seed=1)
+@pytest.fixture(autouse=True)
+def taken(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The types of the bodies that were used. A few hundred elements are many, and none is decoded twice."""
+    kinds: list[str] = []
+    take = Built.take
+
+    def noted(built: Built) -> Any:
+        kinds.append(built.kind)
+        return take(built)
+
+    monkeypatch.setattr(long_frames, "LONG", 200)
+    monkeypatch.setattr(long_frames, "_A_STEP", 128)
+    monkeypatch.setattr(Built, "take", noted)
+    return kinds
+
+
+def started(*datacenters: list[int], repair_s: float = 0) -> Simulation:
+    settings = layout(*datacenters, repair=Repair(interval=repair_s))
+    simulation = Simulation(evolve(settings, timeouts=Timeouts(request=10.0)), seed=1)
+    for node in simulation.nodes.values():
+        node.has_core = True
     simulation.start()
-    simulation.run_for(1.0)
-    engine = simulation.nodes[A].engine
-    key = next(key for key in map(bytes, range(1, 100)) if engine.table.of_key(key).is_primary)
-    value = bytes(int(seconds * MERGED_A_SECOND))
-    assert simulation.ask(A, Level.DC_ONE, b"SET", key, value) == b"+OK\r\n"
-    simulation.nodes[B].pause()
+    return simulation
 
-    simulation.run_for(DOWN_AFTER_S + 1.0)
 
-    assert engine.roster.peers[B].liveness is liveness
+def restore(key: bytes, kind: str) -> list[bytes]:
+    source = memory_keyspace()
+    put_loaded(source, b"k", value(kind), 0)
+    return [b"RESTORE", key, b"0", payload_of(source, b"k") or b"", b"REPLACE"]
+
+
+def assert_equal(simulation: Simulation, key: bytes, kind: str | None = None) -> None:
+    digests = set()
+    for node in simulation.nodes.values():
+        payload, store = payload_of(node.engine.keyspace, key), node.engine.store
+        assert payload is not None
+        assert kind is None or in_order(decode(payload)) == in_order(value(kind))
+        digests.add((len(payload), *store.slot_digests([store.slot_of(key)])))
+    assert len(digests) == 1
+
+
+def roles(simulation: Simulation) -> list[str]:
+    """The names of the nodes, with the primary of `k` first."""
+    nodes = simulation.nodes
+    return sorted(nodes, key=lambda name: not nodes[name].engine.table.of_key(b"k").is_primary)
+
+
+def test_restored_and_copied_values_reach_all_datacenters_in_steps(
+    taken: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = started([1, 1], [1, 1])
+    monkeypatch.delattr(Built, "values")
+    for kind in KINDS:
+        taken.clear()
+        replies = sent(simulation, "d1r1n1", restore(b"k", kind), [b"COPY", b"k", b"{k}2", b"REPLACE"])
+        simulation.run_for(0.5)
+
+        assert replies == [b"OK", 1]
+        assert taken == [kind] * 6
+        assert_equal(simulation, b"k", kind)
+        assert_equal(simulation, b"{k}2", kind)
+
+
+def test_a_sync_builds_them_in_steps(taken: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = started([1, 1, 1])
+    simulation.crash("d1r3n1")
+    simulation.run_for(3)
+    for kind in KINDS:
+        assert sent(simulation, "d1r1n1", restore(kind.encode(), kind)) == [b"OK"]
+    taken.clear()
+    monkeypatch.delattr(Built, "values")
+
+    simulation.restart("d1r3n1")
+    simulation.run_for(3)
+
+    assert set(taken) == set(KINDS)
+    for kind in KINDS:
+        assert_equal(simulation, kind.encode(), kind)
+
+
+def test_a_large_value_is_merged_with_the_small_one_of_a_replica() -> None:
+    simulation = started([1, 1, 1])
+    primary, _, late = roles(simulation)
+    sent(simulation, primary, [b"SADD", b"k", b"gone", b"kept"])
+    simulation.isolate([late])
+    simulation.run_for(3)
+    sent(simulation, primary, [b"SREM", b"k", b"gone"], [b"SADD", b"k", *value("set")[1]])
+    simulation.ask(late, Level.DC_ONE, b"SADD", b"k", b"own")
+
+    simulation.network.heal()
+    simulation.run_for(5)
+
+    assert_equal(simulation, b"k")
+    assert sent(simulation, late, [b"SMISMEMBER", b"k", b"gone", b"kept", b"own"]) == [[0, 1, 1]]
+
+
+def test_long_writes_of_elements_are_merged_with_the_others() -> None:
+    simulation = started([1, 1, 1])
+    members = value("set")[1]
+
+    replies = sent(
+        simulation,
+        "d1r1n1",
+        [b"SADD", b"k", b"first"],
+        [b"SADD", b"k", *members],
+        [b"SREM", b"k", *members[1:]],
+    )
+
+    assert replies == [1, len(members), len(members) - 1]
+    assert_equal(simulation, b"k")
+
+
+def test_later_writes_wait_but_heartbeats_do_not(taken: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = started([1, 1], repair_s=0.3)
+    primary, replica = roles(simulation)
+    blocks, fields = [True], long_frames._Reader.fields
+
+    def slowly(reader: Any) -> Iterator[None]:
+        while blocks:
+            yield
+        return (yield from fields(reader))
+
+    sent(simulation, primary, [b"SET", b"k", b"old"])
+    monkeypatch.setattr(long_frames._Reader, "fields", slowly)
+    replies = sent(simulation, primary, restore(b"k", "list"), [b"RPOP", b"k", b"0"], [b"SET", b"{k}2", b"v"])
+    simulation.run_for(1.5 * Timeouts().down_after)
+
+    keyspace = simulation.nodes[replica].engine.keyspace
+    assert (keyspace.get(b"k"), keyspace.get(b"{k}2"), replies) == (b"old", None, [])
+    assert simulation.nodes[primary].engine.roster.peers[replica].is_open
+    blocks.clear()
+    simulation.run_for(0.5)
+    assert replies == [b"OK", [], b"OK"]
+    assert taken == ["list"], "anti-entropy has not fetched it, too"
+    assert_equal(simulation, b"k", "list")

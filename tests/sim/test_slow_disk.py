@@ -9,7 +9,7 @@ import pytest
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.model import Level
+from trio_dynomite.model import ENGINES, Level
 from trio_dynomite.protocol.messages import Gap
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.store import RocksStore
@@ -141,9 +141,9 @@ def test_a_listing_that_meets_a_damaged_block_fails(words: str, monkeypatch: pyt
 
 
 def test_a_frame_that_fails_after_its_wait_closes_the_connection() -> None:
-    store, pipe = Mock(is_congested=False, **{"capabilities.is_remote": False}), Mock()
+    store, pipe = Mock(is_congested=False, capabilities=ENGINES["rocksdb"]), Mock()
     store.when_here.return_value = False
-    FrameQueue(store, pipe, Mock(side_effect=UnreadableError), Mock()).take(Gap([b"bad"]))
+    FrameQueue(store, Mock(), pipe, Mock(side_effect=UnreadableError), Mock()).take(Gap([b"bad"]))
 
     with pytest.raises(UnreadableError):
         store.when_here.call_args.args[1]()

@@ -11,6 +11,7 @@ Of two concurrent writes that give a key different types, the later one wins as 
 
 from typing import Any
 
+from trio_dynomite.data.built import Built
 from trio_dynomite.data.cells import Cells, unpack_cells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody, unpack_opaque
 from trio_dynomite.data.record import (
@@ -34,6 +35,8 @@ from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial
 from trio_dynomite.data.stream import StreamBody
 
 STREAM = "stream"
+_MANY = 2000
+"""Elements."""
 
 
 def merge(mine: Record, theirs: Record) -> Record:
@@ -46,8 +49,8 @@ def merge(mine: Record, theirs: Record) -> Record:
     if _kind(mine) and _kind(theirs) and _kind(mine) != _kind(theirs):
         reset = max(reset, _claim(older))
     elif isinstance(mine[COUNTS], Cells) and isinstance(theirs[COUNTS], Cells):
-        mine[COUNTS].merge(theirs[COUNTS], reset)
-        newer = mine
+        newer, other = (theirs, mine) if _dwarfs(theirs, mine) else (mine, theirs)
+        newer[COUNTS].merge(other[COUNTS], reset)
     elif isinstance(older[COUNTS], Cells) and not _kind(newer) and not _has_outlived(newer, older):
         newer = older  # the other is a shell of the same, or was deleted
     value, extra = _survivor(newer, reset)
@@ -62,6 +65,13 @@ def _whole(mine: Record, theirs: Record) -> Record:
         return merge_cells(mine, theirs)
     newer = mine if (mine[STAMP], has_body(mine)) >= (theirs[STAMP], has_body(theirs)) else theirs
     return _dated(mine, theirs, newer[STAMP], newer[VALUE], newer[COUNTS])
+
+
+def _dwarfs(theirs: Record, mine: Record) -> bool:
+    """Whether it is much less work to merge our cells into theirs, and both are the native core's."""
+    large, small = theirs[COUNTS], mine[COUNTS]
+    is_larger = large.live > 2 * (small.live + small.dead) + _MANY
+    return bool(is_larger and large.shelf is small.shelf is None and theirs[STAMP] >= mine[STAMP])
 
 
 def _has_outlived(shell: Record, other: Record) -> bool:
@@ -149,6 +159,8 @@ def pack_body(body: Any) -> list[Any]:
 
 def unpack_body(packed: Any, shelf: Shelf = MEMORY) -> Cells | ListBody | StreamBody | OpaqueBody:
     """Decode a body from a frame's values, in memory; a stream onto `shelf`."""
+    if type(packed) is Built and (body := packed.take()) is not None:
+        return body  # type: ignore[no-any-return]
     kind = packed[0]
     if kind == LIST:
         return unpack_list(packed)

@@ -5,7 +5,7 @@ Python code can append to them. Reading a value decodes all of them.
 """
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from libc.stdint cimport uint8_t, uint32_t
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 import msgspec
 
@@ -82,6 +82,48 @@ cdef class PackedList:
             return as_bytes(&whole)
         finally:
             release(&whole)
+
+
+def array_at(body, size_t at) -> tuple:
+    """Return the length of the array at a place in `body`, and the place of its first value. For any other
+    value, return -1 and `at`."""
+    cdef View view = View(body)
+    cdef Packed data = _from(view, at)
+    cdef uint32_t count = 0
+    if not read_array(&data, &count):
+        return -1, at
+    return count, data.at - view.data.at
+
+
+def short_values(body, size_t at, uint32_t most, uint32_t long_from) -> tuple:
+    """Pass up to `most` values, but none that is or has an array of `long_from` values. Return how many they
+    were, and the place behind them. Raises ValueError if `body` ends before."""
+    cdef View view = View(body)
+    cdef Packed data = _from(view, at)
+    cdef uint32_t passed = 0
+    while passed < most and _skip_short(&data, long_from):
+        passed, at = passed + 1, data.at - view.data.at
+    return passed, at
+
+
+cdef Packed _from(View view, size_t at) except *:
+    if at > <size_t>(view.data.end - view.data.at):
+        raise ValueError("a place behind the end")
+    return Packed(view.data.at + at, view.data.end)
+
+
+cdef bint _skip_short(Packed* data, uint32_t long_from) except -1:
+    cdef uint64_t left = 1
+    cdef uint32_t count = 0
+    while left:
+        left -= 1
+        if read_array(data, &count):
+            if count >= long_from:
+                return False
+            left += count
+        elif not skip(data):
+            raise ValueError("a value ends early")
+    return True
 
 
 def read_entries(body, int place) -> list[list]:

@@ -7,12 +7,13 @@ A connection carries the requests and effects of the node that opened it, and th
 """
 
 import enum
-from collections.abc import Callable
+from collections.abc import Callable, Generator
 from typing import Any
 
 import msgspec
 from attrs import define, field
 
+from trio_dynomite.data.built import Built
 from trio_dynomite.errors import ProtocolError
 
 PROTOCOL = 2
@@ -39,6 +40,9 @@ NOT_AGREED = 0xFFFF_FFFF
 GUARDED, JOINT = 1 << 31, 1 << 30
 """Flags in any other token. A guarded frame that is rejected is not merged. A joint one is guarded, and has
 a command on several keys."""
+UNREAD = -1
+"""In place of the kind of a frame that is decoded in steps. Its one field is these `FrameSteps`."""
+_LONG_BYTES = 1 << 17
 _HEAD = 4
 _TOKEN = 4
 
@@ -108,8 +112,15 @@ class Kind(enum.IntEnum):
     BUSY = 24
 
 
+def _as_received(value: object) -> msgspec.Raw:
+    if not isinstance(value, Built):
+        raise TypeError(f"a frame cannot hold a {type(value).__name__}")
+    return value.encoded
+
+
 _EFFECTS, _RELAY = int(Kind.EFFECTS), int(Kind.RELAY)
-_encoder = msgspec.msgpack.Encoder()
+_WITH_RECORDS = frozenset([Kind.EFFECTS, Kind.RELAY, Kind.RECORDS, Kind.SLOTS, Kind.DELTAS])
+_encoder = msgspec.msgpack.Encoder(enc_hook=_as_received)
 _decoder = msgspec.msgpack.Decoder()
 encode_body = _encoder.encode
 decode_body = _decoder.decode
@@ -141,7 +152,7 @@ ReadEffects = Callable[[memoryview], tuple[int, Any]]
 
 def decode_effects(body: memoryview) -> tuple[int, Any]:
     """Decode the origin of the effects, and the effects as a flat list."""
-    origin, effects = _decode(body)[:2]
+    origin, effects = decode_array(body)[:2]
     return origin, effects
 
 
@@ -154,8 +165,14 @@ _LISTS = {int(Kind.GROUPS): 6, int(Kind.ANSWERS): 2}
 
 def decode_entries(body: memoryview, place: int) -> list[Any]:
     """Decode all entries as Python lists."""
-    entries: list[Any] = _decode(body)[0]
+    entries: list[Any] = decode_array(body)[0]
     return entries
+
+
+ReadInSteps = Callable[[memoryview], Generator[None, None, list[Any]] | None]
+"""Begins to decode the fields of a body; None if it needs no steps."""
+FrameSteps = Generator[None, None, tuple[int, list[Any]]]
+"""Returns the kind and the fields of a frame."""
 
 
 @define
@@ -168,22 +185,20 @@ class FrameReader:
     """Decodes the body of an EFFECTS or RELAY frame."""
     read_entries: ReadEntries = decode_entries
     """Decodes the body of a GROUPS or ANSWERS frame."""
-    _rest: list[bytes] = field(factory=list)
-    """An incomplete frame, in pieces."""
-    _held: int = 0
-    """The number of bytes in `_rest`."""
+    read_in_steps: ReadInSteps | None = None
+    """Is offered the body of a long frame with records."""
+    _rest: bytearray = field(factory=bytearray)
+    """An incomplete frame. It grows in place, since joining a long one would cause a pause."""
     _wanted: int = 0
-    """The size of `_rest` at which the frame may be complete. Before that, the pieces are not joined."""
+    """The size of `_rest` at which the frame may be complete."""
 
-    def feed(self, data: bytes) -> list[tuple[int, list[Any]]]:
+    def feed(self, data: bytes | bytearray) -> list[tuple[int, list[Any]]]:
         """Return the (kind, fields) of every frame that `data` completes. Raises ProtocolError."""
         if self._rest:
-            self._rest.append(data)
-            self._held += len(data)
-            if self._held < self._wanted:
+            self._rest += data
+            if len(self._rest) < self._wanted:
                 return []
-            data = b"".join(self._rest)
-            self._rest.clear()
+            data, self._rest = self._rest, bytearray()
         frames: list[tuple[int, list[Any]]] = []
         start, size = 0, len(data)
         view = memoryview(data)
@@ -195,11 +210,11 @@ class FrameReader:
             if end > size:
                 self._wanted = end - start
                 break
-            frames.append(self._read(view[start + _HEAD : end]))
+            whole = view[start + _HEAD : end]
+            frames.append(self._read(whole) if length < _LONG_BYTES else self._read_long(whole))
             start = end
         if start < size:
-            self._rest.append(data[start:])
-            self._held = size - start
+            self._rest += view[start:]
             self._wanted = max(self._wanted, _HEAD + 1) if size - start > _HEAD else _HEAD + 1
         return frames
 
@@ -209,12 +224,26 @@ class FrameReader:
         if kind in _LISTS:
             return kind, [self.read_entries(data[1:], _LISTS[kind])]
         if kind != _EFFECTS and kind != _RELAY:
-            return kind, _decode(data[1:])
+            return kind, decode_array(data[1:])
         origin, effects = self.read_effects(data[1 + _TOKEN :])
         return kind, [origin, effects, int.from_bytes(data[1 : 1 + _TOKEN], "big")]
 
+    def _read_long(self, data: memoryview) -> tuple[int, list[Any]]:
+        kind = data[0]
+        if self.read_in_steps is not None and kind in _WITH_RECORDS:
+            start = 1 + _TOKEN if kind in (_EFFECTS, _RELAY) else 1
+            if (steps := self.read_in_steps(data[start:])) is not None:
+                return UNREAD, [_finished(kind, steps, data[1:start])]
+        return self._read(data)
 
-def _decode(body: memoryview) -> list[Any]:
+
+def _finished(kind: int, steps: Generator[None, None, list[Any]], token: memoryview) -> FrameSteps:
+    fields = yield from steps
+    return kind, [fields[0], fields[1], int.from_bytes(token, "big")] if token else fields
+
+
+def decode_array(body: memoryview | bytes) -> list[Any]:
+    """Decode an array. Raises ProtocolError."""
     try:
         fields = _decoder.decode(body)
     except (msgspec.DecodeError, RecursionError, UnicodeDecodeError) as error:

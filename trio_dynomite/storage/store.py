@@ -432,7 +432,7 @@ class Store(Listing):
                     records[key] = (stamp, payload, 0, 0, None)
                     sums[slot] += hash_of(key) * (stamp - old[0])
                     continue
-            elif kind == CELLS and not expires_ms and stamp > absent_at[slot]:
+            elif kind == CELLS and type(payload) is list and not expires_ms and stamp > absent_at[slot]:
                 record = all_records[slot].get(key)
                 before = None if record is None else elements.grow(record, stamp, payload)
                 if record is not None and before is not None:

@@ -84,23 +84,21 @@ def test_an_effects_frame_too_short_for_its_token_is_refused(size: int) -> None:
 def test_a_long_frame_is_joined_once(monkeypatch: pytest.MonkeyPatch) -> None:
     """20 MB in pieces of 64 KB: read as it ends, not with every piece."""
     reads: list[int] = []
-    read = frames._decode
+    read = frames.decode_array
 
     def counted(data: memoryview) -> list[object]:
         reads.append(len(data))
         return read(data)
 
-    monkeypatch.setattr(frames, "_decode", counted)
+    monkeypatch.setattr(frames, "decode_array", counted)
     frame = encode(Kind.RESULTS, [[1, b"x" * 20_000_000]])
-    reader, pieces_held = FrameReader(), 0
+    reader = FrameReader()
     for at in range(0, len(frame) - 1, 65536):
         assert reader.feed(frame[at : min(at + 65536, len(frame) - 1)]) == []
-        pieces_held = max(pieces_held, len(reader._rest))
 
     assert reader.feed(frame[-1:])[0][1][0][0][0] == 1
     assert len(reads) == 1
-    assert pieces_held > 300, "pieces are kept apart until the frame is whole"
-    assert reader._rest == []
+    assert not reader._rest
 
 
 @given(st.integers(0, 255), st.lists(st.one_of(st.integers(-(2**63), 2**64 - 1), st.binary(), st.none())))

@@ -10,10 +10,11 @@ from attrs import define, field
 from msgspec.structs import asdict
 
 from trio_dynomite.cluster.peers.deltas import deltas_for
-from trio_dynomite.cluster.peers.frame_queue import FrameQueue, frame_queue_of, keys_of
+from trio_dynomite.cluster.peers.frame_queue import FrameQueue, keys_of
 from trio_dynomite.cluster.peers.gaps import Gaps
 from trio_dynomite.cluster.peers.joint_frames import JointFrames
 from trio_dynomite.cluster.peers.link import LENT
+from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.parts import Parts
 from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked
@@ -27,6 +28,7 @@ from trio_dynomite.protocol.frames import (
     JOINT,
     MISTAKES,
     NOT_AGREED,
+    UNREAD,
     FrameReader,
     Kind,
 )
@@ -123,15 +125,15 @@ class Acceptor:
     """Lane → what of it this node holds, or passes on (`coordinator.requests.lanes.Lanes`)."""
     _results: list[Result] = field(factory=list)
     _answers: list[AnswerEntry] = field(factory=list)
-    _line: FrameQueue | None = field(init=False)
-    """Waiting frames, unless all records are in memory."""
+    _line: FrameQueue = field(init=False)
     _result_bytes: int = 0
     """Bytes of both, plus the output that was unsent when the last requests arrived."""
 
     def __attrs_post_init__(self) -> None:
-        self._gaps, self._joint = Gaps(self.roster.keyspace), JointFrames(self.roster.store)
-        self._line = frame_queue_of(self.roster.store, self.pipe, self._handle_late, self._keys_of_groups)
-        self._reader = FrameReader(HELLO_MAX, self.roster.store.read_effects, entries_reader())
+        store, turn = self.roster.store, self.roster.turn
+        self._gaps, self._joint = Gaps(self.roster.keyspace), JointFrames(store)
+        self._line = FrameQueue(store, turn, self.pipe, self._handle_late, self._broke, self._keys_of_groups)
+        self._reader = FrameReader(HELLO_MAX, store.read_effects, entries_reader(), reader_in_steps(store))
 
     def received(self, data: bytes) -> None:
         """Process bytes from the peer."""
@@ -146,12 +148,13 @@ class Acceptor:
                     return
                 message = read_request(kind, fields)
                 if message is None:
-                    continue
-                if self._line is None:
-                    _HANDLERS[type(message)](self, message)
-                else:
+                    if kind == UNREAD:
+                        self._line.take_long(fields[0], read_request)
+                elif self._line.is_needed:
                     self._line.take(message)
-            if self._line is not None:
+                else:
+                    _HANDLERS[type(message)](self, message)
+            if self._line.is_needed:
                 self._line.received(len(data))
         except MISTAKES as mistake:
             self._broke(mistake)
@@ -176,6 +179,11 @@ class Acceptor:
     def name(self) -> str:
         """The peer's name, or a question mark before its HELLO."""
         return self.peer.name if self.peer else "?"
+
+    @property
+    def is_building(self) -> bool:
+        """Whether a frame with a large collection is being decoded."""
+        return self._line.undecoded > 0
 
     def _on_groups(self, groups: Groups) -> None:
         self._result_bytes += self.pipe.unsent
@@ -207,7 +215,7 @@ class Acceptor:
 
     def _again(self, message: Fields) -> None:
         """Process a frame once more, later than it has come."""
-        (self._handle_late if self._line is None else self._line.take)(message)
+        self._line.take(message)
 
     def _on_goodbye(self, goodbye: Goodbye) -> None:
         self.pipe.close(f"{self.name} said: {goodbye.reason}")
@@ -473,6 +481,7 @@ class Acceptor:
     def closed(self, reason: str) -> None:
         """Forget the connection."""
         self.is_closed = True
+        self._line.stop()
         self._joint.clear()
         self.roster.acceptor_closed(self)
         self.roster.coordinator.caller_gone(self)

@@ -1,7 +1,9 @@
-"""A queue of frames for nodes whose records are not all in memory.
+"""A queue of the frames that cannot be handled when they arrive.
 
-A frame waits until the records of its keys are cached, and a frame with writes until storage keeps up. Later
-frames wait behind it, so the order stays. Only heartbeats pass frames that wait for a congested disk.
+If not all records are in memory, a frame waits until those of its keys are cached, and a frame with writes
+until storage keeps up. A frame with a large collection waits while it is decoded (`long_frames.py`). Later
+frames wait behind it, so the order stays. Only heartbeats pass, if the wait is for a congested disk or for a
+large collection.
 """
 
 from __future__ import annotations
@@ -9,10 +11,11 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.protocol.messages import (
     Deltas,
     Digest,
@@ -27,20 +30,23 @@ from trio_dynomite.protocol.messages import (
 )
 
 if TYPE_CHECKING:
+    from trio_dynomite.protocol.frames import FrameSteps
     from trio_dynomite.protocol.messages import GroupEntry
     from trio_dynomite.protocol.pipe import Pipe
     from trio_dynomite.storage.store import Store
+    from trio_dynomite.turn import Turn
 
 _LINE_MAX = 64
 """With more waiting frames, nothing is read from the peer."""
-_CONGESTED_BYTES = 32 << 20
-"""The same during a congestion, which lasts longer than a peer waits for a heartbeat."""
+_PASSED_BYTES = 32 << 20
+"""The same while heartbeats pass, since that wait lasts longer than a peer waits for a heartbeat."""
 _WRITING = (Effects, Groups, Slots, Records, Deltas)
 
 
 @define(eq=False)
 class _Frame:
-    message: Fields
+    message: Fields | None
+    """None until it is decoded."""
     is_here: bool = False
     """Whether its records have come."""
 
@@ -50,9 +56,18 @@ class FrameQueue:
     """The waiting frames of one connection."""
 
     store: Store
+    turn: Turn
     pipe: Pipe
     handle: Callable[[Fields], None]
-    keys_of_groups: Callable[[list[GroupEntry]], list[bytes]]
+    on_mistake: Callable[[Exception], None]
+    """Ends the connection after a malformed frame."""
+    keys_of_groups: Callable[[list[GroupEntry]], list[bytes]] = lambda groups: []
+    is_needed: bool = field(init=False)
+    """Otherwise frames may be handled without `take`."""
+    _fetches: bool = field(init=False)
+    """Whether some records are not in memory."""
+    undecoded: int = 0
+    """How many of the frames are still being decoded."""
     _frames: deque[_Frame] = field(factory=deque)
     _bytes: int = 0
     """What was received since the queue was empty."""
@@ -60,24 +75,65 @@ class FrameQueue:
     """How many of the frames are heartbeats."""
     _is_holding: bool = False
 
+    def __attrs_post_init__(self) -> None:
+        able = self.store.capabilities
+        self.is_needed = self._fetches = able.has_stamps and not able.is_in_memory
+
+    @property
+    def _is_slow(self) -> bool:
+        return self.store.is_congested or self.undecoded > 0
+
     def take(self, message: Fields) -> None:
         """Handle a frame, now or after the ones before it."""
         frame = _Frame(message)
-        frame.is_here = self.store.when_here(self._keys_of(message), partial(self._arrived, frame))
+        frame.is_here = not self._fetches or self.store.when_here(
+            self._keys_of(message), partial(self._arrived, frame)
+        )
         if frame.is_here and not self._frames and self._may_write(message):
             self.handle(message)
             return
         self._frames.append(frame)
         self._heartbeats += isinstance(message, Report)
-        if self.store.is_congested:
+        if self._is_slow:
             self._pass_heartbeats()
+
+    def take_long(self, steps: FrameSteps, read: Callable[[int, list[Any]], Fields | None]) -> None:
+        """Decode a frame in the next turns, and then handle it. `read` makes its message."""
+        self._frames.append(frame := _Frame(None))
+        self.undecoded += 1
+        self.is_needed = True
+        self.turn.soon(partial(self._decode, frame, steps, read))
+
+    def _decode(
+        self, frame: _Frame, steps: FrameSteps, read: Callable[[int, list[Any]], Fields | None]
+    ) -> None:
+        if not self.undecoded:  # the connection has ended
+            return
+        try:
+            try:
+                if frame is self._frames[0]:
+                    next(steps)
+            except StopIteration as end:
+                frame.message = read(*end.value)
+            else:
+                self.turn.soon(partial(self._decode, frame, steps, read))
+                return
+        except MISTAKES as mistake:
+            self.stop()
+            self.on_mistake(mistake)
+            return
+        self.undecoded -= 1
+        self._arrived(frame)
+
+    def stop(self) -> None:
+        """Decode no more: the connection ends."""
+        self.undecoded = 0
 
     def received(self, size: int) -> None:
         """Note that the frames in so many bytes were taken. Stop reading if too much waits."""
         if self._frames:
             self._bytes += size
-            is_congested = self.store.is_congested
-            if self._bytes > _CONGESTED_BYTES if is_congested else len(self._frames) > _LINE_MAX:
+            if self._bytes > _PASSED_BYTES if self._is_slow else len(self._frames) > _LINE_MAX:
                 self._is_holding = True
                 self.pipe.hold(True)
 
@@ -107,34 +163,22 @@ class FrameQueue:
         store = self.store
         while self._frames:
             message = self._frames[0].message
-            if not (self._frames[0].is_here and self._may_write(message)):
+            if message is None or not (self._frames[0].is_here and self._may_write(message)):
                 return
             # They may have left the cache again, and a turn cannot wait for a server.
             if store.capabilities.is_remote and not store.when_here(self._keys_of(message), self._go_on):
                 return
             self._heartbeats -= isinstance(message, Report)
             try:
-                self.handle(self._frames.popleft().message)
+                self._frames.popleft()
+                self.handle(message)
             except Exception:
                 self.pipe.close("internal error")  # the next acknowledgement would include this frame
                 raise
-        self._bytes = 0
+        self._bytes, self.is_needed = 0, self._fetches
         if self._is_holding:
             self._is_holding = False
             self.pipe.hold(False)
-
-
-def frame_queue_of(
-    store: Store,
-    pipe: Pipe,
-    handle: Callable[[Fields], None],
-    keys_of_groups: Callable[[list[GroupEntry]], list[bytes]] = lambda groups: [],
-) -> FrameQueue | None:
-    """The queue for a connection; None if all records are in memory."""
-    able = store.capabilities
-    return (
-        None if able.is_in_memory or not able.has_stamps else FrameQueue(store, pipe, handle, keys_of_groups)
-    )
 
 
 def keys_of(message: Fields) -> list[bytes]:

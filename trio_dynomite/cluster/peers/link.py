@@ -17,7 +17,8 @@ from msgspec import Raw, msgpack
 from msgspec.structs import asdict
 
 from trio_dynomite.cluster.peers.clocks import Offset
-from trio_dynomite.cluster.peers.frame_queue import FrameQueue, frame_queue_of
+from trio_dynomite.cluster.peers.frame_queue import FrameQueue
+from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw
 from trio_dynomite.data.effect import Flat
 from trio_dynomite.membership.member import encode_member
@@ -28,6 +29,7 @@ from trio_dynomite.protocol.frames import (
     MISTAKES,
     NOT_AGREED,
     PROTOCOL,
+    UNREAD,
     FrameReader,
     Kind,
     effects_head,
@@ -143,7 +145,7 @@ class Link:
     """Its value at the last check."""
     _asked_s: deque[float] = field(factory=deque)
     """When the unanswered HELLO and pings were sent."""
-    _reader: FrameReader = field(factory=lambda: FrameReader(read_entries=entries_reader()))
+    _reader: FrameReader = field(init=False)
     _unacked: deque[tuple[Batch, Flat, int, int, float, int]] = field(factory=deque)
     """(batch, effects, origin, bytes, monotonic time, token) of unacknowledged frames."""
     _acked: int = 0
@@ -154,11 +156,12 @@ class Link:
     _questions: list[tuple[Any, DigestAnswer, int | None]] = field(factory=list)
     """This turn's questions for digests: keys, callback, and this node's digest if known."""
     _digests: deque[Questions] = field(factory=deque)
-    _line: FrameQueue | None = field(init=False)
-    """Waiting frames, if storage is on a server."""
+    _line: FrameQueue = field(init=False)
 
     def __attrs_post_init__(self) -> None:
-        self._line = frame_queue_of(self.roster.store, self.pipe, self._handle_late)
+        store = self.roster.store
+        self._line = FrameQueue(store, self.roster.turn, self.pipe, self._handle_late, self._broke)
+        self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
 
     def start(self) -> None:
         """Send HELLO."""
@@ -321,23 +324,31 @@ class Link:
         """Process bytes from the peer."""
         self.heard_s = self.roster.turn.mono_s
         self.received_bytes += len(data)
-        handle = self._handle if self._line is None else self._line.take
+        line = self._line
         try:
             for kind, fields in self._reader.feed(data):
                 message = read_answer(kind, fields)
-                if message is not None:
-                    handle(message)
-            if self._line is not None:
-                self._line.received(len(data))
+                if message is None:
+                    if kind == UNREAD:
+                        line.take_long(fields[0], read_answer)
+                elif line.is_needed:
+                    line.take(message)
+                else:
+                    self._handle(message)
+            if line.is_needed:
+                line.received(len(data))
         except MISTAKES as error:
-            self.close(f"{self.peer.name} broke the peer protocol: {reason_of(error)}")
+            self._broke(error)
 
     def _handle_late(self, message: Fields) -> None:
         """Process a frame that had to wait."""
         try:
             self._handle(message)
         except MISTAKES as error:
-            self.close(f"{self.peer.name} broke the peer protocol: {reason_of(error)}")
+            self._broke(error)
+
+    def _broke(self, mistake: Exception) -> None:
+        self.close(f"{self.peer.name} broke the peer protocol: {reason_of(mistake)}")
 
     def _handle(self, message: Fields) -> None:
         handle = _HANDLERS.get(type(message))
@@ -371,7 +382,7 @@ class Link:
 
     def again(self, message: Fields) -> None:
         """Process a frame once more, later than it has come."""
-        (self._handle_late if self._line is None else self._line.take)(message)
+        self._line.take(message)
 
     def _on_pong(self, pong: Pong) -> None:
         self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()
@@ -440,6 +451,7 @@ class Link:
         if self.is_closed:
             return
         self.is_closed, self.is_open = True, False
+        self._line.stop()
         self.roster.link_lost(self.peer, self, reason)
         lost = list(self._unacked)
         self._unacked.clear()

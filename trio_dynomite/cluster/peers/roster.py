@@ -183,6 +183,11 @@ class Roster:
         self.strangers.came(acceptor, self.turn.mono_s)
         return acceptor
 
+    @property
+    def is_building(self) -> bool:
+        """Whether a peer has sent a large collection that is not at its key yet (`long_frames.py`)."""
+        return any([acceptor.is_building for acceptor in self.acceptors])
+
     def introduced(self, acceptor: Acceptor) -> None:
         """Register a connection whose HELLO was accepted. It replaces an older one of the same peer."""
         self.strangers.left(acceptor)

@@ -267,7 +267,7 @@ class AntiEntropy:
         send.
 
         The node with the lower cutoff raises it first. The answer is None while this node collects
-        tombstones, or has not yet read the peer's records, or must read them again."""
+        tombstones or builds a collection, or has not yet read the peer's records, or must read them again."""
         page = call.slots[: self.roster.store.slots_at_once(len(call.slots))]
         slots = [one.slot for one in page]
         if not self.roster.store.when_open(slots, lambda: self._on_keys(acceptor, call, answer)):
@@ -278,6 +278,7 @@ class AntiEntropy:
         # Only neighbours are synced with. Any other node hands its slots over.
         if (
             self.tombstones.is_busy
+            or self.roster.is_building
             or not acceptor.peer
             or (acceptor.peer.is_neighbour and not acceptor.peer.synced)
         ):
@@ -351,7 +352,7 @@ def differing(
             record = roster.store.get(slot, key)
             if remote is not None:
                 wanted.append(hashed)
-            if remote is not None and is_divisible(key, record) and peer.takes_deltas:
+            if is_divisible(key, record) and peer.takes_deltas:
                 effects += offer_effect(slot, key, record)
                 continue
             effects += record_effect(slot, key, record)

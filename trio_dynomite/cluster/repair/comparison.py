@@ -262,6 +262,9 @@ class Comparison:
             roster.syncs.copy_again(self.peer, self.left)
             self._end()
             return
+        if roster.is_building:  # it would fetch the same collection again
+            self._end()
+            return
         keys = [key for part in answer for key in part.effects[2::FIELDS]]
         self._is_waiting = True
         if not roster.store.when_here(keys, lambda: self._keys(answer)):
