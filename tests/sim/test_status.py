@@ -137,23 +137,61 @@ def test_lag_of_a_datacenter_is_shown_until_it_has_caught_up() -> None:
     assert (problems(simulation), metric(simulation, A, "peer_lag_seconds")) == ({}, 0)
 
 
-WRITES = [(b"RPUSH", b"k", b"v"), (b"XADD", b"k", b"*", b"f", b"v")]
+WRITES = [(b"RPUSH", b"k", b"v"), (b"XADD", b"k", b"*", b"f", b"v"), (b"APPEND", b"k", b"v")]
+CONFLICTS = [
+    *[
+        (before, write, write)
+        for write in ("RPUSH k v", "XADD k * f v", "APPEND k v", "SETRANGE k 1 v", "PFADD k NODE")
+        for before in ("GET k", write)
+    ],
+    ("GET k", "SETBIT k 1 1", "BITFIELD k SET u8 8 1"),
+    ("INCR k", "APPEND k 1", "SET k v"),
+    ("SET k v", "APPEND k v", "DEL k"),
+    ("RPUSH k v", "RPUSH k v", "LPOP k"),
+    ("RPUSH k v", "LPOP k", "RPUSH k v"),
+    ("RPUSH k v w", "LTRIM k 1 0", "LPOP k"),
+    ("XADD k * f v", "XADD k * f v", "XTRIM k MAXLEN 0"),
+    ("RPUSH k v", "RPUSH k v", "SET k v"),
+    ("GET k", "RPUSH k v", "HSET k f v"),
+    ("GET k", "SADD k v", "RPUSH k v"),
+    ("GET k", "HSET k f v", "SET k v"),
+    ("GET k", "SET k v", "HSET k f v"),
+]
+MERGED = [
+    ("APPEND k v", "SET k v", "SET k w"),
+    ("RPUSH k v", "DEL k", "SET k v"),
+    ("RPUSH k v", "RPUSH k v", "EXPIRE k 100"),
+    ("HSET k f v", "HSET k g v", "DEL k"),
+    ("GET k", "SADD k v", "SADD k w"),
+    ("GET k", "INCR k", "INCR k"),
+]
 
 
-@pytest.mark.parametrize("write", WRITES)
-@pytest.mark.parametrize("exists", [False, True])
 @pytest.mark.parametrize("is_cut", [False, True])
-def test_concurrent_appends_are_a_conflict(write: tuple[bytes, ...], exists: bool, is_cut: bool) -> None:
+def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool) -> None:
     simulation = two_datacenters()
-    if exists:
-        simulation.ask(A, Level.DC_EACH_SAFE_QUORUM, *write)
-    if is_cut:
-        simulation.isolate([FAR])
+    nodes, counted = simulation.nodes.values(), []
+
+    def request(text: str, name: str) -> list[bytes]:
+        return text.replace("NODE", name).encode().split()
+
+    for before, earlier, later in MERGED + CONFLICTS:
+        simulation.ask(A, Level.DC_EACH_SAFE_QUORUM, b"DEL", b"k")
+        simulation.ask(A, Level.DC_EACH_SAFE_QUORUM, *request(before, "first"))
+        count = sum(node.engine.roster.conflicts.count for node in nodes)
+        simulation.run_for(0.5)
+        if is_cut:
+            simulation.isolate([FAR])
+            simulation.run_for(2.0)
+        simulation.network.distances[A, FAR] = simulation.network.distances[FAR, A] = 0.02
+        for name, text in ((A, earlier), (FAR, later)):
+            simulation.call(name, Level.DC_ONE, request(text, name), lambda reply: None)
+            simulation.run_for(0.005)
+        simulation.network.heal()
         simulation.run_for(2.0)
-    for name in (A, FAR):
-        simulation.call(name, Level.DC_ONE, list(write), lambda reply: None)
-    simulation.network.heal()
-    simulation.run_for(2.0)
+        if sum(node.engine.roster.conflicts.count for node in nodes) > count:
+            counted.append((before, earlier, later))
+    assert counted == CONFLICTS
     assert problems(simulation).keys() == {"writes_discarded"}
     assert any("write.discarded {'key': 'k'" in note for note in simulation.notes)
 

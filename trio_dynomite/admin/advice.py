@@ -211,7 +211,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "writes_discarded": Advice(
             WARNING,
             "Writes were discarded in {count} conflict{s} on {name}",
-            "Two primaries have changed a list or stream concurrently, and only the later version is kept.",
+            "Two primaries have changed a list, stream or string concurrently; only the later version stays.",
             "Write each such key in one datacenter only, and at DC_QUORUM. Its log names a key.",
         ),
         "hints_unstored": Advice(

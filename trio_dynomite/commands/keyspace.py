@@ -349,6 +349,10 @@ class Keyspace(Protocol):
         or `(b"setrange", offset, piece)`.
         """
 
+    def put_built(self, key: bytes, value: bytes, expires_ms: int = 0) -> None:
+        """Like `put`, for a value that builds on the former one or on its absence, where `patch` cannot
+        describe the change. A concurrent write of the key is then reported as a conflict."""
+
     def count(self, key: bytes, delta: int) -> int:
         """Add `delta` to the integer at `key` (absent: 0) and return the sum. Expiry time and client flags
         stay.

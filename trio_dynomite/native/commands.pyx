@@ -323,6 +323,9 @@ cdef int append(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
         return 0
     if entry == NULL:
         ks.put(slot, request.args[1], request.sizes[1], request.args[2], size, 0)
+        if ks.effects is not None:  # as `Keyspace.put_built`
+            entry = ks.table.find(slot, request.args[1], request.sizes[1])
+            ks.patch(slot, request.args[1], request.sizes[1], entry, request.args[2], 0)
     else:
         size += entry.value_size
         if entry.form & IS_COUNTED or size > ks.string_max:

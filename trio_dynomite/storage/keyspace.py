@@ -319,11 +319,20 @@ class StoreKeyspace(Reads):
         slot = self.store.slot_of(key)
         old = self.store.get(slot, key)
         if old[COUNTS] is not None:
-            self.put_item(key, value, old[EXPIRES], client_flags(old))
+            if flags := client_flags(old):
+                self.put_item(key, value, old[EXPIRES], flags)
+            else:
+                self.put_built(key, value, old[EXPIRES])
             return
         stamp = self.clock.next()
         self.store.put(slot, key, stamp, value, old[EXPIRES])
         self.add_effect(PATCH, slot, key, stamp >> NODE_BITS, [pack(old[STAMP]), *op], old[EXPIRES])
+
+    def put_built(self, key: bytes, value: bytes, expires_ms: int = 0) -> None:
+        """Set `key` to the string `value`. An empty patch tells other nodes that this was no plain write."""
+        self.put(key, value, expires_ms)
+        if self.effects is not None:
+            self.patch(key, value, b"append", b"")
 
     def count(self, key: bytes, delta: int) -> int:
         """Add to the integer at `key`."""

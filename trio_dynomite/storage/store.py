@@ -32,7 +32,6 @@ from trio_dynomite.data.effect import (
     PATCH,
     PUT,
     RECORD,
-    WHOLE,
     Flat,
     unpack_record,
 )
@@ -96,10 +95,10 @@ class Store(Listing):
     """Called with `expired` (a key), `hexpired` (a field) or `del` (its last field expired), and the key."""
     on_new: Callable[[bytes], None] | None = None
     """Called with each key that did not exist before its write."""
-    on_overtaken: Callable[[bytes, int, int], None] = lambda key, mine, theirs: None
-    """Called with a key, its timestamp, and that of an older patch or whole value that is dropped."""
-    on_versions: Callable[[bytes, int, int], None] = lambda key, mine, theirs: None
-    """Called with a key, its timestamp, and that of another replica's list or stream, before their merge."""
+    on_effect: Callable[[bytes, Record, int, int, Any], None] = lambda key, record, kind, stamp, payload: None
+    """Called with a key, its record, and an effect that no shortcut has taken, before their merge."""
+    on_record: Callable[[bytes, Record, Record], None] = lambda key, record, other: None
+    """Called with a key, its record, and that of another replica, before their merge."""
     is_restored: bool = False
     """Whether it was opened with records of an earlier run."""
     may_lack_writes: bool = False
@@ -354,8 +353,7 @@ class Store(Listing):
             self.put(slot, key, stamp, value, 0)  # most of what an empty node learns
             return True
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
-        if type(value) is str and not isinstance(extra, Cells):
-            self.on_versions(key, old[STAMP], stamp)
+        self.on_record(key, old, record)
         if cutoff_there >= cutoff and key not in self.records[slot]:
             old = (self.floors[slot], None, 0, 0, None)
         if tears(old, record) or tears(record, old):
@@ -455,8 +453,7 @@ class Store(Listing):
         old, cutoff = self.get(slot, key), self.cutoffs[slot]
         if stamp <= cutoff or (stamp <= self.floors[slot] and kind in (PUT, EXPIRE, COUNT)):
             return True
-        if old[STAMP] > stamp and kind in (PATCH, WHOLE):
-            self.on_overtaken(key, old[STAMP], stamp)
+        self.on_effect(key, old, kind, stamp, payload)
         before = self.digest_here(slot, key)
         new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff, self.shelf)
         if new is None:

@@ -16,7 +16,7 @@ from itertools import islice
 from attrs import define, field
 
 from trio_dynomite.cluster.hints.block import Block, Place
-from trio_dynomite.data.effect import FIELDS, FLUSH, Flat
+from trio_dynomite.data.effect import FIELDS, FLUSH, PATCH, Flat
 from trio_dynomite.data.elements import ACTS, elements_of
 
 _ENTRY_BYTES = 100
@@ -41,6 +41,8 @@ class HintBudget:
     """Wall-clock time, updated a few times a second."""
     is_large: Callable[[bytes], bool] = lambda key: False
     """Whether a key has a collection that should not be sent whole."""
+    on_patch: Callable[[bytes, int, Flat], None] = lambda key, clock, payload: None
+    """Called with each patch that a replica misses."""
     touched: list["HintQueue"] = field(factory=list)
     """Queues with changes for their logs."""
 
@@ -122,6 +124,8 @@ class HintQueue:
                 first, last = payload
                 self.add_flush((origin, first, last), clock)
                 continue
+            if kind == PATCH:
+                self.budget.on_patch(key, clock, payload)
             if kind in ACTS:
                 self._add_part(key, elements_of(kind, payload))
             elif self._parts:

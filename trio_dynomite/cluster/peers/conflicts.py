@@ -1,23 +1,36 @@
-"""Notice conflicts in which a write to a list or a stream is discarded.
+"""Notice conflicts in which a write is discarded.
 
-These values are replaced as a whole, so of two concurrent versions only the later one stays. Versions have no
-history that would show this. But the node that wrote one of them can tell in two cases:
+Two writes conflict if neither had seen the other, and one of them **builds** on a version that is replaced as
+a whole: it changes a list or a stream, or patches a string. So do writes of different types. Two that only
+set or delete are no conflict, nor are those that are merged.
 
-* The effect of an older write arrives after its own write, which therefore did not build on it.
+Versions have no history. But the node that made one of the writes can tell in three cases:
+
+* An older effect that builds on a version, or has another type, arrives after its own write.
+* A newer patch arrives that builds on an older version than its own.
 * It meets a version of another node, and both were written while the two nodes were not connected.
 
 So the count is a sign of conflicts, not the number of lost elements.
 """
 
+from collections import OrderedDict
 from collections.abc import Callable
+from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.data.stamp import NODE_MASK, HybridClock, milliseconds
+from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.effect import PATCH, PUT, WHOLE
+from trio_dynomite.data.elements import ACTS
+from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, kind, made
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, HybridClock, milliseconds, unpack
+from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.turn import Turn
 
 _LOG_S = 60.0
 _KEY_BYTES = 100
+_PATCHED_MAX = 50_000
 
 
 @define(eq=False)
@@ -28,8 +41,13 @@ class Conflicts:
     turn: Turn
     log: Callable[..., None]
     count: int = 0
+    is_in_doubt: Callable[[bytes], bool] = lambda key: False
+    """Whether this node's last write of a key was not acknowledged, and may be withdrawn."""
     _apart: dict[int, tuple[int, int | None]] = field(factory=dict)
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""
+    _patched: OrderedDict[int, int] = field(factory=OrderedDict)
+    """By the hash of a string's key, the clock of its last patch that a replica has missed. Its record does
+    not show how it was written."""
     _logs_s: float = 0.0
 
     def parted(self, node: int, since_s: float) -> None:
@@ -41,27 +59,79 @@ class Conflicts:
         if node in self._apart:
             self._apart[node] = self._apart[node][0], self._now_ms
 
+    def missed(self, key: bytes, clock: int, patch: list[Any]) -> None:
+        """Note a patch that a replica has missed."""
+        if patch[1] in (b"append", b"setrange"):
+            hashed = hash_of(key)
+            self._patched[hashed] = max(clock, self._patched.pop(hashed, 0))
+            if len(self._patched) > _PATCHED_MAX:
+                self._patched.popitem(last=False)
+
     @property
     def _now_ms(self) -> int:
         """The time as timestamps have it."""
         return max(self.turn.now_ms, milliseconds(self.clock.last))
 
-    def overtaken(self, key: bytes, mine: int, theirs: int) -> None:
-        """Check the timestamps of a record and of an older effect that is dropped."""
-        if mine & NODE_MASK == self.clock.node != theirs & NODE_MASK:
+    def check_effect(self, key: bytes, record: Record, act: int, stamp: int, payload: Any) -> None:
+        """Check an effect before it is merged into `record`."""
+        mine = _written_at(record)
+        if not mine & NODE_MASK == self.clock.node != stamp & NODE_MASK:
+            return
+        if stamp < mine:
+            is_conflict = act in (PATCH, WHOLE) or _has_other_type(record, act, payload)
+        elif act == PATCH:
+            parent = unpack(payload[0])
+            is_conflict = parent < mine or self._were_apart(mine, parent)
+        else:
+            return
+        if is_conflict:
             self._found(key)
 
-    def versions(self, key: bytes, mine: int, theirs: int) -> None:
-        """Check the timestamps of a record and of another replica's version."""
+    def check_record(self, key: bytes, record: Record, other: Record) -> None:
+        """Check another replica's record before it is merged into `record`."""
+        if not self._apart:
+            return
+        mine = _written_at(record)
+        if mine & NODE_MASK != self.clock.node or not self._were_apart(mine, _written_at(other)):
+            return
+        if (
+            _is_sequence(record)
+            or _is_sequence(other)
+            or (record[VALUE] is not None and other[VALUE] is not None and kind(record) != kind(other))
+            or self._patched.get(hash_of(key)) == mine >> NODE_BITS
+        ):
+            self._found(key)
+
+    def _were_apart(self, mine: int, theirs: int) -> bool:
+        """Whether both writes were made while this node and the other one were not connected."""
         apart = self._apart.get(theirs & NODE_MASK)
-        if apart is not None and mine & NODE_MASK == self.clock.node:
-            first_ms, last_ms = apart[0], apart[1] or self._now_ms
-            if all(first_ms < milliseconds(stamp) <= last_ms for stamp in (mine, theirs)):
-                self._found(key)
+        if apart is None:
+            return False
+        first_ms, last_ms = apart[0], apart[1] or self._now_ms
+        return all(first_ms < milliseconds(stamp) <= last_ms for stamp in (mine, theirs))
 
     def _found(self, key: bytes) -> None:
+        if is_hidden(key) or self.is_in_doubt(key):
+            return
         self.count += 1
         if self.turn.mono_s >= self._logs_s:
             self._logs_s = self.turn.mono_s + _LOG_S
             shown = key[:_KEY_BYTES].decode("utf-8", "replace")
             self.log("write.discarded", key=shown, conflicts=self.count)
+
+
+def _written_at(record: Record) -> int:
+    """Return the timestamp of the last write, other than an increment or an expiry time."""
+    return max(record[STAMP], made(record))
+
+
+def _has_other_type(record: Record, act: int, payload: Any) -> bool:
+    """Whether an effect writes a string or elements, and `record` has a value of another type."""
+    if act in ACTS:
+        return record[VALUE] is not None and kind(record) != payload[0]
+    return act == PUT and payload is not None and type(record[VALUE]) is str
+
+
+def _is_sequence(record: Record) -> bool:
+    """Whether it has a list, a stream or a module's value."""
+    return type(record[VALUE]) is str and not isinstance(record[COUNTS], Cells)

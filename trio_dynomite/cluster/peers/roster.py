@@ -124,7 +124,8 @@ class Roster:
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)
         self.conflicts = Conflicts(self.keyspace.clock, self.turn, self.log)
-        self.store.on_overtaken, self.store.on_versions = self.conflicts.overtaken, self.conflicts.versions
+        self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
+        self.hints.on_patch = self.conflicts.missed
         self.syncs = Syncs(self)
         self.loan_gate = LoanGate(self.node, self.own, self.neighbours, self.store)
         self.neighbours.on_woken = self._woken

@@ -130,7 +130,7 @@ def _store(ks: Keyspace, key: bytes, value: bytes | None, data: bytearray, write
     """Change the string to `data`, which differs from `value` only within the range of `writes`."""
     new = bytes(data)
     if value is None:
-        ks.put(key, new)
+        ks.put_built(key, new)
     elif new != value:
         start = min([step.first_byte for step in writes])
         stop = max([step.stop_byte for step in writes])

@@ -58,7 +58,7 @@ def setbit(ks: Keyspace, args: list[bytes]) -> bytes:
 def _write(ks: Keyspace, key: bytes, value: bytes | None, at: int, piece: bytes) -> None:
     """Write `piece` at byte `at` of the string."""
     if value is None:
-        ks.put(key, bytes(at) + piece)
+        ks.put_built(key, bytes(at) + piece)
     else:
         new = b"".join((value[:at].ljust(at, b"\0"), piece, value[at + 1 :]))
         ks.patch(key, new, b"setrange", at, piece)

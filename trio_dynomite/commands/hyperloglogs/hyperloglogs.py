@@ -169,7 +169,7 @@ def _raised_dense(value: bytes, places: Sequence[Place]) -> tuple[bytes, bool]:
 def _store(ks: Keyspace, key: bytes, old: bytes | None, new: bytes) -> None:
     """Change the string to `new`. If the length stays, only the differing part is replicated."""
     if old is None or len(old) != len(new):
-        ks.put(key, new, 0 if old is None else ks.expires_ms(key))
+        ks.put_built(key, new, 0 if old is None else ks.expires_ms(key))
     elif old != new:
         changes = int.from_bytes(old, "little") ^ int.from_bytes(new, "little")
         start = (changes & -changes).bit_length() - 1 >> 3

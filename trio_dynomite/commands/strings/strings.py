@@ -176,7 +176,7 @@ def append(ks: Keyspace, args: list[bytes]) -> bytes:
     value = ks.get(key)
     size = len(value or b"") + len(suffix)
     if value is None:
-        ks.put(key, suffix)
+        ks.put_built(key, suffix)
     else:
         check_size(size, ks.string_max)
         ks.patch(key, value + suffix, b"append", suffix)
@@ -203,7 +203,7 @@ def setrange(ks: Keyspace, args: list[bytes]) -> bytes:
     check_size(offset + len(piece), ks.string_max)
     new = b"".join([old[:offset].ljust(offset, b"\0"), piece, old[offset + len(piece) :]])
     if value is None:
-        ks.put(key, new)
+        ks.put_built(key, new)
     else:
         ks.patch(key, new, b"setrange", offset, piece)
     if ks.wants_events:

@@ -137,6 +137,7 @@ class Doubts:
         self.roster.broadcasts.listen_late(AskVerdict, self._on_asked)
         self.roster.broadcasts.listen_late(KeepWrites, self._on_offered)
         self.roster.neighbours.holders.append(self._hold_links)
+        self.roster.conflicts.is_in_doubt = lambda key: any([key in one.keys for one in self.open.values()])
 
     @property
     def each(self) -> list[Doubt]:
