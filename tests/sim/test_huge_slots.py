@@ -1,6 +1,8 @@
 """A hash tag with very many keys is compared, copied, verified and collected in steps."""
 
 from collections.abc import Iterator
+from functools import partial
+from math import inf
 from typing import Any
 
 import pytest
@@ -8,6 +10,7 @@ import pytest
 from trio_dynomite.cluster.peers import parts
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair import comparison
+from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.model import Level
@@ -138,20 +141,28 @@ def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) ->
     assert verify.verify(engine.store, slot)
 
 
-@pytest.mark.parametrize("is_written", [False, True])
-def test_the_verifier_tells_a_drift_from_a_write(simulation: Simulation, is_written: bool) -> None:
-    engine = simulation.nodes[min(simulation.nodes)].engine
-    check = verify.Check(engine.store, engine.store.slot_of(KEYS[0]))
-    right = engine.store.sums[check.slot]
-    engine.store.sums[check.slot] += not is_written
+@pytest.mark.parametrize("drift", [0, 1])
+def test_the_verifier_ends_on_a_slot_that_changes_at_every_step(simulation: Simulation, drift: int) -> None:
+    node = simulation.nodes[min(simulation.nodes)]
+    engine = node.engine
+    slot = engine.store.slot_of(KEYS[0])
+    engine.repair.verifier._next_s = inf
+    check, ends = verify.Check(engine.store, slot), [False]
+    engine.store.sums[slot] += drift
+    requests = ["DEL $", "SET $new v", "HSET {queue}h $ v", "INCR {queue}n", "PEXPIRE $ 1", "APPEND $ v"]
 
-    assert not check.step()
-    if is_written:
-        write(simulation, b"DEL", *KEYS)
-        simulation.run_for(0.5)
-        right = engine.store.sums[check.slot]
-    while not check.step():
-        assert check.read <= STEP
+    while not ends[-1]:
+        node.turn(lambda: ends.append(check.step()))
+        assert check.read <= 2 * STEP
+        request = requests[len(ends) % len(requests)].encode()
+        write(simulation, *request.replace(b"$", KEYS[len(ends) * 37 % len(KEYS)]).split())
+        simulation.run_for(0.1)
+        if not len(ends) % 15:
+            cutoff = cutoff_at(engine.turn.now_ms - 500)
+            node.turn(partial(engine.repair.tombstones.adopt_all, [slot], cutoff))
 
-    assert check.is_right == is_written
-    assert engine.store.sums[check.slot] == right
+    assert check.is_right == (not drift)
+    assert len(ends) < 50 * (1 + drift)  # a second recount only confirms a drift
+    total, dead = engine.store.counted(slot)
+    assert (total & SUM_MASK, dead) == (engine.store.sums[slot] & SUM_MASK, engine.store.dead[slot])
+    assert engine.store.watched.recount is None

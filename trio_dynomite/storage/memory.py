@@ -110,8 +110,12 @@ class NativeStore(InCore, MemoryStore):
         return usage.Usage(self._table, clock, rng)
 
     def collect_plain(self, slots: list[int], cutoff: int) -> tuple[int, list[int]]:
-        """As in `Store`."""
-        return self._table.collect(slots, cutoff, self.cutoffs, self.with_dead_cells)
+        """As in `Store`. The core does not say which keys it removes, and a recount must know them."""
+        recount = self.watched.recount
+        left = [recount.slot] if recount is not None and recount.slot in slots else []
+        slots = [slot for slot in slots if slot not in left] if left else slots
+        gone, rest = self._table.collect(slots, cutoff, self.cutoffs, self.with_dead_cells)
+        return gone, rest + left
 
     def strip_expired(self, now_ms: int, strings_max: int, others_max: int) -> tuple[int, list[bytes]]:
         """As in `Store`."""

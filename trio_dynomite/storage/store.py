@@ -512,6 +512,8 @@ class Store(Listing):
             self.watched.unsaved.add(key)
         del self.records[slot][key]
         self.hidden.note(slot, key, 0, has_value=False)
+        if self.watched.recount is not None:
+            self.watched.recount.written([key])
 
     def _rebuild(self, slot: int, floor: int) -> None:
         flushed = tombstone(floor)

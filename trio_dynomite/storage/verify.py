@@ -21,12 +21,46 @@ _RECORDS_A_SEEK = 10
 """Finding a slot on disk costs as much as reading this many records."""
 _RECORDS_A_SECOND = 1000
 """The records and elements that are read from a disk, on average."""
+_GROUPS, _SHARE_BYTES = 1 << 15, 25
+
+
+@define(eq=False)
+class Recount:
+    """The sums of a huge slot, computed in steps. It counts a key again when that is written, so it ends
+    however busy the slot is."""
+
+    store: Store
+    slot: int
+    total: int = 0
+    dead: int = 0
+    _shares: dict[int, bytearray] = field(factory=dict)
+    """For each counted key: its hash, its part of the sum, and whether it is dead. Packed, to save memory."""
+
+    def count(self, key: bytes, record: Record | None) -> None:
+        """Replace what a key adds to the sums."""
+        hashed = hash_of(key)
+        shares, name = self._shares.setdefault(hashed % _GROUPS, bytearray()), hashed.to_bytes(8)
+        if (at := shares.find(name)) >= 0:
+            former = int.from_bytes(shares[at + 8 : at + 8 + _SHARE_BYTES])
+            self.total, self.dead = self.total - (former >> 1), self.dead - (former & 1)
+            del shares[at : at + 8 + _SHARE_BYTES]
+        if record is not None:
+            term, is_dead = hashed * digest(record) & SUM_MASK, record[VALUE] is None
+            self.total, self.dead = self.total + term, self.dead + is_dead
+            shares += name + (term << 1 | is_dead).to_bytes(_SHARE_BYTES)
+
+    def written(self, keys: Iterable[bytes]) -> None:
+        """Count those of some keys again that are in the slot."""
+        store, slot = self.store, self.slot
+        with store.beside_damage():
+            for key in set(keys):
+                if store.slot_of(key) == slot:
+                    self.count(key, store.records[slot].get(key))
 
 
 @define(eq=False)
 class Check:
-    """The check of one slot. That of a huge slot takes steps, and ends without a result if the slot changes
-    in between."""
+    """The check of one slot. That of a huge slot takes steps."""
 
     store: Store
     slot: int
@@ -34,30 +68,62 @@ class Check:
     read: int = 0
     """The number of records and elements that the last step has read."""
     _keys: Iterator[bytes] | None = None
-    _stored: tuple[int, int] = (0, 0)
-    """What the store said of the slot at the first step."""
-    _total: int = 0
-    _dead: int = 0
+    _sums: Recount | None = None
+    _floor: int = 0
+    _drift: tuple[int, int] | None = None
+    """What a first recount has found. A second one must confirm it, or a missed write would cause a drift."""
 
     def step(self) -> bool:
         """Check some records, and correct what is wrong. Return whether the check is over."""
-        store, slot = self.store, self.slot
-        stored, self.read = (store.sums[slot], store.dead[slot]), 0
-        if self._keys is None and store.is_huge(slot):
-            self._keys, self._stored = store.keys(slot), stored
-        if self._keys is None:
-            self._count(store.walk(slot))
-        elif stored != self._stored:
+        store, slot, self.read = self.store, self.slot, 0
+        if self._keys is None and not store.is_huge(slot):
+            total = dead = 0
+            for key, record in self._verified(store.walk(slot)):
+                total += hash_of(key) * digest(record)
+                dead += record[VALUE] is None
+            self._correct(self._drift_from(total, dead))
             return True
-        elif keys := list(islice(self._keys, KEYS_A_STEP // 4)):
-            self._count(store.found(slot, keys))
+        is_over = True
+        try:
+            is_over = self._recount()
+        finally:
+            if is_over:
+                store.watched.recount = None
+        return is_over
+
+    def _recount(self) -> bool:
+        store, slot, recount = self.store, self.slot, self._sums
+        if self._keys is None or recount is None or store.watched.recount is not recount:
+            self._keys, self._floor = store.keys(slot), store.floors[slot]
+            store.watched.recount = self._sums = recount = Recount(store, slot)
+            if store.written is None:
+                store.written = []
+        if store.floors[slot] != self._floor:
+            return True  # the flush has counted the slot
+        if keys := list(islice(self._keys, KEYS_A_STEP // 4)):
+            for key, record in self._verified(store.found(slot, keys)):
+                recount.count(key, record)
             return False
-        if (self._total - stored[0]) & SUM_MASK or self._dead != stored[1]:
-            store.set_counted(slot, (self._total, self._dead))
-            self.is_right = False
+        recount.written(store.written or ())
+        drift = self._drift_from(recount.total, recount.dead)
+        if any(drift) and self._drift is None:
+            self._keys, self._drift = None, drift
+            return False
+        if drift == self._drift:
+            self._correct(drift)
         return True
 
-    def _count(self, records: Iterable[tuple[bytes, Record]]) -> None:
+    def _drift_from(self, total: int, dead: int) -> tuple[int, int]:
+        return (total - self.store.sums[self.slot]) & SUM_MASK, dead - self.store.dead[self.slot]
+
+    def _correct(self, drift: tuple[int, int]) -> None:
+        store, slot = self.store, self.slot
+        if any(drift):
+            store.set_counted(slot, ((store.sums[slot] + drift[0]) & SUM_MASK, store.dead[slot] + drift[1]))
+            self.is_right = False
+
+    def _verified(self, records: Iterable[tuple[bytes, Record]]) -> Iterator[tuple[bytes, Record]]:
+        """Iterate over records, and correct the sums of their bodies."""
         wrong = []
         for key, record in records:
             body = record[COUNTS]
@@ -65,9 +131,8 @@ class Check:
                 self.read += len(body.cells)
                 if not body.verify():
                     wrong.append((key, record))
-            self._total += hash_of(key) * digest(record)
-            self._dead += record[VALUE] is None
             self.read += 1
+            yield key, record
         for key, record in wrong:
             self.store.records[self.slot][key] = record  # with the sum that is right now
             self.is_right = False

@@ -1,9 +1,18 @@
 """The keys whose writes somebody wants to know."""
 
 from collections.abc import Iterable, Set
-from typing import Any
+from typing import Any, Protocol
 
 from attrs import define, field
+
+
+class Recounting(Protocol):
+    """The check of a huge slot (`verify.py`)."""
+
+    slot: int
+
+    def written(self, keys: Iterable[bytes]) -> None:
+        """Note keys that were written or removed."""
 
 
 @define(eq=False)
@@ -26,6 +35,8 @@ class Watched:
     """The peers that want all written keys."""
     unsaved: set[bytes] | None = None
     """Gets all written keys at the end of each turn, while a snapshot is being made."""
+    recount: Recounting | None = None
+    """Gets them, too."""
 
     def mark(self, names: Iterable[bytes]) -> None:
         """Add names to `lent`, which counts them."""

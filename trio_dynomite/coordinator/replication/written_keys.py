@@ -90,10 +90,13 @@ class WrittenKeys:
             store.was_flushed = False
             blocking.wake(list(blocking.room.queues))
             self.on_flushed()
-        unsaved = store.watched.unsaved
+        unsaved, recount = store.watched.unsaved, store.watched.recount
         if unsaved is not None and written:
             unsaved.update(written)
-        store.written = None if not self.listeners and blocking.is_quiet and unsaved is None else []
+        if recount is not None and written:
+            recount.written(written)
+        is_needed = self.listeners or not blocking.is_quiet or unsaved is not None or recount is not None
+        store.written = [] if is_needed else None
         if self._read_elsewhere:
             written, self._read_elsewhere = [*(written or ()), *self._read_elsewhere], []
         if written and self.listeners and max(written) >= MARK:
