@@ -2,6 +2,7 @@
 
 from collections.abc import Iterator
 from functools import partial
+from itertools import pairwise
 from math import inf
 from typing import Any
 
@@ -9,10 +10,10 @@ import pytest
 
 from trio_dynomite.cluster.peers import parts
 from trio_dynomite.cluster.peers.replica import Replica
-from trio_dynomite.cluster.repair import comparison
+from trio_dynomite.cluster.repair import comparison, handoff
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.data.stamp import MAJORITY, cutoff_at, partial_cutoff
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage import store, tombstones, verify
@@ -111,17 +112,60 @@ def test_a_sync_copies_parts_and_then_takes_the_cutoff(
     assert here.store.cutoffs[slot] == cutoff
 
 
-def test_an_outdated_copy_loses_its_deleted_keys(simulation: Simulation) -> None:
+@pytest.mark.parametrize("is_left_out", [False, True], ids=["restored", "left out"])
+def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
+    simulation: Simulation, monkeypatch: pytest.MonkeyPatch, is_left_out: bool
+) -> None:
     here, there = (node.engine for node in simulation.nodes.values())
-    slot = here.store.slot_of(KEYS[0])
-    there.store.forget(slot, KEYS[0])
-    there.repair.tombstones.adopt(slot, cutoff_at(here.turn.now_ms - 100))
-    here.roster.replica.regained.add(slot)
+    slot, old_ms = here.store.slot_of(KEYS[0]), here.turn.now_ms - 100
+    cutoff = partial_cutoff(old_ms, there.node.id, MAJORITY) if is_left_out else cutoff_at(old_ms)
+    deleted, sizes, merge = here.replica.records_of(KEYS[::2]), list[int](), Replica.merge_records
+    for key in KEYS[::2]:
+        there.store.forget(slot, key)
+    for key in KEYS[::4]:
+        here.store.forget(slot, key)
+    there.store.set_cutoff(slot, cutoff)
+    here.roster.replica.regained |= set() if is_left_out else {slot}
 
+    def merging(replica: Replica, effects: Any, cutoffs: Any) -> int:
+        sizes.append(len(effects) // FIELDS)
+        merge(replica, deleted)  # from another outdated replica
+        return merge(replica, effects, cutoffs)
+
+    monkeypatch.setattr(Replica, "merge_records", merging)
     here.roster.syncs.copy_again(here.roster.peers[max(simulation.nodes)], [slot])
     simulation.run_for(2.0)
 
-    assert set(here.store.records[slot]) == set(KEYS[1:])
+    assert set(here.store.records[slot]) == set(KEYS[1::2])
+    assert (here.store.cutoffs[slot], here.store.early_cutoffs) == (cutoff, {})
+    assert max(sizes) <= STEP
+
+
+@pytest.mark.usefixtures("simulation")
+@pytest.mark.parametrize("is_collected", [False, True])
+def test_a_former_owner_deletes_in_steps(monkeypatch: pytest.MonkeyPatch, is_collected: bool) -> None:
+    monkeypatch.setattr(handoff, "_RECORDS_A_TURN", STEP)
+    simulation = Simulation(layout([2]), seed=1)
+    simulation.start()
+    write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
+    simulation.run_for(0.2)
+    slot = simulation.nodes[min(simulation.nodes)].engine.store.slot_of(KEYS[0])
+    former, owner = sorted(
+        [node.engine for node in simulation.nodes.values()], key=lambda one: len(one.store.records[slot])
+    )
+    former.replica.merge_records(owner.replica.records_of(KEYS))
+    owner.store.forget(slot, KEYS[0])
+    if is_collected:
+        owner.store.set_cutoff(slot, cutoff_at(owner.turn.now_ms - 100))
+
+    left = [len(KEYS)]
+    for _ in range(1500):
+        simulation.run_for(0.02)
+        left.append(len(former.store.records[slot]))
+
+    assert not left[-1]
+    assert max(before - after for before, after in pairwise(left)) <= 2 * STEP
+    assert set(owner.store.records[slot]) == set(KEYS[is_collected:])
 
 
 def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) -> None:

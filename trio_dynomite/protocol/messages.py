@@ -331,6 +331,7 @@ class KnownKeys(Fields):
     """What a node has in a `NamedSlot`."""
 
     cutoff: bytes
+    """Empty: the node wants all records of a part, and no offers."""
     groups: int
     differing: list[int]
     """The groups that differ."""

@@ -79,6 +79,9 @@ class Store(Listing):
     """For each slot, the timestamp up to which tombstones were collected."""
     absent_at: list[int] = field(init=False)
     """For each slot, the higher of floor and cutoff: unknown keys were absent at that time."""
+    early_cutoffs: dict[object, Callable[[int, bytes], int]] = field(factory=dict)
+    """For each job that takes a huge slot's cutoff in steps: returns the cutoff that a key of a slot has got
+    already, or 0. Otherwise an outdated replica could bring back what an earlier step has removed."""
     with_dead_cells: set[int] = field(factory=set)
     """Slots with collections that may have tombstones for elements."""
     patches: Patches = field(factory=Patches)
@@ -349,13 +352,18 @@ class Store(Listing):
         If its cutoff is lower than ours, whatever is older than ours and unknown here belongs to a deleted
         key."""
         stamp, value, expiry, _, extra = record
-        if extra is None and not expiry and stamp > self.absent_at[slot] and key not in self.records[slot]:
+        cutoff, absent_at = self.cutoffs[slot], self.absent_at[slot]
+        if self.early_cutoffs:
+            cutoff = max(cutoff, *[of(slot, key) for of in self.early_cutoffs.values()])
+            absent_at = max(absent_at, cutoff)
+        old = self.records[slot].get(key)
+        if old is not None:
+            self.on_record(key, old, record)
+        elif extra is None and not expiry and stamp > absent_at:
             self.put(slot, key, stamp, value, 0)  # most of what an empty node learns
             return True
-        old, cutoff = self.get(slot, key), self.cutoffs[slot]
-        self.on_record(key, old, record)
-        if cutoff_there >= cutoff and key not in self.records[slot]:
-            old = (self.floors[slot], None, 0, 0, None)
+        else:
+            old = tombstone(self.floors[slot] if cutoff_there >= cutoff else absent_at)
         if tears(old, record) or tears(record, old):
             record = tombstone(max(newest(old), newest(record)) + 1)  # it is evicted whole
         if cutoff_there < cutoff:

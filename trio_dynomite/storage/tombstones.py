@@ -9,7 +9,7 @@ Replicas raise a slot's cutoff one after the other. Meanwhile, one may count up 
 another from the cutoff. Both mean "from nothing" and are merged (`data/record.py`).
 
 A **partial** cutoff was decided without some replicas (`coordinator/limits/garbage.py`). These lack
-tombstones that are gone, so they take it only together with all records of the slot (`copy_afresh`).
+tombstones that are gone, so they take it only after all records of the slot (`copy_afresh`).
 
 Source: Riak reaps tombstones when all primaries have answered with them; ScyllaDB's `tombstone_gc = repair`.
 """
@@ -157,26 +157,30 @@ def _purge_page(store: Store, page: Page, limit: int) -> tuple[int, Page | None]
     return gone, evolve(page, cursor=cursor)
 
 
-def drop_until(store: Store, slot: int, cutoff: int) -> int:
-    """Remove everything in `slot` that is as old as `cutoff`, also live records. Return how many were
-    changed.
+def drop_until(store: Store, slot: int, cutoff: int, keys: Iterable[bytes] | None = None) -> int:
+    """Remove everything in `slot`, or of these keys, that is as old as `cutoff`, also live records. Return
+    how many were changed.
 
     This is for a node whose records are older than a collection in which it had no part. Other replicas send
     what is still valid."""
-    return sum([_drop(store, slot, key, record, cutoff, ABSENT) for key, record in store.scan(slot)])
+    records = store.scan(slot) if keys is None else store.found(slot, keys)
+    return sum([_drop(store, slot, key, record, cutoff, ABSENT) for key, record in records])
 
 
-def copy_afresh(store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Record]) -> int:
-    """Take a partial cutoff from a replica that has these records in `slot`. Return how many were changed.
+def copy_afresh(
+    store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Record], keys: Iterable[bytes] | None = None
+) -> int:
+    """Prepare `slot`, or these keys, for the partial cutoff of a replica that has these records there. Return
+    how many were changed.
 
     What is as old, and unknown there, was deleted, or written only here, and is removed. The rest stays,
-    also tombstones, since the other replica may lack them. The caller merges `theirs` afterwards.
+    also tombstones, since the other replica may lack them. The caller sets the cutoff, and merges `theirs`.
 
     A minority may lack quorum writes, so a collection that would lose elements to it is evicted whole."""
     own, touched = store.cutoffs[slot], 0
     if is_partial(own) and MINORITY in (own & NODE_MASK, cutoff & NODE_MASK):
         touched += _evict_disputed(store, slot, theirs)
-    for key, record in store.scan(slot):
+    for key, record in store.scan(slot) if keys is None else store.found(slot, keys):
         other, has_cells = theirs.get(key, ABSENT), isinstance(record[COUNTS], Cells)
         if cutoff & NODE_MASK == MINORITY and is_hidden(key):
             continue  # a transaction of the other side may need it
@@ -191,7 +195,6 @@ def copy_afresh(store: Store, slot: int, cutoff: int, theirs: Mapping[bytes, Rec
         elif record[STAMP] < cutoff:  # even if it was counted or got an expiry time since
             store.forget(slot, key)
             touched += 1
-    store.set_cutoff(slot, cutoff)
     return touched
 
 

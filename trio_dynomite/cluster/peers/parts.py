@@ -39,8 +39,12 @@ class Parts:
             self._unsorted = self.store.keys(self.slot)
         keys = list(islice(self._unsorted, _SORTED_A_TURN))
         for key in keys:
-            self._keys.setdefault(hash_of(key) % self.count, []).append(key)
+            self.add(key)
         return len(keys) < _SORTED_A_TURN
+
+    def add(self, key: bytes) -> None:
+        """Sort a key into its part."""
+        self._keys.setdefault(hash_of(key) % self.count, []).append(key)
 
     def digests(self, part: int) -> list[tuple[bytes, int]]:
         """Like `Store.digests`, for one part."""

@@ -7,7 +7,7 @@ disconnected. It can be repeated at any time.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -16,12 +16,12 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.link import LOST, Link
 from trio_dynomite.cluster.peers.parts import Parts, parts_for
 from trio_dynomite.cluster.peers.pull import Pull
-from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys, known_part
+from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys, known_part, whole_part
 from trio_dynomite.data.effect import FIELDS, unpack_record
 from trio_dynomite.data.stamp import is_partial, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
-from trio_dynomite.storage.contract import SLOTS_OPEN
+from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
 
 if TYPE_CHECKING:
@@ -76,6 +76,8 @@ class Sync:
     _part: int = 0
     _part_cutoff: int = 0
     """The peer's cutoff at the first part. It applies when all parts are here."""
+    _cleaned: int | None = None
+    """If that cutoff may remove live records: how many parts have lost theirs."""
 
     @property
     def slots_left(self) -> int:
@@ -91,12 +93,17 @@ class Sync:
         """Let it end as incomplete: what it has read may be gone."""
         self._own_view = -1
 
+    def _fail(self) -> None:
+        self.roster.store.early_cutoffs.pop(self, None)
+        self.on_done(False)
+
     def _next(self) -> None:
         store = self.roster.store
         if self._named and (slot := self._named[0].slot) in self._huge:
             self._parts = self._parts or Parts(store, slot, self._huge[slot])
             if self._parts.sort():
-                self._ask([slot], (known_part(self._parts, self._part),))
+                describe = known_part if self._cleaned is None else whole_part
+                self._ask([slot], (describe(self._parts, self._part),))
             else:
                 self.roster.turn.soon(self._next)
         elif self._named:
@@ -128,11 +135,11 @@ class Sync:
 
     def _answered(self, answer: Any) -> None:
         if answer is LOST:
-            self.on_done(False)
+            self._fail()
             return
         page: Slots = answer
         if self.token not in (None, page.view_number):
-            self.on_done(False)
+            self._fail()
             return
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
         self._unknown_until = unpack(page.unknown_until)
@@ -149,17 +156,38 @@ class Sync:
         floor, cutoff = (
             (unpack(page.limits[0].floor), unpack(page.limits[0].cutoff)) if page.limits else (0, 0)
         )
-        if self._may_drop(slot, cutoff):  # that needs all of the peer's records in the same turn
-            self._end_parts(slot)
+        if self._cleaned is None and self._may_drop(slot, cutoff):
+            # Begin again, with all records of each part. Later cutoffs are left to the next sync: they may be
+            # newer than keys that have come since the peer sorted its own.
+            self._parts, self._part, self._part_cutoff, self._cleaned = None, 0, cutoff, 0
+            self.roster.store.early_cutoffs[self] = self._early_cutoff
             self._next()
             return
-        if not self._part:
-            self._part_cutoff = cutoff
         self.roster.replica.merge_floor(slot, floor)
+        if self._cleaned is not None:
+            assert self._parts is not None
+            if page.limits and self._part_cutoff > self.roster.store.cutoffs[slot]:  # else both are equal
+                theirs = zip(page.effects[2::FIELDS], page.effects[4::FIELDS], strict=True)
+                self._drop(slot, self._part_cutoff, theirs, dict.fromkeys(self._parts.keys(self._part)))
+            self._cleaned += 1
+        elif not self._part:
+            self._part_cutoff = cutoff
         self._learn(page, {slot: cutoff})
 
+    def _early_cutoff(self, slot: int, key: bytes) -> int:
+        """As in `Store.early_cutoffs`. A key of a later part is checked with that, also if it is new here."""
+        parts = self._parts
+        if parts is None or slot != parts.slot:
+            return 0
+        if hash_of(key) % parts.count < (self._cleaned or 0):
+            return self._part_cutoff
+        parts.add(key)
+        return 0
+
     def _end_parts(self, slot: int) -> None:
-        self._parts, self._part = None, 0
+        self.roster.store.early_cutoffs.pop(self, None)
+        self._take_cutoff(slot, self._part_cutoff, has_dropped=self._cleaned is not None)
+        self._parts, self._part, self._cleaned = None, 0, None
         del self._huge[slot]
 
     def _learn_limits(self, page: Slots) -> None:
@@ -186,12 +214,11 @@ class Sync:
         """Go on after a page: all of its records are here, unless the link has ended."""
         self.records += pull.records
         if not pull.is_complete:
-            self.on_done(False)
+            self._fail()
             return
         if self._parts is not None:
             self._part += 1
             if self._part == self._parts.count:
-                self.roster.raise_cutoff(self._parts.slot, self._part_cutoff)
                 self._end_parts(self._named.pop(0).slot)
         elif self._named:
             del self._named[: page.compared]
@@ -213,15 +240,29 @@ class Sync:
 
         A partial cutoff was decided without this node. A higher cutoff comes with all records of its slot,
         which are `packed`."""
+        if may_drop := self._may_drop(slot, cutoff):
+            self._drop(slot, cutoff, packed)
+        self._take_cutoff(slot, cutoff, has_dropped=may_drop)
+
+    def _drop(
+        self, slot: int, cutoff: int, packed: Iterable[tuple[bytes, Any]], keys: Iterable[bytes] | None = None
+    ) -> None:
+        """Remove what may have been deleted before the cutoff, in a slot or of these keys."""
         store = self.roster.store
-        may_drop = self._may_drop(slot, cutoff)
-        if may_drop and is_partial(cutoff) and (len(store.records[slot]) or store.cutoffs[slot]):
+        if is_partial(cutoff) and (len(store.records[slot]) or store.cutoffs[slot]):
             self.roster.keyspace.clock.hear(cutoff)
             theirs = {key: unpack_record(record) for key, record in packed}
-            self.dropped += copy_afresh(store, slot, cutoff, theirs)
-        elif may_drop:
-            self.dropped += drop_until(store, slot, cutoff)
-        self.roster.raise_cutoff(slot, cutoff)
+            self.dropped += copy_afresh(store, slot, cutoff, theirs, keys)
+        else:
+            self.dropped += drop_until(store, slot, cutoff, keys)
+
+    def _take_cutoff(self, slot: int, cutoff: int, *, has_dropped: bool) -> None:
+        store = self.roster.store
+        if has_dropped and is_partial(cutoff) and cutoff > store.cutoffs[slot]:
+            self.roster.keyspace.clock.hear(cutoff)
+            store.set_cutoff(slot, cutoff)  # tombstones stay, since the peer may lack them
+        else:
+            self.roster.raise_cutoff(slot, cutoff)
 
     def _may_drop(self, slot: int, cutoff: int) -> bool:
         """Whether the peer's cutoff may remove live records here."""

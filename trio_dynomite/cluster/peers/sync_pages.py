@@ -52,6 +52,11 @@ def known_part(parts: Parts, part: int) -> KnownKeys:
     return KnownKeys(pack(parts.store.cutoffs[parts.slot]), parts.count, [part], tokens)
 
 
+def whole_part(parts: Parts, part: int) -> KnownKeys:
+    """Ask for all records in one part of a slot."""
+    return KnownKeys(b"", parts.count, [part], b"")
+
+
 def parts_asked(store: Store, asked: SyncSlots, last: Parts | None) -> Parts | None:
     """Return the parts that a question needs, given those of the last one."""
     if not asked.is_part:
@@ -156,7 +161,7 @@ class SyncPage:
             known = None  # our cutoff may remove the peer's records, so it needs ours in the same turn
         self._keys += len(store.records[slot])
         for key, record in store.scan(slot) if known is None else self._unknown(slot, known):
-            if known is not None and is_divisible(key, record):
+            if known is not None and known.cutoff and is_divisible(key, record):
                 page.effects += offer_effect(slot, key, record)
             else:
                 page.effects += record_effect(slot, key, record)

@@ -8,6 +8,7 @@ they are removed here without tombstones.
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -15,7 +16,7 @@ from attrs import define, field
 from trio_dynomite.cluster.repair.comparison import Comparison
 from trio_dynomite.model import NodeState
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.tombstones import drop_until
+from trio_dynomite.storage.tombstones import Sweep, drop_until
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -44,6 +45,10 @@ class Handoff:
     """A completed comparison whose peer may still lack some records."""
     _leaving: list[int] = field(factory=list)
     """Slots whose records are being deleted."""
+    _keys: Iterator[bytes] | None = None
+    """The keys that are left in the last of them."""
+    _dropping: Sweep | None = None
+    """A huge slot that takes a cutoff in steps. Its comparison repeats its question until then."""
     _holders: set[Peer] = field(factory=set)
     """The replicas of the slots that are compared."""
     _needed: set[Peer] = field(factory=set)
@@ -76,9 +81,26 @@ class Handoff:
         """Apply a cutoff that was decided without this node. What is as old here may have been deleted.
 
         With the same cutoff as the replicas, it would count as valid if the slot came back to this node."""
-        if cutoff > self.roster.store.cutoffs[slot]:
-            drop_until(self.roster.store, slot, cutoff)
-        self.tombstones.adopt(slot, cutoff)
+        store = self.roster.store
+        if cutoff <= store.cutoffs[slot]:
+            return
+        if not store.is_huge(slot):
+            drop_until(store, slot, cutoff)
+            self.tombstones.adopt(slot, cutoff)
+        elif self._dropping is None:
+            self._dropping = Sweep(slot, cutoff, store.keys(slot))
+            store.early_cutoffs[self] = lambda one, key: cutoff if one == slot else 0
+
+    def _drop(self, left: Sweep) -> None:
+        if keys := list(islice(left.keys, _RECORDS_A_TURN)):
+            drop_until(self.roster.store, left.slot, left.cutoff, keys)
+        else:
+            self._stop_dropping()
+            self.tombstones.adopt(left.slot, left.cutoff)
+
+    def _stop_dropping(self) -> None:
+        self._dropping = None
+        self.roster.store.early_cutoffs.pop(self, None)
 
     def ended(self, comparison: Comparison) -> None:
         """Go on after a comparison."""
@@ -89,13 +111,14 @@ class Handoff:
         """Start again with the new ring."""
         if self._comparison is not None:
             self._comparison.is_over = True
-        self._comparison, self._compared, self._leaving = None, None, []
+        self._comparison, self._compared, self._leaving, self._keys = None, None, [], None
+        self._stop_dropping()
         self._next_s = 0.0
 
     @property
     def is_busy(self) -> bool:
         """Whether slots are being handed over."""
-        return bool(self._comparison or self._compared or self._leaving)
+        return bool(self._comparison or self._compared or self._leaving or self._dropping)
 
     @property
     def is_done(self) -> bool:
@@ -104,7 +127,9 @@ class Handoff:
 
     def tick(self) -> None:
         """Do the next step."""
-        if self._leaving:
+        if self._dropping is not None:
+            self._drop(self._dropping)
+        elif self._leaving:
             self._forget()
         elif self._comparison is not None:
             self._comparison.go_on()
@@ -163,10 +188,20 @@ class Handoff:
         while self._leaving and gone < _RECORDS_A_TURN:
             if not self.roster.store.when_open(self._leaving[-1:], self._forget):
                 break
-            slot = self._leaving.pop()
-            for key in [key for key, _ in store.walk(slot)]:
-                store.forget(slot, key)
-                gone += 1
+            slot = self._leaving[-1]
+            if self._keys is None and store.is_huge(slot):
+                self._keys = store.keys(slot)
+            if self._keys is None:
+                keys = [key for key, _ in store.walk(slot)]
+            else:
+                keys = list(islice(self._keys, _RECORDS_A_TURN))
+            if self._keys is None or not keys:
+                self._keys = None
+                self._leaving.pop()
+            for key in keys:
+                if key in store.records[slot]:
+                    store.forget(slot, key)
+            gone += len(keys)
         self.handed_over += gone
         if not self._leaving:
             self._next_s = 0.0
