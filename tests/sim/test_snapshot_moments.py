@@ -1,6 +1,9 @@
 """Transactions are whole when all nodes are killed, and start from snapshots of different moments."""
 
+import os
+import random
 from collections.abc import Callable, Iterator
+from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -8,8 +11,10 @@ import pytest
 import trio
 from attrs import evolve
 
+from tests.sim import spanning
 from tests.sim.test_doubts import TRANSFER, WITHDRAWN, Cluster, started
 from trio_dynomite.config.settings import Storage
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.store_factory import make_snapshotter
 from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.folder import SNAPSHOT
@@ -111,3 +116,38 @@ async def test_a_snapshot_has_no_half_of_a_sync(tmp_path: Path) -> None:
 
     restart_all(cluster, [*older, await saved(cluster, third, tmp_path, return_and_get_the_string)])
     assert parsed(cluster.ask(third, "GET {t}a; HGET {t}h moved")) == [b"90", b"10"]
+
+
+@pytest.mark.parametrize("seed", range(1 + int(os.environ.get("SIM_LONG", "0"))))
+def test_an_orderly_stop_of_one_node_after_the_other_tears_no_transaction(seed: int) -> None:
+    cluster = spanning.started([2, 2, 2], prepare=Simulation.give_disks, seed=seed)
+    simulation, rng, accounts = cluster.simulation, random.Random(seed), list(cluster.keys.values())
+    nodes, acknowledged = rng.sample(list(simulation.nodes.values()), 6), [0]
+
+    def note(reply: bytes) -> None:
+        acknowledged[0] += reply.startswith(b"*")
+
+    def transfer_for(steps: int) -> None:
+        for _ in range(steps):
+            source, target = rng.sample(accounts, 2)
+            requests = [[b"DECR", source], [b"INCR", target], [b"INCR", b"transfers"]]
+            name = rng.choice([node.name for node in nodes if node.is_up])
+            simulation.transact(name, Level.DC_QUORUM, requests, note)
+            simulation.run_for(rng.uniform(0, 0.01))
+
+    for node in nodes:
+        transfer_for(rng.randrange(1, 30))
+        node.turn(partial(node.engine.set_state, NodeState.STANDBY))
+        transfer_for(rng.randrange(3))
+        assert node.disk is not None
+        last = node.disk.back_up(is_last=True)
+        simulation.crash(node.name)
+        node.disk.restore(last)
+    for node in rng.sample(nodes, 6):
+        node.start()
+        simulation.run_for(rng.uniform(0, 0.5))
+    simulation.run_for(5.0)
+
+    *balances, transfers = cluster.client(level=Level.DC_QUORUM)("MGET $a $b $c transfers")
+    assert sum(int(balance or 0) for balance in balances) == 0
+    assert int(transfers) >= acknowledged[0] > 0
