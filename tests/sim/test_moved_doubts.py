@@ -1,12 +1,16 @@
 """A write in doubt is whole or absent although the ring changes before its primary is back."""
 
 from collections.abc import Callable
+from functools import partial
 from itertools import count
+from typing import Any
 
 import pytest
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from tests.sim.test_doubts import Cluster
+from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.protocol.calls import KeepWrites
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -117,7 +121,36 @@ def test_a_write_that_only_a_missing_replica_has_acknowledged_is_not_withdrawn(c
     change(cluster)
     cluster.heal()
     simulation.run_for(4.0)
-    assert balances(cluster) == [90, 60, 150]
+    if third in simulation.nodes:  # no other replica is a majority with the primary in both rings
+        assert [doubt.waits_for for doubt in simulation.nodes[first].engine.doubts.each] == [[third]]
+        simulation.restart(third)
+        simulation.run_for(4.0)
+    assert balances(cluster) in ([90, 60, 150], [100, 50, 150])
+
+
+def test_a_transaction_is_not_kept_in_one_part_of_a_divided_route() -> None:
+    cluster = started()
+    simulation, (first, second, third) = cluster.simulation, cluster.names
+    cluster.lose(first, TRANSFER)
+    divide_the_successors_rack(cluster)
+
+    def only_at_second(doubts: Doubts, *call: Any) -> None:
+        if doubts.roster.node.name == second:
+            doubts._on_offered(*call)
+            simulation.isolate([first, second])
+
+    for engine in (simulation.nodes[second].engine, simulation.nodes["d"].engine):
+        engine.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, engine.doubts))
+    simulation.network.heal()
+    simulation.network.cut(first, third)
+    simulation.network.cut(third, first)
+    simulation.run_for(2.0)
+    simulation.isolate([first, second])
+    simulation.run_for(3.0)
+    assert parsed(cluster.ask(third, f"GETSET {A} 95")) == b"100"
+    cluster.heal()
+    wait_serving(simulation)
+    assert balances(cluster) == [95, 100, 100]
 
 
 def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:

@@ -15,7 +15,8 @@ withdrawn: that write was acknowledged. `tests/properties/test_failover_model.py
 
 After a change of the ring, the keys may have several routes and other replicas. The doubt is still decided
 once, by the former and the present replicas together. If all of them answer, the writes are withdrawn: that
-is safe with any primaries, and a replica that has the writes gives all of them back.
+is safe with any primaries, and a replica that has the writes gives all of them back. While one is silent,
+they are kept only by a replica that is a majority with this node both before and after the change.
 """
 
 from __future__ import annotations
@@ -50,6 +51,8 @@ _PAUSE_S = 0.05
 """Between two attempts to end a doubt."""
 _ATTEMPTS = 40
 """After this many, a doubt is reported."""
+_RACKS = 3
+"""Up to this many, a primary and one other replica are a majority. With more, transactions use loans."""
 Answers = dict["Peer", Any]
 
 
@@ -278,12 +281,16 @@ class Doubts:
         is_moved = len(doubt.routes) > 1 or len(doubt.groups) > 1
         # A peer in doubt sends no records, and may be waiting for those of this node.
         prefers_all = (is_moved or doubt.is_overruled) and not any([v.is_in_doubt for v in verdicts.values()])
+        keepers = willing
+        if silent and len(doubt.witnesses) <= _RACKS:
+            # If two had to accept, one could do so while the other writes with the silent replica.
+            keepers = [peer for peer in willing if self._are_enough(doubt, [peer])]
         if copied := [peer for peer, verdict in verdicts.items() if verdict.has_copied]:
             self._fetch(doubt, copied[:1])
         elif not silent and doubt.witnesses <= with_data and (prefers_all or not willing):
             self._fetch(doubt, list(verdicts))
-        elif willing and self._are_enough(doubt, willing) and not doubt.is_overruled:
-            self._offer(doubt, willing)
+        elif keepers and self._are_enough(doubt, keepers) and not doubt.is_overruled:
+            self._offer(doubt, keepers)
         elif not (silent or doubt.witnesses <= with_data) and (not willing or doubt.attempts >= _ATTEMPTS):
             self._end(doubt, "doubt.kept")  # these records may be the last copy of acknowledged writes
         if self._are_enough(doubt, verdicts):
