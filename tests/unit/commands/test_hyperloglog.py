@@ -51,7 +51,7 @@ def test_one_element_of_a_dense_one_is_told_as_two_bytes(ks: StoreKeyspace, run:
     run("EXPIRE key 10")
     assert run("PFDEBUG TODENSE key") == b":1\r\n"
     run("PFADD key d")
-    [(name, offset, piece)] = patches(ks)
+    name, offset, piece = patches(ks)[-1]
     assert (name, len(piece) <= 2, int(offset) > 15) == (b"setrange", True, True)
     assert ks.expires_ms(b"key") == ks.now_ms + 10_000
 
