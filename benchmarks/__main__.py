@@ -36,7 +36,7 @@ from benchmarks.scenarios import JUDGED, ONE_NODE, Part, Scenario, select
 from benchmarks.servers import StartError
 from benchmarks.slots import primary_tag
 from benchmarks.wire import ReplyError
-from benchmarks.workloads import WORKLOADS
+from benchmarks.workloads import WORKLOADS, scaled
 from trio_dynomite.errors import DynomiteError
 from trio_dynomite.native import why_missing
 
@@ -69,8 +69,8 @@ def parser() -> argparse.ArgumentParser:
     options = argparse.ArgumentParser("python -m benchmarks", description=__doc__)
     options.add_argument("--quick", action="store_true", help="short runs, fewer keys to recover")
     options.add_argument("--rounds", type=int, default=9, help="rounds per scenario (default 9)")
-    scaled = ", ".join([*cache.MEASURES, LARGE])
-    options.add_argument("--scale", type=float, default=1.0, help=f"multiplies the data of {scaled}")
+    sized = ", ".join([*[one.name for one in scaled(1)], *cache.MEASURES, LARGE, ELEMENTS])
+    options.add_argument("--scale", type=float, default=1.0, help=f"multiplies the data of {sized}")
     parts = ", ".join(PARTS)
     options.add_argument(
         "--only", metavar="NAME", help=f"a workload, scenarios whose name contains NAME, or one part: {parts}"
@@ -149,7 +149,7 @@ def run(options: argparse.Namespace) -> report.Results:
         plan=f"{plan.rounds} rounds in which each server works for {plan.cpu_s:g} s, 50 connections",
     )
     scenarios = [] if options.only in _NAMES else select(options.only)
-    measure_workloads(options.only, plan, results)
+    measure_workloads(options.only, options.scale, plan, results)
     measure_scaled(options.only, options.scale, results)
     for (part, shape, keys), group in itertools.groupby(scenarios, key=lambda each: each.group):
         with noted(f"{part.value}, {shape.name}, {keys.value}", results.failures):
@@ -160,7 +160,7 @@ def run(options: argparse.Namespace) -> report.Results:
                 results.heaps.append(measure_heap(crowd))
     for layout in _layouts(options.only):
         with noted(f"{ELEMENTS}: {layout.element}", results.failures):
-            results.elements.append(measure_element(layout))
+            results.elements.append(measure_element(elements.scaled(layout, options.scale)))
     if options.only in (None, JUDGED, IDLE):
         with noted(IDLE, results.failures):
             results.idle.extend(idle.idle_cpu())
@@ -194,9 +194,9 @@ def _layouts(only: str | None) -> tuple[elements.Layout, ...]:
     return elements.LAYOUTS if only in (None, ELEMENTS) else ()
 
 
-def measure_workloads(only: str | None, plan: Plan, results: report.Results) -> None:
+def measure_workloads(only: str | None, scale: float, plan: Plan, results: report.Results) -> None:
     """Measure the selected workloads, and print each row."""
-    for workload in WORKLOADS:
+    for workload in {one.name: one for one in (*WORKLOADS, *scaled(scale))}.values():
         if only in (None, JUDGED, WORK, workload.name):
             with noted(workload.name, results.failures):
                 for row in real_work.measure(workload, plan):

@@ -3,7 +3,7 @@
 Separate commands write the elements, as in normal use, to servers without other data. Values have 32 bytes.
 """
 
-from attrs import frozen
+from attrs import evolve, frozen
 
 from benchmarks.fill import ELEMENT, KEY, Fill, value_of
 from benchmarks.heap import VALUE_BYTES, added_bytes
@@ -82,6 +82,16 @@ LAYOUTS = (
     _small("list element", "lists", *_RPUSH),
     _large("stream entry", "stream", *_words("XADD", "stream", "*", "field", _VALUE)),
 )
+
+
+def scaled(layout: Layout, scale: float) -> Layout:
+    """Return a layout with `scale` times as many small collections, or as many elements."""
+    is_small = layout.fill.elements == SMALL
+    usual = SMALL_KEYS if is_small else LARGE
+    count = int(usual * scale)
+    fill = evolve(layout.fill, keys=count) if is_small else evolve(layout.fill, elements=count)
+    held = layout.held.replace(f"{usual:,}", f"{count:,}")
+    return evolve(layout, held=held, fill=fill)
 
 
 def measure(layout: Layout, redis: Server, node: Server) -> Element:

@@ -70,10 +70,10 @@ class Pipelines:
     def __attrs_post_init__(self) -> None:
         chance, tags = Random(self.in_flight), (f"{{{number}}}" for number in itertools.count())
         ports = itertools.cycle(sorted(set(self.site.primaries)))
-        self.prepared = []
+        self.prepared, each = [], int(self.each * self.workload.scale)
         for port in itertools.islice(ports, self.workload.connections):
             tag = next(tag for tag in tags if self.site.port_of(tag) == port)
-            pipelines = [self._pipeline(chance, tag, port) for _ in range(self.each // self.in_flight)]
+            pipelines = [self._pipeline(chance, tag, port) for _ in range(each // self.in_flight)]
             self.prepared.append((port, pipelines))
 
     def _pipeline(self, chance: Random, tag: str, port: int) -> Pipeline:

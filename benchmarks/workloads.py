@@ -49,6 +49,8 @@ class Workload:
     bystander: tuple[Words, ...] = ()
     """Sent by another client, which stays and reads nothing."""
     connections: int = CONNECTIONS
+    scale: float = 1
+    """Multiplies the number of different operations, so that they reach as much of more data."""
     target: float
     """Of one node, over redis-server."""
     single_target: float = 1.5
@@ -81,9 +83,9 @@ def _strings() -> Iterator[Words]:
     return (("SET", f"app:{number}", _VALUE) for number in range(_KEYS))
 
 
-def _hashes(name: str, value: str) -> Data:
+def _hashes(name: str, value: str, count: int = _RECORDS) -> Data:
     fields = [word for number in range(10) for word in (f"field{number}", value)]
-    return lambda: (("HSET", f"{name}:{number}", *fields) for number in range(_RECORDS))
+    return lambda: (("HSET", f"{name}:{number}", *fields) for number in range(count))
 
 
 def _set(chance: Random, at: int, tag: str) -> list[Words]:
@@ -96,11 +98,16 @@ def _cache(chance: Random, at: int, tag: str) -> list[Words]:
     return [("GET", key) if chance.random() < 0.9 else ("SET", key, _VALUE * 2, "EX", "3600")]
 
 
-def _session(chance: Random, at: int, tag: str) -> list[Words]:
-    """A hash of 10 fields, read whole or changed in two. Each use renews its TTL."""
-    key = f"session:{chance.randrange(_RECORDS)}"
-    use = ("HGETALL", key) if chance.random() < 0.8 else ("HSET", key, "field0", NOW, "field1", "w" * 30)
-    return [use, ("EXPIRE", key, "1800")]
+def _sessions(count: int) -> Workload:
+    """Hashes of 10 fields, read whole or changed in two. Each use renews the TTL."""
+
+    def operation(chance: Random, at: int, tag: str) -> list[Words]:
+        key = f"session:{chance.randrange(count)}"
+        use = ("HGETALL", key) if chance.random() < 0.8 else ("HSET", key, "field0", NOW, "field1", "w" * 30)
+        return [use, ("EXPIRE", key, "1800")]
+
+    data = _hashes("session", "v" * 30, count)
+    return Workload(name="sessions", operation=operation, data=data, target=2.5, quorum_target=5)
 
 
 def _ycsb(reads: float) -> Operation:
@@ -172,16 +179,33 @@ def _groups() -> Iterator[Words]:
     return (("XGROUP", "CREATE", f"stream{{{number}}}", "group", "0", "MKSTREAM") for number in range(_TAGS))
 
 
-def _on_one_large_key(*words: str) -> Workload:
-    """One command on a collection of 50,000. `{}` stands for a random number."""
+def _on_one_large_key(size: int, *words: str) -> Workload:
+    """One command on a large collection. `{}` stands for a random number."""
     return Workload(
         name=words[0].lower(),
-        operation=lambda chance, at, tag: [
-            tuple([word.format(chance.randrange(_ELEMENTS)) for word in words])
-        ],
-        data=lambda: (tuple([word.format(at).replace(NOW, "") for word in words]) for at in range(_ELEMENTS)),
+        operation=lambda chance, at, tag: [tuple([word.format(chance.randrange(size)) for word in words])],
+        data=lambda: (tuple([word.format(at).replace(NOW, "") for word in words]) for at in range(size)),
         target=1.5,
     )
+
+
+def scaled(scale: float) -> list[Workload]:
+    """The workloads whose cost could depend on the size of their data, with `scale` times the usual size."""
+    keys, elements = int(5 * _KEYS * scale), int(_ELEMENTS * scale)
+    full_cache = Workload(
+        name="lru-full",
+        operation=lambda chance, at, tag: [("SET", f"app:{NOW}:{at}", _VALUE)],
+        data=lambda: (("SET", f"old:{number}", _VALUE) for number in range(keys)),
+        setup=_cache_of(str(int(12 * scale * 2**20))),
+        target=1.5,
+    )
+    workloads = (
+        _sessions(int(_RECORDS * scale)),
+        full_cache,
+        _on_one_large_key(elements, "HSET", "large", "e{}", _VALUE),
+        _on_one_large_key(elements, "ZADD", "large", f"{{}}{NOW}", "e{}"),
+    )
+    return [evolve(one, scale=scale) for one in workloads]
 
 
 _PLAIN_SET = Workload(name="set", operation=_set, target=1.2)
@@ -191,9 +215,7 @@ WORKLOADS = (
     Workload(
         name="cache", operation=_cache, data=_strings, setup=_cache_of("1gb"), target=1.5, quorum_target=5
     ),
-    Workload(
-        name="sessions", operation=_session, data=_hashes("session", "v" * 30), target=2.5, quorum_target=5
-    ),
+    *scaled(1),
     Workload(name="ycsb-a", operation=_ycsb(0.5), data=_hashes("user", _VALUE), target=1.5, quorum_target=5),
     Workload(name="ycsb-b", operation=_ycsb(0.95), data=_hashes("user", _VALUE), target=1.5, quorum_target=5),
     Workload(name="leaderboard", operation=_leaderboard, data=_boards, target=2.5, quorum_target=5),
@@ -218,8 +240,6 @@ WORKLOADS = (
         target=4,
         single_target=2.5,
     ),
-    _on_one_large_key("HSET", "large", "e{}", _VALUE),
-    _on_one_large_key("ZADD", "large", f"{{}}{NOW}", "e{}"),
     Workload(
         name="mget-50",
         operation=lambda chance, at, tag: [("MGET", *[f"app:{chance.randrange(_KEYS)}" for _ in range(50)])],
@@ -231,13 +251,6 @@ WORKLOADS = (
         name="value-100kb",
         operation=lambda chance, at, tag: [("SET", f"app:{chance.randrange(50)}", _VALUE * 1000)],
         connections=4,
-        target=1.5,
-    ),
-    Workload(
-        name="lru-full",
-        operation=lambda chance, at, tag: [("SET", f"app:{NOW}:{at}", _VALUE)],
-        data=lambda: (("SET", f"old:{number}", _VALUE) for number in range(5 * _KEYS)),
-        setup=_cache_of("12mb"),
         target=1.5,
     ),
     evolve(_PLAIN_SET, name="lru-not-full", setup=_cache_of("1gb")),
