@@ -33,7 +33,7 @@ Steps = Generator[None, None, T]
 
 LONG = 10_000
 """Values in the array of a large collection."""
-_A_STEP = 4096
+_A_STEP = 2048
 """Values. A cell has four."""
 _DEPTH_MAX = 16
 _TYPES = (HASH, SET, SORTED_SET, LIST, STREAM)
