@@ -8,9 +8,10 @@ from math import inf
 from typing import Any
 
 import pytest
-from attrs import define
+from attrs import define, evolve
 
 from tests.sim.spanning import QUORUM, Cluster, started
+from trio_dynomite.config import Settings
 from trio_dynomite.data.databases import hidden_prefix, journal_of
 from trio_dynomite.data.record import STAMP, Record, with_body, written
 from trio_dynomite.data.sequence import ListBody
@@ -198,11 +199,18 @@ MESSAGES = 30
 """More than a transaction causes, from its request to the return of its keys."""
 
 
+def with_tokens() -> Settings:
+    """A ring that a join changes at once. With a plan, the transaction would end long before the switch."""
+    settings = layout([2, 1, 1])
+    both = zip(settings.nodes, settings.members, strict=True)
+    return evolve(settings, nodes=tuple([evolve(node, tokens=member.tokens) for node, member in both]))
+
+
 @define(eq=False)
 class Step(GrowingStorm):
     """One transaction on new keys, a fault after some of its messages, and then other clients."""
 
-    few = (lambda: layout([2, 1, 1]),)
+    few = (with_tokens,)
     messages: int = 0
     fault: str = ""
     strikes_borrower: bool = False
@@ -228,8 +236,15 @@ class Step(GrowingStorm):
         self._recover()
 
     def _join_and_crash(self, victim: str) -> None:
+        simulation = self.simulation
+        table, end_s = simulation.nodes[victim].engine.table, simulation.timeline.now_s + 1
         self._join()
-        self._crash(victim)
+        while not table.is_changing:
+            assert simulation.timeline.now_s < end_s
+            simulation.run_for(0.0001)
+        simulation.crash(victim, power=self.rng.random() < 0.5)
+        simulation.run_for(self.rng.choice((0.01, 0.3, 2.5)))
+        simulation.restart(victim)
 
 
 FAULTS = ("_crash", "_pause", "_isolate", "_join_and_crash")

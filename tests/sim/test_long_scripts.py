@@ -19,9 +19,11 @@ FOUR_SECONDS = b"for i = 1, 80000 do end return redis.call('INCR', KEYS[1])"
 ENDLESS = b"redis.call('INCR', KEYS[1]) while true do end"
 
 
-def start(meanwhile: Callable[[Simulation], None] = lambda cluster: None) -> tuple[Simulation, str]:
+def start(
+    meanwhile: Callable[[Simulation], None] = lambda cluster: None, racks: tuple[int, ...] = (1, 1, 1)
+) -> tuple[Simulation, str]:
     """Return a cluster in which time passes during scripts, and the primary of `k`."""
-    cluster = Simulation(layout([1, 1, 1]), 1)
+    cluster = Simulation(layout(racks), 1)
     cluster.start()
     (node,) = [node for node in cluster.nodes.values() if node.engine.table.of_key(b"k").is_primary]
     assert node.name != OTHER
@@ -67,6 +69,29 @@ def test_a_long_script_and_the_writes_behind_it_are_answered(level: Level, is_fo
     assert cluster.timeline.now_s > began_s + 4
     assert (replies, behind) == ([1], [[2, 1]])
     assert [note for note in cluster.notes if "peer." in note] == []
+
+
+@pytest.mark.parametrize("racks", [(2, 2, 2), (6,)])
+def test_requests_through_a_node_without_a_link_wait_for_a_script(racks: tuple[int, ...]) -> None:
+    behind: list[list[Any]] = []
+
+    def write(cluster: Simulation) -> None:
+        if not behind:
+            behind.append(send(cluster, asleep[0], Level.DC_QUORUM, [b"INCR", b"k"], [b"GET", b"k"]))
+
+    cluster, primary = start(write, racks)
+    peers = cluster.nodes[primary].engine.roster.peers
+    while not (asleep := [name for name, peer in peers.items() if peer.is_asleep]):
+        assert cluster.timeline.now_s < 20
+        cluster.run_for(0.5)
+    cluster.run_for(0.5)
+    cluster.notes.clear()
+
+    replies = send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+    run_for(cluster, 1)
+
+    assert (replies, behind) == ([1], [[2, b"2"]])
+    assert [note for note in cluster.notes if "peer.down" in note] == []
 
 
 def key_of(cluster: Simulation, primary: str) -> bytes:

@@ -123,12 +123,12 @@ def test_nodes_without_tokens_divide_their_racks_and_clients_get_no_error() -> N
     assert held(simulation, "new0") == held(simulation, "new1") == held(simulation, "new2") > 0
 
 
-def test_small_racks_that_start_late_become_replicas_and_keep_the_keys_of_a_crashed_node() -> None:
+def test_racks_that_start_late_are_ready_as_replicas_and_keep_the_keys_of_a_crashed_node() -> None:
     simulation = Simulation(layout([2, 1, 1]), 1)
     for node in simulation.settings.nodes:
         simulation.add(node, [A, "d1r1n2"]).start()
         simulation.run_for(1.0)
-    settle(simulation)
+    until(simulation, lambda: all([node.is_serving for node in simulation.nodes.values()]))
     for key in KEYS[::10]:
         assert len(simulation.nodes[B].engine.table.of_key(key).placement.all) == 3
         assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE) == b"+OK\r\n"
@@ -148,6 +148,8 @@ def test_a_new_rack_waits_only_for_nodes_that_may_come(joins: bool, listed: int,
     made.start()
     until(simulation, lambda: plan_of(simulation, A).share(C))
     assert bool(plan_of(simulation, A).incomplete) == waits
+    simulation.run_for(0.2)
+    assert made.is_serving == waits, "or nodes that are started one after the other would wait for good"
 
 
 def test_a_learner_copies_at_the_rate_and_its_death_costs_no_replica() -> None:
@@ -227,7 +229,7 @@ def test_a_rack_switches_only_when_the_learner_has_written_a_snapshot() -> None:
     simulation, wanted = cluster(1), list[OnSaved]()
     add(simulation, "new")
     learner = simulation.nodes["new"]
-    learner.engine.moves.learning.save = wanted.append
+    learner.engine.roster.unsaved.save = wanted.append
 
     until(simulation, lambda: wanted)
     learner.turn(lambda: wanted.pop()("the disk is full"))
@@ -235,14 +237,33 @@ def test_a_rack_switches_only_when_the_learner_has_written_a_snapshot() -> None:
     assert held(simulation, A) == len(KEYS)
 
     learner.turn(lambda: wanted.pop()(None))
+    until(simulation, lambda: wanted)
+    learner.turn(lambda: wanted.pop()(None))  # it has the last writes
     settle(simulation)
     assert held(simulation, A) < len(KEYS)
-    assert wanted, "another one has the last writes"
 
 
-@pytest.mark.parametrize("has_disks", [False, True])
-def test_nodes_without_tokens_keep_their_keys_when_seeds_are_turned_on(has_disks: bool) -> None:
-    simulation = Simulation(layout([2, 2], repair=QUICKLY), 1)
+def test_a_former_owner_keeps_the_keys_of_a_node_with_tokens_until_that_has_written_a_snapshot() -> None:
+    simulation, wanted = cluster(1, tokens=(20,)), list[OnSaved]()
+    add(simulation, "new", tokens=(50,))
+    taker = simulation.nodes["new"]
+    taker.engine.roster.unsaved.save = wanted.append
+
+    for failure in ("the disk is full", None):
+        until(simulation, lambda: wanted)
+        simulation.run_for(2.0)
+        assert held(simulation, A) == len(KEYS)
+        taker.turn(partial(wanted.pop(), failure))
+
+    settle(simulation)
+    assert held(simulation, A) < len(KEYS)
+
+
+@pytest.mark.parametrize(("racks", "has_disks"), [([2, 2], False), ([3, 1], False), ([2, 2], True)])
+def test_nodes_without_tokens_keep_their_ring_when_seeds_are_turned_on(
+    racks: list[int], has_disks: bool
+) -> None:
+    simulation = Simulation(layout(racks, repair=QUICKLY), 1)
     if has_disks:
         simulation.give_disks()
     simulation.start()
@@ -250,15 +271,13 @@ def test_nodes_without_tokens_keep_their_keys_when_seeds_are_turned_on(has_disks
     for key in KEYS[::10]:
         simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE)
 
-    for name, node in simulation.nodes.items():
+    for name, node in [*simulation.nodes.items(), (A, simulation.nodes[A])]:
         simulation.crash(name)
         node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=ListedSeeds(())))
         simulation.restart(name)
         until(simulation, lambda: all([one.is_serving for one in simulation.nodes.values()]))
         assert replies(simulation) == FOUND
-
-    if has_disks:
-        assert simulation.nodes[B].engine.table.view.ring == ring
+        assert {one.engine.table.view.ring for one in simulation.nodes.values()} == {ring}
 
 
 def test_a_node_whose_data_shows_that_it_is_alone_does_not_wait_for_others() -> None:

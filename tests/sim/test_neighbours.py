@@ -131,7 +131,7 @@ def test_a_released_node_keeps_its_links_to_all() -> None:
         node.start()
     simulation.nodes[FAR].engine.own.abilities = 0
     simulation.run_for(3.0)
-    assert linked(simulation) == {*NEIGHBOURS, FAR}
+    assert linked(simulation, FAR) == simulation.nodes.keys() - {FAR}
 
 
 def test_a_node_without_loans_waits_for_the_reports_of_sleeping_peers() -> None:
@@ -218,6 +218,20 @@ def test_replicas_keep_up_with_the_timestamps_of_a_node_that_hears_a_fast_clock(
         node.turn(lambda: None)
     former, successor = (milliseconds(node.engine.keyspace.clock.last) for node in nodes)
     assert former - successor <= lag_ms
+
+
+def test_the_replicas_of_a_released_node_follow_all_clocks_as_it_does() -> None:
+    simulation = Simulation(layout([2, 2, 2]), 1)
+    for node in simulation.nodes.values():
+        node.start()
+    simulation.nodes[BESIDE].engine.own.abilities = 0
+    simulation.run_for(2.0)
+    simulation.nodes[FAR].skew_ms = 500
+    simulation.run_for(1.0)
+
+    successor = simulation.nodes[HERE]
+    successor.turn(lambda: None)
+    assert successor.engine.keyspace.clock.lead_ms > 480
 
 
 def test_the_clocks_of_removed_nodes_outvote_nobody() -> None:

@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 def why_not_ready(engine: Engine) -> str:
     """Why the node does not serve; "" when it does."""
     state = engine.own.state
+    if state is NodeState.NORMAL and engine.moves.awaits_rack:
+        return "its rack has no copy of the keys yet"
     if state is NodeState.NORMAL:
         return "" if engine.table.routes[0].order else "its datacenter has no copy of the keys yet"
     if state is NodeState.INIT:

@@ -41,7 +41,7 @@ async def change(site: Site, request: Request) -> Response:
         raise RefusedError(404, f"there is no node {unknown[0][:60]!r}")
     edit = partial(_edited, asked, site.engine.table.view.nodes)
     try:
-        preview = proposals.edited(base, edit)
+        preview = edit(proposals.updated(base))
     except changes.PlanError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):

@@ -1,6 +1,6 @@
 """Connect gossip to a way of sending datagrams, which a socket or the simulator provides."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from math import inf
 
 from attrs import define
@@ -41,9 +41,17 @@ class Endpoint:
         self.gossip.leave(self.clock())
         self._flush()
 
-    def _flush(self) -> None:
+    def say_busy(self, names: Iterable[str]) -> None:
+        """Tell these members that this node is alive. It interrupts a script, so it handles no events."""
+        self.gossip.say_busy(names)
+        self._send_all()
+
+    def _send_all(self) -> None:
         for (host, port), data in self.gossip.take_datagrams():
             if self.send is not None:
                 self.send(host, port, data)
+
+    def _flush(self) -> None:
+        self._send_all()
         if events := self.gossip.take_events():
             self.on_events(events)

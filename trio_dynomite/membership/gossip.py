@@ -8,7 +8,7 @@ Therefore all nodes learn of a failure shortly after its suspicion ends.
 A node compares its own clock to detect that it was paused. That time does not count against other members.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -22,6 +22,7 @@ from trio_dynomite.membership.messages import (
     Ack,
     Address,
     AnyMessage,
+    Busy,
     Compare,
     ForeignError,
     Kind,
@@ -82,6 +83,8 @@ class Gossip:
     """That of members with the other `cluster.primaries`, which a plan of the ring overrides."""
     seeds: tuple[Address, ...] = ()
     """Addresses to compare with when no other member is known, and periodically."""
+    on_busy: Callable[[str], None] = lambda name: None
+    """Called with a member that says that it is busy."""
     counters: Counters = field(factory=Counters)
     now_s: float = 0.0
     """The time of the last call."""
@@ -125,6 +128,11 @@ class Gossip:
             return
         self.table.put(evolve(me, status=Status.LEFT), now_s)
         self._spread_rumours(LEAVE_FANOUT)
+
+    def say_busy(self, names: Iterable[str]) -> None:
+        """Tell these members that this node is alive, although it answers nothing."""
+        for member in filter(None, map(self.table.get, names)):
+            self.outbox.send(address_of(member), Kind.BUSY, to=member.name)
 
     def add(self, member: Member, now_s: float) -> None:
         """Add a member that is known from elsewhere, or correct its address. Its own information wins."""
@@ -294,6 +302,8 @@ class Gossip:
                 self.exchange.compared(message, address, now_s)
             case Page():
                 self.exchange.paged(message, address, now_s)
+            case Busy():
+                self.on_busy(message.sender)
         self._compare_if_outdated(message, address, now_s)
 
     def _acked(self, message: Ack, now_s: float) -> None:

@@ -46,6 +46,7 @@ class Kind(enum.IntEnum):
     RUMOURS = 5  # []: contains only rumours
     COMPARE = 6  # [digests]: of all members, 8 bytes for each equal part of the names' hashes
     PAGE = 7  # [first, last, [[member, age]…], is answer]: the members with these hashes
+    BUSY = 8  # []: the sender runs a long script, and answers nothing meanwhile
 
 
 class ForeignError(ProtocolError):
@@ -132,7 +133,13 @@ class Page(Message, array_like=True, frozen=True, tag=int(Kind.PAGE)):
     cluster: _Cluster = 0
 
 
-AnyMessage = Ping | Ack | Nack | PingRequest | RumoursOnly | Compare | Page
+class Busy(Message, array_like=True, frozen=True, tag=int(Kind.BUSY)):
+    """Says that the sender is alive, although it answers nothing."""
+
+    cluster: _Cluster = 0
+
+
+AnyMessage = Ping | Ack | Nack | PingRequest | RumoursOnly | Compare | Page | Busy
 
 _encoder = msgspec.msgpack.Encoder()
 _decoder: msgspec.msgpack.Decoder[AnyMessage] = msgspec.msgpack.Decoder(AnyMessage)

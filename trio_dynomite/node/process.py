@@ -95,6 +95,8 @@ class NodeProcess:
     """Connects to other nodes."""
     admin: AdminTask = field(init=False)
     gossip: GossipTask = field(init=False)
+    _has_plan: trio.Event = field(factory=trio.Event, init=False)
+    """Set by the next change of the plan."""
     is_normal: trio.Event = field(factory=trio.Event)
 
     def __attrs_post_init__(self) -> None:
@@ -117,12 +119,13 @@ class NodeProcess:
         raw.pulse.set_alarm = self.alarm.set
         self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)
         if self.snapshots is not None:
-            engine.moves.learning.save = self.snapshots.want
+            engine.roster.unsaved.save = self.snapshots.want
         self.storage = self._make_storage()
         self.disk_tasks = store_factory.make_disk_tasks(settings, engine, self.hub.turn)
         server.snapshots = self.disk_tasks[2] if self.disk_tasks else self.snapshots
         self._make_connections()
         raw.on_state, engine.roster.identity.on_taken = self._on_state, self._on_taken
+        engine.moves.on_plan = self._on_plan
         self._make_gossip()
         observer = Observer(self.server, self._turn)
         self.admin = AdminTask(observer, lambda: drain(engine, self.hub.turn), self.certificates)
@@ -177,6 +180,9 @@ class NodeProcess:
     def _on_state(self, state: NodeState) -> None:
         if state is NodeState.NORMAL:
             self.is_normal.set()
+
+    def _on_plan(self) -> None:
+        self._has_plan.set()
 
     def _on_taken(self, reason: str) -> None:
         self.services.nursery.start_soon(_end_as_second, reason)
@@ -243,6 +249,9 @@ class NodeProcess:
         if self.settings.cluster.seeds is not None:
             await start("seeds", self._ask_seeds)
         await self.is_normal.wait()
+        while self.engine.moves.awaits_rack:
+            self._has_plan = trio.Event()
+            await self._has_plan.wait()
         await start("client listener", self.listeners.serve_clients)
 
     async def _read_disk(self) -> None:

@@ -58,6 +58,7 @@ class RawNode:
         self.pulse = Pulse(self._tick, lambda: self.server.due_s, self._beat, self._beat_due_s, _ignore)
         self.pulse.on_late = self.engine.was_late
         self.engine.on_state = self._on_state
+        self.engine.roster.on_busy = self.gossip.say_busy
         self.engine.disk.on_unstored = self.server.withhold
 
     def begin(self, now_ms: int, mono_s: float) -> None:

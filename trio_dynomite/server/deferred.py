@@ -11,16 +11,14 @@ if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
 
-def ask_everybody(session: Session, call: NodeCall, finish: Callable[[list[Any]], bytes]) -> bytes | None:
-    """Send `call` to every peer. Return the reply that `finish` makes of their answers, or None if it comes
-    later."""
-    send_all = session.server.engine.broadcasts.send_all
-    return reply_of(session, lambda done: send_all(call, lambda answers: done(finish(answers))))
-
-
-def ask_audience(session: Session, call: NodeCall, finish: Callable[[list[Any]], bytes]) -> bytes | None:
-    """Like `ask_everybody`, for the peers that have subscribers."""
-    send = session.server.audience.send
+def ask_peers(
+    session: Session,
+    send: Callable[[NodeCall, Callable[[list[Any]], None]], None],
+    call: NodeCall,
+    finish: Callable[[list[Any]], bytes],
+) -> bytes | None:
+    """Send `call` to several peers with `send`. Return the reply that `finish` makes of their answers, or
+    None if it comes later."""
     return reply_of(session, lambda done: send(call, lambda answers: done(finish(answers))))
 
 

@@ -34,7 +34,5 @@ class ScriptClock:
             self._turn_s, self._due_s = roster.turn.mono_s, now_s + roster.settings.heartbeat_s
         elif now_s >= self._due_s:
             self._due_s = now_s + roster.settings.heartbeat_s
-            roster.busy_s = now_s
-            for acceptor in roster.acceptors:
-                acceptor.send_busy()
+            roster.say_busy(now_s)
         return self.cpu_s()

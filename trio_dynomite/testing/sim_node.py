@@ -138,8 +138,8 @@ class SimNode:
 
     @property
     def is_serving(self) -> bool:
-        """Whether it accepts clients, as a real node does once it has been NORMAL."""
-        return self.is_open and self.engine.roster.has_served
+        """Whether it accepts clients: like a real node, once it has been NORMAL, unless it awaits its rack."""
+        return self.is_open and self.engine.roster.has_served and not self.engine.moves.awaits_rack
 
     def start(self) -> None:
         """Start the node. Only its disk and its server keep data from earlier runs."""

@@ -35,7 +35,7 @@ def join(
         is_short = len(_staying(plan.racks()[place])) < min(filter(None, [*sizes, rack_size]), default=0)
         waiting = {*plan.incomplete, place} if is_short else set(plan.incomplete) - {place}
         plan = replace(plan, incomplete=tuple(sorted(waiting)))
-    return balanced(plan, place)
+    return balanced(plan, [place])
 
 
 def take_place(plan: Plan, name: str, place: Place, old: str) -> Plan:
@@ -66,7 +66,7 @@ def remove(plan: Plan, names: Collection[str], *, whole_racks: bool = False) -> 
             f"no node would be left in {', '.join(emptied)}, so keys would have fewer replicas: replace"
             " the node instead, or add --whole-racks"
         )
-    return _balanced(plan, places)
+    return balanced(plan, places)
 
 
 def rebalance(plan: Plan, weights: Mapping[str, int]) -> Plan:
@@ -74,7 +74,7 @@ def rebalance(plan: Plan, weights: Mapping[str, int]) -> Plan:
     if unknown := sorted(weights.keys() - {share.name for share in plan.shares}):
         raise PlanError(f"{', '.join(unknown)} has no share of the ring")
     shares = [replace(one, weight=_checked(weights.get(one.name, one.weight))) for one in plan.shares]
-    return _balanced(replace(plan.with_shares(shares), incomplete=()), plan.racks())
+    return balanced(replace(plan.with_shares(shares), incomplete=()), plan.racks())
 
 
 def cancel(plan: Plan) -> Plan:
@@ -92,13 +92,7 @@ def forget(plan: Plan, names: Collection[str]) -> Plan:
     for place in {share.place for share in _staying(lost)}:
         if not _staying(rack := plan.racks().get(place, [])):
             plan = plan.with_shares([replace(share, is_leaving=not share.tokens) for share in rack])
-    return _balanced(plan, sorted({share.place for share in lost}))
-
-
-def _balanced(plan: Plan, places: Iterable[Place]) -> Plan:
-    for place in places:
-        plan = balanced(plan, place)
-    return plan
+    return balanced(plan, sorted({share.place for share in lost}))
 
 
 def _staying(shares: Iterable[Share]) -> list[Share]:

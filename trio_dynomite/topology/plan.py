@@ -86,13 +86,13 @@ class Plan(msgspec.Struct, array_like=True, frozen=True):
         ]
         return cls(origin, 0, spreads, ()).with_shares(shares)
 
-    @property
-    def precedence(self) -> tuple[int, int, bytes]:
-        """Of two plans, the one with the higher value is used.
+    def supersedes(self, other: Plan) -> bool:
+        """Whether this plan is used in place of another.
 
         A node that has lost its data and met nobody may begin a plan of its own, so the older origin wins.
         Equal versions differ only if voters were lost with their votes; all nodes then choose the same."""
-        return -self.origin, self.version, self.encoded()
+        ours, theirs = (-self.origin, self.version), (-other.origin, other.version)
+        return self.encoded() > other.encoded() if ours == theirs else ours > theirs
 
     def encoded(self) -> bytes:
         """Encode the plan for a frame or for storage."""

@@ -6,7 +6,8 @@ shares its keys with only one node of each. Then it prefers the slots that are b
 """
 
 from collections import Counter
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from functools import reduce
 
 from attrs import evolve
 from msgspec.structs import replace
@@ -20,8 +21,12 @@ Owners = list[str]
 _NOBODY = ""
 
 
-def balanced(plan: Plan, place: Place) -> Plan:
-    """Return the plan with an even target for one rack. If all its nodes leave, the target is empty."""
+def balanced(plan: Plan, places: Iterable[Place]) -> Plan:
+    """Return the plan with even targets for these racks. If all nodes of one leave, its target is empty."""
+    return reduce(_with_even_rack, places, plan)
+
+
+def _with_even_rack(plan: Plan, place: Place) -> Plan:
     racks = plan.racks()
     rack = racks.pop(place, [])
     weights = {share.name: share.weight for share in rack if not share.is_leaving}
@@ -35,9 +40,7 @@ def with_even_shares(nodes: Sequence[Node], weights: Mapping[str, int]) -> list[
     """Return the nodes with the tokens that they have when all have joined."""
     shares = [Share(node.name, (node.datacenter, node.rack), weights[node.name]) for node in nodes]
     plan = Plan(0, 0, spreads=True, shares=()).with_shares(shares)
-    for place in plan.racks():
-        plan = balanced(plan, place)
-    targets = {share.name: share.target for share in plan.shares}
+    targets = {share.name: share.target for share in balanced(plan, plan.racks()).shares}
     return [evolve(node, tokens=targets[node.name]) for node in nodes]
 
 

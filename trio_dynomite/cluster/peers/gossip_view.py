@@ -67,7 +67,16 @@ class GossipView(NoGossip):
 
     def __attrs_post_init__(self) -> None:
         self.gossip.prober.is_heard = self._is_heard
+        self.gossip.on_busy = self._on_busy
         self.gossip.outbox.cluster = lambda: self.roster.identity.cluster
+
+    def _on_busy(self, name: str) -> None:
+        """Wait for a peer that runs a long script, and cannot accept a connection meanwhile."""
+        peer, now_s = self.roster.peers.get(name), self.roster.turn.mono_s
+        if peer is not None and not peer.is_open and peer.liveness is not Liveness.DOWN:
+            peer.busy_s = peer.since_s = now_s
+            if peer.link is not None:
+                peer.link.heard_s = now_s
 
     def _is_heard(self, name: str) -> bool:
         """Whether the peer sent anything on its link within about a heartbeat."""

@@ -47,9 +47,12 @@ def _finish(roster: Roster) -> None:
     roster.own.has_all_data = True
     roster.replica.regained.clear()
     roster.holdings.waits_for = ""
+    missing = roster.holdings.missing(roster.own.view) if roster.unsaved.save is not None else []
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
+    if any(len(roster.store.records[slot]) for part in missing for slot in part.slots):
+        roster.unsaved.copied()
     if roster.own.state is not NodeState.NORMAL:
         roster.coordinator.set_state(NodeState.NORMAL)
     else:

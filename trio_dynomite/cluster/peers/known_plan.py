@@ -43,7 +43,7 @@ class KnownPlan:
         if not packed or packed == self.packed:
             return False
         plan, before = decode_plan(packed), self.plan
-        if before is not None and plan.precedence <= before.precedence:
+        if before is not None and not plan.supersedes(before):
             return False
         if not all([share.name in members for share in plan.shares]):
             return False

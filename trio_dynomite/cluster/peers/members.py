@@ -89,6 +89,8 @@ class Members:
     _since_s: float | None = None
     _exchanged_s: float = 0.0
     _digest: int | None = None
+    _incarnation: int = 0
+    """The lowest with which this run announces itself."""
 
     def __attrs_post_init__(self) -> None:
         self.plans = KnownPlan(self.roster.node.name)
@@ -97,8 +99,20 @@ class Members:
         self.roster.broadcasts.listen(MembersChanged, self._on_news)
 
     def open(self, wait_s: float) -> None:
-        """Allow nodes to join. This node asks its seeds first, and waits up to `wait_s` for an answer."""
+        """Allow nodes to join. This node asks its seeds first, and waits up to `wait_s` for an answer.
+
+        A file without tokens divides a rack evenly without seeds, and gives it to its first node with them.
+        So such a node does not know its tokens yet. It has no incarnation until it does, and what others
+        know of it stays valid."""
         self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
+        settings, self._incarnation = self.roster.settings, self.own.incarnation
+        if not settings.has_tokens and (settings.rack_size or 0) > 1:
+            self._put(evolve(self.own, incarnation=0))
+
+    def _announce(self, tokens: tuple[int, ...], above: int = 0) -> None:
+        """Make a new version of this node's entry."""
+        incarnation = max(self._incarnation, after(max(self.own.incarnation, above)))
+        self._put(evolve(self.own, tokens=tokens, incarnation=incarnation))
 
     @property
     def own(self) -> Member:
@@ -131,20 +145,24 @@ class Members:
         self._update_ring()
 
     def _keep_tokens(self, members: Iterable[Member]) -> bool:
-        """Take the tokens of an earlier run, if the file gives none. Return whether that changes them.
-
-        Without seeds, such a file divides a rack evenly. With them, it gives all slots to the first node."""
-        roster, own = self.roster, self.own
+        """Take the tokens of an earlier run, if the file gives none. Return whether the entry has changed."""
+        own = self.own
         before = next((member for member in members if member.name == own.name), own)
+        tokens = before.tokens if self._may_keep(before) else own.tokens
+        is_outdated = not own.incarnation and evolve(before, state=own.state) != own
+        if tokens == own.tokens and not is_outdated:
+            return False
+        self._announce(tokens)
+        return True
+
+    def _may_keep(self, before: Member) -> bool:
+        roster, own = self.roster, self.own
         if roster.settings.has_tokens or roster.has_served or self.plans.plan is not None:
             return False
         is_here = (before.datacenter, before.rack) == (own.datacenter, own.rack)
-        if not is_here or before.status is Status.FORGOTTEN or before.tokens in ((), own.tokens):
+        if not is_here or before.status is Status.FORGOTTEN or not before.tokens:
             return False
-        if why_not_beside(before, self.known.values(), self._ring_size):
-            return False
-        self._put(evolve(own, tokens=before.tokens, incarnation=after(own.incarnation)))
-        return True
+        return why_not_beside(before, self.known.values(), self._ring_size) is None
 
     def keep(self) -> None:
         """Store the members and the plan. A cache stores none: it has nothing to lose by starting alone."""
@@ -258,13 +276,16 @@ class Members:
         if not self.is_open:
             return
         members = list(members)
-        news = [member for member in members if self._is_news(member)]
+        news = [member for member in members if member.name != self.own.name and self._is_news(member)]
         newcomers = [member.name for member in news if member.name not in self.known]
         for member in news:
             self._put(member)
         is_new_plan = self.plans.take(plan, self.known, self.roster.holdings.former_nodes)
         if self._keep_tokens(members):
             news.append(self.own)
+        for member in members:
+            if member.name == self.own.name:
+                self._hear_of_us(member)
         if news or is_new_plan:
             self._digest = None
             self.keep()
@@ -285,12 +306,12 @@ class Members:
                 roster.peers[name].unknown_until = cutoff_at(roster.turn.now_ms)
 
     def _is_news(self, member: Member) -> bool:
-        if member.name == self.own.name:
-            self._hear_of_us(member)
-            return False
         known = self.known.get(member.name)
         if known is not None and member.precedence <= known.precedence:
-            return False
+            # Neither entry is announced, and this node's is only what its file suggests.
+            is_guess = not (self.own.incarnation or known.incarnation) and member.status is known.status
+            if not is_guess or member.tokens in ((), known.tokens):
+                return False
         if member.status is Status.FORGOTTEN and self._will_refute(member):
             return False
         return is_on_ring(member, self._ring_size)
@@ -312,7 +333,7 @@ class Members:
         is_worse = member.incarnation == self.own.incarnation and member.status is not self.own.status
         if member.incarnation > self.own.incarnation or is_worse:
             self.roster.log("member.contradicted", told=member.status.name)
-            self._put(evolve(self.own, incarnation=after(member.incarnation)))
+            self._announce(self.own.tokens, member.incarnation)
             self.roster.neighbours.call_all()
             self._spread([self.own])
 
@@ -440,7 +461,7 @@ class Members:
             roster.settings.has_tokens or roster.has_served or roster.holdings.ring
         )
         if is_new and own.tokens and is_token_taken(refusal):
-            self._put(evolve(own, tokens=(), incarnation=after(own.incarnation)))
+            self._announce(())
             self._update_ring()
             self._spread([self.own])
 
@@ -488,6 +509,10 @@ class Members:
         self._since_s = now if self._since_s is None else self._since_s
         if not self.is_introduced:
             self._wait_for_seeds(now - self._since_s)
+        if self.roster.has_served and not self.own.incarnation:
+            self._announce(self.own.tokens)
+            self.keep()
+            self._spread([self.own])
         if now - self._exchanged_s >= EXCHANGE_S:
             self._exchanged_s = now
             peers = [peer for peer in self.roster.awake if peer.is_open]

@@ -38,6 +38,7 @@ from trio_dynomite.cluster.peers.runs import Runs
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.cluster.peers.strangers import STRANGERS_MAX, Strangers
 from trio_dynomite.cluster.peers.sync import Syncs
+from trio_dynomite.cluster.peers.unsaved import Unsaved
 from trio_dynomite.data.stamp import cutoff_at, milliseconds
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import Ability
@@ -86,6 +87,8 @@ class Roster:
     """Called when a peer is declared down, to cancel its scope."""
     on_called: Callable[[Peer], None] = lambda peer: None
     """Called when this node should connect to a peer now: it has called, or is needed after its sleep."""
+    on_busy: Callable[[list[str]], None] = lambda names: None
+    """Called during a long script with the peers that must hear of it by datagram."""
     gossip_view: NoGossip = field(factory=NoGossip)
     """What gossip knows about peers."""
     members: Members = field(init=False)
@@ -115,6 +118,7 @@ class Roster:
     rhythm: Rhythm = field(init=False)
     conflicts: Conflicts = field(init=False)
     loan_gate: LoanGate = field(init=False)
+    unsaved: Unsaved = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         self.identity = Identity(self)
@@ -127,6 +131,7 @@ class Roster:
         self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
         self.hints.on_patch = self.conflicts.missed
         self.syncs = Syncs(self)
+        self.unsaved = Unsaved(self.own, self.turn)
         self.loan_gate = LoanGate(self.node, self.own, self.neighbours, self.store)
         self.neighbours.on_woken = self._woken
         self.strangers = Strangers(
@@ -146,6 +151,13 @@ class Roster:
     def peers_busy_s(self) -> float:
         """Return when a peer last said that it runs a long script."""
         return max([peer.busy_s for peer in self.awake], default=-inf)
+
+    def say_busy(self, now_s: float) -> None:
+        """Tell all peers during a long script that this node is alive, also those that may have no link."""
+        self.busy_s = now_s
+        for acceptor in self.acceptors:
+            acceptor.send_busy()
+        self.on_busy([name for name, peer in self.peers.items() if peer.abilities & _NO_NEED])
 
     def report(self, peer: Peer) -> Report:
         """Return this node's report to a peer."""
@@ -319,10 +331,12 @@ class Roster:
         """Make the peers that share slots with this node its neighbours.
 
         All are while this node may lack data, which any of them may have; or while it has a trouble that
-        they must know of to choose primaries, since gossip does not carry it."""
-        own = self.own
+        they must know of to choose primaries, since gossip does not carry it. So they are beside a released
+        node, whose timestamps follow all clocks: its successor must follow them, too."""
+        own, sharing = self.own, list(sharing)
         is_settled = own.has_all_data and own.state in (NodeState.NORMAL, NodeState.STANDBY)
-        needs_all = not is_settled or own.handicap or own.no_quorum
+        follows_all = any([peer.ring and not peer.abilities & _STAMPS for peer in sharing])
+        needs_all = not is_settled or own.handicap or own.no_quorum or follows_all
         self.neighbours.choose(self.peers.values() if needs_all else sharing)
 
     def _woken(self, peer: Peer) -> None:
@@ -377,6 +391,7 @@ class Roster:
         self.syncs.tick()
         self.delivery.tick(list(self.awake))
         self.members.tick()
+        self.unsaved.tick()
         initial_sync.check_quorums(self)
         state = self.own.state
         has_all = state is NodeState.STANDBY or (state is NodeState.NORMAL and self.own.has_all_data)

@@ -1,8 +1,8 @@
 """Handoff: give keys to their new owners after the ring has changed, then delete them here.
 
-Slots are handed over when all their replicas serve them; other nodes do not matter. They are compared with
-one replica, as in anti-entropy. The replica gets the records that it lacks as hints. When it has them all,
-they are removed here without tombstones.
+Slots are handed over when all their replicas serve them, and have saved them if they make snapshots; other
+nodes do not matter. They are compared with one replica, as in anti-entropy. The replica gets the records that
+it lacks as hints. When it has them all, they are removed here without tombstones.
 """
 
 from __future__ import annotations
@@ -15,6 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.repair.comparison import Comparison
 from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.tombstones import Sweep, drop_until
 
@@ -150,8 +151,13 @@ class Handoff:
                     yield slots, [roster.peers[name] for name in part.placement.all]
 
     def _lagging(self, holders: Iterable[Peer]) -> list[str]:
-        """Return the replicas that do not serve all their slots in this ring."""
-        return [p.name for p in holders if not (p.is_serving and p.has_same_ring and p.has_all_data)]
+        """Return the replicas that do not serve all their slots in this ring, or have not saved them."""
+        return [
+            peer.name
+            for peer in holders
+            if not (peer.is_serving and peer.has_same_ring and peer.has_all_data)
+            or peer.abilities & Ability.UNSAVED
+        ]
 
     def _begin(self) -> None:
         """Compare the next slots whose replicas are all ready with the nearest of them."""
@@ -164,7 +170,9 @@ class Handoff:
             nearest = min(holders, key=lambda p: (p.node.datacenter != me.datacenter, p.node.rack != me.rack))
             self._needed.update(holders)
             if lagging := self._lagging(holders):
-                self.obstacle = f"hands its keys over when their replicas serve ({', '.join(lagging)})"
+                self.obstacle = (
+                    f"hands its keys over when their replicas serve and save them ({', '.join(lagging)})"
+                )
             elif peer in (None, nearest):
                 peer, slots = nearest, slots + some
                 self._holders.update(holders)

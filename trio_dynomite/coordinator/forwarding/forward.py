@@ -53,6 +53,8 @@ class Forward(Request):
     """Its attempt on another node, while there is one."""
     _stays: bool = field(default=False, init=False)
     _is_renewed: bool = field(default=False, init=False)
+    _is_last: bool = field(default=False, init=False)
+    """Its deadline is not renewed again."""
 
     def end(self) -> None:
         """Stop waiting, and let the next request go."""
@@ -186,16 +188,17 @@ class Forward(Request):
     def _renews(self) -> bool:
         """Whether it has a second deadline, because a long script of its primary has used up the first.
 
-        Another node's request has none: that node may not hear the primary, and have reported an error."""
+        Another node's request has none: that node may not hear the primary, and have reported an error.
+        While the script keeps a link from opening, it gets as many as it needs."""
         deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.route.primary
         if (
-            not self._is_renewed
+            not self._is_last
             and self.lane is not None
             and not self.lane.client.is_remote
             and primary is not None
             and turn.mono_s < primary.busy_s + deadlines.patience_s
         ):
-            self._is_renewed = True
+            self._is_renewed, self._is_last = True, primary.is_open
             self.deadline_s = deadlines.watch(self, turn.mono_s, deadlines.within(self.until_ms, turn))
         return self._is_renewed and turn.mono_s + _ROUNDING_S < self.deadline_s
 

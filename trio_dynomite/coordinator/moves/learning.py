@@ -5,8 +5,7 @@ effects, without waiting for it and without hints. It syncs each slot with one o
 repeats that until little is left. Nothing depends on this copy: after the switch, the node syncs with the
 former and present replicas like any new owner (`routing/transition.py`), and finds its slots equal.
 
-A node with snapshots makes one before the switch, and one after it. Otherwise, the former owner's next one
-would replace the only file with these keys.
+A node with snapshots makes one before the switch, so that it has its slots if it is killed right after it.
 """
 
 from __future__ import annotations
@@ -24,7 +23,6 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
-    from trio_dynomite.storage.saving import OnSaved
     from trio_dynomite.topology.plan import Move
 
 GATHER_S = 1.0
@@ -45,8 +43,6 @@ class Learning:
     table: RouteTable
     rate: int = 32 << 20
     """Bytes a second that it may receive."""
-    save: Callable[[OnSaved], None] | None = None
-    """Requests a snapshot, if this node makes any."""
     records: int = 0
     received_bytes: int = 0
     obstacle: str = ""
@@ -77,7 +73,7 @@ class Learning:
         """Whether a switch would leave little to copy."""
         if not self.slots or not self.roster.store.capabilities.can_list:
             return True
-        return self._is_current and (self.save is None or self.slots <= self._saved)
+        return self._is_current and (self.roster.unsaved.save is None or self.slots <= self._saved)
 
     def follow(self, moves: list[Move]) -> None:
         """Take the moves of a new plan or ring."""
@@ -101,8 +97,6 @@ class Learning:
         if gained := mine - self.slots:
             self._passes, self._is_current, self._next_s = 0, False, roster.turn.mono_s + GATHER_S
         self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
-        if self.save is not None and (self.slots - mine) & roster.replica.own_slots():
-            self.save(lambda failure: None)
         roster.replica.learned, self._saved = frozenset(mine), self._saved & mine
         if not mine:
             self.obstacle, self._save_failure = "", None
@@ -188,13 +182,13 @@ class Learning:
                 self._save()
 
     def _save(self) -> None:
-        slots = self.slots
+        slots, save = self.slots, self.roster.unsaved.save
 
         def saved(failure: str | None) -> None:
             self._is_saving, self._save_failure = False, failure
             if failure is None:
                 self._saved = (slots & self.slots) - self.uncopied
 
-        if self.save is not None and not self._is_saving and not slots <= self._saved:
+        if save is not None and not self._is_saving and not slots <= self._saved:
             self._is_saving = True
-            self.save(saved)
+            save(saved)

@@ -43,6 +43,8 @@ class Moves:
     table: RouteTable
     handoff: Handoff
     doubts: Doubts
+    on_plan: Callable[[], None] = lambda: None
+    """Called after a change of the plan or the members."""
     learning: Learning = field(init=False)
     voting: Voting = field(init=False)
     proposals: Proposals = field(init=False)
@@ -73,6 +75,21 @@ class Moves:
         is_waiting = self._wants_share and not self.refusal
         return bool(self.is_steering or self.learning.slots or self.proposals.waiting or is_waiting)
 
+    @property
+    def awaits_rack(self) -> bool:
+        """Whether this node must not accept clients yet, because its rack is no replica.
+
+        Who starts the nodes of a new cluster relies on all replicas once all nodes are ready. A node that
+        `joins` promises none, and one whose rack waits for more nodes must not keep them from starting."""
+        roster, plans = self.roster, self.roster.members.plans
+        plan, node = plans.plan, roster.node
+        if plan is None or plans.has_left or roster.settings.rack_size is None:
+            return False
+        place, share = (node.datacenter, node.rack), plan.share(node.name)
+        if share is not None and (share.is_leaving or place in plan.incomplete):
+            return False
+        return not any([one.tokens for one in plan.shares if one.place == place])
+
     def follow(self) -> None:
         """Take up a new plan, or new members."""
         roster, plans = self.roster, self.roster.members.plans
@@ -90,6 +107,7 @@ class Moves:
         self.learning.follow(plan.without(absent).moves())
         if self.learning.slots != learned:
             self.handoff.ring_changed()
+        self.on_plan()
 
     def progress(self) -> Progress:
         """Return how far this node is."""
@@ -155,9 +173,9 @@ class Moves:
         is_orphan = bool(self._accepted) and self._accepted == plans.vote.proposal
         self._accepted = plans.vote.proposal
         if is_orphan or (self.is_steering and plans.absent(roster.members.known)):
-            self._propose(plan, lambda same: same)
+            self._propose(plan, self.proposals.updated(plan))
         elif idle := self._idle(plan):
-            self._propose(plan, partial(self._forgetting, idle))
+            self._propose(plan, self._forgetting(idle, self.proposals.updated(plan)))
         elif self.is_steering:
             self._is_asking = True
             self.proposals.ask(steps.to_ask(plan), partial(self._step, plan))
@@ -179,13 +197,13 @@ class Moves:
             self.obstacle = step.obstacle
         else:
             gone = sorted(down - {share.name for share in following.shares})
-            self._propose(plan, lambda _: self._forgetting(gone, following))
+            self._propose(plan, self._forgetting(gone, following))
 
-    def _propose(self, plan: Plan, edit: Callable[[Plan], Plan]) -> None:
+    def _propose(self, plan: Plan, following: Plan) -> None:
         def done(has_won: bool) -> None:
             self.obstacle = "" if has_won or not self.is_steering else why_no_majority(self.voting, plan)
 
-        self.voting.propose(plan, self.proposals.edited(plan, edit), done)
+        self.voting.propose(plan, following, done)
 
     def _is_down(self, name: str) -> bool:
         peer = self.roster.peers.get(name)

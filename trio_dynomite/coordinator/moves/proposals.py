@@ -73,14 +73,14 @@ class Proposals:
         view = roster.own.view
         return plans.plan or Plan.of(view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
 
-    def edited(self, base: Plan, edit: Callable[[Plan], Plan]) -> Plan:
-        """Apply a change to a plan, without the nodes that were forgotten since. Raises PlanError."""
+    def updated(self, base: Plan) -> Plan:
+        """Return the plan to make a change to: without the nodes that were forgotten since."""
         members, plan = self.roster.members, replace(base, forgotten=())
         if absent := members.plans.absent(members.known):
             plan = forget(plan, absent)
         if not any([share.tokens for share in plan.shares]):  # CLUSTER FORGET has left a learner alone
             plan = plan.with_shares(Plan.of(self.roster.own.view.nodes.values(), 0, spreads=True).shares)
-        return edit(plan)
+        return plan
 
     def add(self, proposal: Proposal) -> None:
         """Make a change."""
@@ -140,7 +140,7 @@ class Proposals:
     def _attempt(self, proposal: Proposal) -> None:
         try:
             base = self.base()
-            plan = self.edited(base, proposal.edit)
+            plan = proposal.edit(self.updated(base))
         except PlanError as refusal:
             self._end(str(refusal))
             return

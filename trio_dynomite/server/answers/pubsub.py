@@ -14,7 +14,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import array, bulk, bulk_array, integer
 from trio_dynomite.server.answers.answer import Answer, help_answer
-from trio_dynomite.server.deferred import ask_audience, reply_of
+from trio_dynomite.server.deferred import ask_peers, reply_of
 from trio_dynomite.server.names import refuse_too_many
 from trio_dynomite.server.pubsub import PubSub, push_message
 
@@ -86,16 +86,19 @@ def publish(session: Session, args: list[bytes]) -> bytes | None:
     """PUBLISH channel message: how many subscribers got it, on all nodes that are up."""
     _follow_scripts(session)
     receivers = session.server.pubsub.publish(args[1], args[2])
-    return ask_audience(session, Publish(args[1], args[2]), lambda others: integer(receivers + sum(others)))
+    return _spread(session, Publish(args[1], args[2]), receivers)
 
 
 def spublish(session: Session, args: list[bytes]) -> bytes | None:
     """SPUBLISH shardchannel message: like PUBLISH."""
     _follow_scripts(session)
     receivers = session.server.pubsub.publish_to_shard(args[1], args[2])
-    return ask_audience(
-        session, PublishToShard(args[1], args[2]), lambda others: integer(receivers + sum(others))
-    )
+    return _spread(session, PublishToShard(args[1], args[2]), receivers)
+
+
+def _spread(session: Session, message: Publish | PublishToShard, receivers: int) -> bytes | None:
+    send = session.server.audience.send
+    return ask_peers(session, send, message, lambda others: integer(receivers + sum(others)))
 
 
 def _follow_scripts(session: Session) -> None:
@@ -110,7 +113,8 @@ def _ask(session: Session, question: list[bytes], finish: Callable[[list[list[An
     ours = session.server.pubsub.ask(*question)
     if session.share is not None:  # cluster clients ask every primary, and add up
         return finish([ours])
-    return ask_audience(session, AskPubSub(question[0], question[1:]), lambda others: finish([ours, *others]))
+    call = AskPubSub(question[0], question[1:])
+    return ask_peers(session, session.server.audience.send, call, lambda others: finish([ours, *others]))
 
 
 def _names(session: Session, args: list[bytes]) -> bytes | None:

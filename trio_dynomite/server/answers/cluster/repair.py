@@ -13,7 +13,7 @@ from trio_dynomite.commands.refusals import quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.calls import Repair
 from trio_dynomite.protocol.replies import bulk, integer, mapping
-from trio_dynomite.server.deferred import ask_everybody
+from trio_dynomite.server.deferred import ask_peers
 from trio_dynomite.topology.partitioner import SLOT_COUNT
 
 if TYPE_CHECKING:
@@ -37,7 +37,8 @@ def repair(session: Session, args: list[bytes]) -> bytes | None:
     if slots and not 0 <= slots[0] <= slots[1] < SLOT_COUNT:
         raise CommandError(f"ERR Invalid slots: 0 <= first <= last <= {SLOT_COUNT - 1}")
     own = session.server.engine.repair.repair(range(slots[0], slots[1] + 1) if slots else None)
-    return ask_everybody(session, Repair(*slots), lambda counts: integer(own + sum(counts)))
+    send_all = session.server.engine.broadcasts.send_all
+    return ask_peers(session, send_all, Repair(*slots), lambda counts: integer(own + sum(counts)))
 
 
 def _status(session: Session) -> list[tuple[bytes, bytes]]:
