@@ -152,6 +152,17 @@ def test_a_new_rack_waits_only_for_nodes_that_may_come(joins: bool, listed: int,
     assert made.is_serving == waits, "or nodes that are started one after the other would wait for good"
 
 
+def test_nodes_that_start_shortly_after_each_other_copy_each_key_once() -> None:
+    simulation, names = cluster(1), ["new0", "new1", "new2"]
+    for name in names:
+        add(simulation, name)
+        simulation.run_for(0.7)
+    settle(simulation)
+
+    copied = [simulation.nodes[name].engine.moves.learning.records for name in names]
+    assert copied == [held(simulation, name) for name in names]
+
+
 def test_a_learner_copies_at_the_rate_and_its_death_costs_no_replica() -> None:
     simulation = cluster(repair=SLOWLY)
     ring = simulation.nodes[B].engine.table.view.ring

@@ -220,7 +220,7 @@ def pack_record(record: Record, only: Iterable[bytes] | None = None) -> list[Any
         packed = pack(extra)
     elif extra is not None:
         packed = pack_body(extra) if only is None or not isinstance(extra, Cells) else extra.pack(only)
-    return [pack(stamp), value, pack(expiry), expires_ms, packed]
+    return [pack(stamp), value, pack(expiry) if expiry else b"", expires_ms, packed]
 
 
 def unpack_record(packed: Any) -> Record:

@@ -17,7 +17,7 @@ from trio_dynomite.cluster.peers.link import LENT
 from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.parts import Parts
-from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked
+from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked, shorten
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.errors import ProtocolError, UnreadableError
 from trio_dynomite.membership.member import decode_member
@@ -256,8 +256,12 @@ class Acceptor:
                 page.unknown_until = pack(self.peer.unknown_until)
             self.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.hold_page(
-                self.peer, page, partial(self._write, page), partial(self._again, asked)
+                self.peer, page, partial(self._write_page, page), partial(self._again, asked)
             )
+
+    def _write_page(self, page: Slots) -> None:
+        shorten(page)
+        self._write(page)
 
     def _on_effects(self, sent: Effects) -> None:
         is_joint = GUARDED | JOINT <= sent.token < NOT_AGREED

@@ -67,6 +67,12 @@ def parts_asked(store: Store, asked: SyncSlots, last: Parts | None) -> Parts | N
     return Parts(store, slot, known.groups)
 
 
+def shorten(page: Slots) -> None:
+    """Leave only the newest clock in a finished page. Records have their timestamps, and no other is read."""
+    if clocks := page.effects[3::FIELDS]:
+        page.effects[3::FIELDS] = [max(clocks), *[0] * (len(clocks) - 1)]
+
+
 def _terms(store: Store, slot: int) -> list[tuple[int, int]]:
     """Return the hash of each key, and its part of the slot's sum."""
     return [(hashed := hash_of(key), hashed * total) for key, total in store.digests(slot)]

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
     from trio_dynomite.topology.plan import Move
 
 GATHER_S = 1.0
-"""Copying begins this long after a change, since nodes that join together change each other's slots."""
+"""Copying waits this long after any new learner, since nodes that join together change each other's slots."""
 _AGAIN_S = 2.0
 """Between two passes of a learner that waits for the switch."""
 _FEW_RECORDS, _PASSES_MAX = 1000, 4
@@ -51,6 +51,8 @@ class Learning:
     sync: Sync | None = None
     _left: set[int] = field(factory=set)
     """The slots that are left of this pass."""
+    _learners: set[str] = field(factory=set)
+    """All learners of the plan."""
     _passes: int = 0
     _records_before: int = 0
     _is_current: bool = False
@@ -94,8 +96,11 @@ class Learning:
         for route in self.table.routes:
             route.is_alone = not (route.learners or any(route.everywhere()))
         roster.coordinator.routes_changed()
+        before, self._learners = self._learners, {move.learner for move in moves}
         if gained := mine - self.slots:
-            self._passes, self._is_current, self._next_s = 0, False, roster.turn.mono_s + GATHER_S
+            self._passes, self._is_current = 0, False
+        if gained or (self.uncopied and self._learners - before):
+            self._next_s = max(self._next_s, roster.turn.mono_s + GATHER_S)
         self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
         roster.replica.learned, self._saved = frozenset(mine), self._saved & mine
         if not mine:
