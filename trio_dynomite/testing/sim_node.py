@@ -138,7 +138,7 @@ class SimNode:
 
     @property
     def is_serving(self) -> bool:
-        """Whether it accepts clients: like a real node, once it has been NORMAL, unless it awaits its rack."""
+        """Whether it accepts clients, as a real node does when it is ready."""
         return self.is_open and self.engine.roster.has_served and not self.engine.moves.awaits_rack
 
     def start(self) -> None:

@@ -358,7 +358,10 @@ class Members:
             return f"you are of cluster {cluster!r}, this node of {settings.cluster!r}"
         is_planned = self.plans.plan is not None and fingerprint == settings.other_fingerprint
         if fingerprint != settings.fingerprint and not is_planned:
-            return f"your partitioner is {fingerprint}, this node's {settings.fingerprint}"
+            return (
+                f"your partitioner is {fingerprint}, this node's {settings.fingerprint}: copy these settings"
+                " from the cluster's file"
+            )
         return None
 
     def why_refuse(self, name: str, datacenter: str, rack: str) -> str | None:
