@@ -255,10 +255,10 @@ def test_low_threshold_logs_each_request_of_the_core_in_order() -> None:
 def test_blocked_client_is_served_before_the_next_request_of_the_core(push: list[str]) -> None:
     subject = NativeSubject(True)
     worker, wire = subject.connect(), subject.connect()
-    asked(subject, worker, "BLPOP jobs 0")
+    script = "redis.call('RPUSH',KEYS[1],1)"
+    asked(subject, worker, f"EVAL {script} 1 other", "BLPOP jobs 0")  # Python shares a new script
     before = in_core(subject)
 
-    script = "redis.call('RPUSH',KEYS[1],1)"
     said = together(subject, wire, *[one.format(script) for one in push], "LLEN jobs")
 
     assert said.endswith(b":0\r\n")

@@ -70,20 +70,30 @@ def test_pipeline_runs_in_order_on_every_route(
         ("EXISTS absent " + " ".join(KEYS), len(KEYS)),
         *[(f"HGET {{{key}}}h f", b"3") for key in KEYS],
     ]
+    asked(simulation, level, "EVAL return(redis.call('HINCRBY',KEYS[1],'f',1)) 1 h")  # Python shares it
+    before = in_python(simulation)
 
     for some in (talk, reads, [("DEL absent " + " ".join(KEYS), len(KEYS))]):
         assert asked(simulation, level, *[request for request, _ in some]) == [reply for _, reply in some]
-    assert (in_python(simulation) == 0) is others_have_core
+    assert (in_python(simulation) == before) is others_have_core
 
 
 def test_write_that_changes_nothing_runs_once() -> None:
+    simulation, script = a_cluster([1, 1, 1]), "return(redis.call('HDEL',KEYS[1],'f'))"
+    request = f"EVAL {script} 1 {own_key(simulation)}"
+
+    assert [asked(simulation, Level.DC_QUORUM, request) for _ in range(2)] == [[0], [0]]
+    assert simulation.nodes[HOME].front.statistics.tallies.of("hdel").calls == 2
+    assert in_python(simulation) == 1
+
+
+def test_script_of_a_discarded_transaction_is_not_kept() -> None:
     simulation = a_cluster([1, 1, 1])
-    key = own_key(simulation)
 
-    replies = asked(simulation, Level.DC_QUORUM, f"EVAL return(redis.call('HDEL',KEYS[1],'f')) 1 {key}")
+    replies = asked(simulation, Level.DC_ONE, "MULTI", "EVAL return(1) 1 k", "DISCARD")
 
-    assert replies == [0]
-    assert simulation.nodes[HOME].front.statistics.tallies.of("hdel").calls == 1
+    assert replies == [b"OK", b"QUEUED", b"OK"]
+    assert not any(node.front.scripts.scripts.sources for node in simulation.nodes.values())
 
 
 @pytest.mark.parametrize(

@@ -249,7 +249,7 @@ def _prepare(
     """Return the name of an irregular command, and the row, arguments and keys with which nodes run it.
 
     Return None if it needs more than one run on one route, or may be refused. `session` is None for a request
-    of another node. Nothing is counted, and nothing is changed except that all nodes get a new script."""
+    of another node. Nothing is changed or counted, since the request may never run."""
     try:
         asked = row = INTERNAL.get(args[0]) or lookup(args)
         if not is_on_keys(row) or (row.blocking is not None and row.blocking(args) >= 0):
@@ -263,11 +263,11 @@ def _prepare(
                 return None  # it must be shown before its commands are
             if script_of(server.engine.keyspace, row, args) and server.engine.spanning.may_stray():
                 return None  # it may have to go on to the borrower
+            if server.scripts.is_new(row.name, args):
+                return None  # all nodes get it when it is submitted
             is_free = session.user.is_all
             if not is_free and gate.denial(server.users, session.user, row, args, session.database):
                 return None
-            if server.scripts.is_new(row.name, args):
-                server.scripts.add(args)  # as in `for_nodes`
             if not is_free or session.database or row.name in NAME_DATABASES or max(args) >= MARK:
                 row, args = for_nodes(session, row, args, session.database)
     except CommandError:
