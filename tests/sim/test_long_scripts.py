@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.sim.spanning import Cluster, started
 from trio_dynomite.data.databases import journal_of
 from trio_dynomite.model import Level
 from trio_dynomite.server.script_clock import ScriptClock
@@ -176,3 +177,34 @@ def test_a_node_that_is_cut_off_during_a_script_is_replaced(level: Level) -> Non
 
     assert down_s[0] < 2 + 1.5 * cluster.settings.timeouts.down_after
     assert str(replies[0]).startswith("UNKNOWN")
+
+
+def borrower_with_clock() -> tuple[Cluster, list[float]]:
+    """Return a cluster, and the seconds that each look of its borrower's scripts at their clock has taken."""
+    cluster, looks = started(), list[float]()
+
+    def look() -> float:
+        looks.append(0.01)
+        return sum(looks)
+
+    cluster.simulation.nodes[cluster.borrower].front.scripts.clock = look
+    return cluster, looks
+
+
+def test_a_script_does_not_loop_on_keys_that_are_not_borrowed_yet() -> None:
+    cluster, looks = borrower_with_clock()
+    client = cluster.client()
+    client("MSET $a $b $b $c $c end")
+    walk = "local k, n = KEYS[1], 0 while k ~= 'end' do k, n = redis.call('GET', k) or k, n + 1 end return n"
+
+    assert client(["EVAL", walk, "1", "$a"]) == 3
+    assert sum(looks) < 0.5
+
+
+def test_a_long_script_behind_a_trial_runs_to_its_end_only_once() -> None:
+    cluster, looks = borrower_with_clock()
+    first = ["EVAL", "return redis.call('INCR', ARGV[1])", "2", "$a", "$b", "$c"]
+    long = ["EVAL", "for i = 1, 400000 do end return redis.call('INCR', ARGV[1])", "2", "$a", "$b", "$c"]
+
+    assert cluster.client().all(first, long) == [1, 2]
+    assert 2 <= sum(looks) < 2.5

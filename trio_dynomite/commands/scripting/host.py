@@ -88,6 +88,8 @@ class ScriptHost:
     """The maximum size of all sources that stay until a flush. Beyond it, loading fails."""
     time_max_s: float = 5.0
     """A script is stopped after this many seconds."""
+    is_futile: Callable[[float], bool] | None = None
+    """Set for a run whose result may be dropped anyway; see `Machine.is_futile`."""
     seed: int = 0
     """The seed of math.random."""
     in_cluster: bool = True
@@ -230,6 +232,7 @@ class ScriptHost:
             versions=dict(VERSIONS),
             seed=self.seed,
             may_run=self._may_run,
+            is_futile=lambda seconds: self.is_futile is not None and self.is_futile(seconds),
             make_bridge=self.make_bridge,
         )
 

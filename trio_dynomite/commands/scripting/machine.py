@@ -79,6 +79,8 @@ class Machine:
     """The seed of math.random."""
     may_run: Callable[[list[bytes]], bool | None] = lambda _: True
     """Whether the user of the script may run this command; None for an unknown command."""
+    is_futile: Callable[[float], bool] = lambda seconds: False
+    """Whether to stop a script before its time limit, when it has run for these seconds."""
     make_bridge: MakeBridge | None = None
     was_stopped: bool = field(init=False, default=False)
     """Whether the last run was stopped: by its time, by its memory, or by a call."""
@@ -122,7 +124,7 @@ class Machine:
         box = self._lua.table()
         box.SOURCE, box.TOO_SLOW = PLACE, b"ERR Script ran for too long and was stopped."
         box.is_eval = self.is_eval
-        box.limit, box.clock = self._limit, self.clock
+        box.limit, box.clock, box.is_futile = self._limit, self.clock, self.is_futile
         box.send, box.send_many, box.set_resp = self._send, self._send_many, self._set_resp
         box.sha1hex, box.log, box.acl_check = self._sha1hex, self._log, self._acl_check
         versions = {name.encode(): _for_lua(value) for name, value in self.versions.items()}

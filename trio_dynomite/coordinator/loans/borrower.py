@@ -256,17 +256,13 @@ class Borrower:
             job.done(refusal)
             return True
 
-        def are_lent(run: Run) -> bool:
-            if run.keys.keys() <= job.keys.keys():
-                return True
-            job.keys |= run.keys
-            if ledger.has(job.keys, job.number):
-                return True
-            self._look_ahead(ledger, job, later)
-            return False
+        def are_lent(keys: Iterable[bytes]) -> bool:
+            job.keys |= dict.fromkeys(keys)
+            return len(job.keys) == known or ledger.has(job.keys, job.number)
 
+        known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
         eviction.lenders_are_full = is_full
-        run = ledger.copies.run(row, args, job.resp, job.draw, are_lent)
+        run = ledger.copies.run((row, args), job.resp, job.draw, are_lent, look_ahead)
         eviction.lenders_are_full = None
         if run is None:
             self._tried(job)
@@ -289,8 +285,12 @@ class Borrower:
                 return
             job.foreseen += 1
             self.load.counters.trials += 1
-            job.keys |= ledger.copies.foresee(*inner_of(job.args[1:]), job.resp)
+            found, is_long = ledger.copies.foresee(*inner_of(job.args[1:]), job.resp)
+            job.keys |= found
             ledger.has(job.keys, job.number)
+            if is_long:
+                job.foreseen = _FORESEEN_MAX
+                return
             keys.update(job.keys)
 
     def _tried(self, job: Job) -> None:

@@ -2,12 +2,13 @@
 
 They are in a store of their own, in memory, so nothing else on this node can see what is not committed. A
 script may use keys that it has not declared. Those that are not borrowed count as absent, and the run is a
-**trial**: it is undone, and has found the keys to borrow.
+**trial**: it is undone, and has found the keys to borrow. Without their values it might never end, so it is
+stopped when it finds no more.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 import xxhash
@@ -34,6 +35,8 @@ if TYPE_CHECKING:
 KEPT_S = 30.0
 _KEPT_BYTES = 256 << 20
 """How long the copy of a large value stays after its loan, and how much memory all of these take at most."""
+_GUESS_S = 0.02
+"""How long a script may run on wrong values without use."""
 
 
 @define(eq=False)
@@ -64,6 +67,30 @@ class Run:
     effects: list[Flat] = field(factory=list)
     events: list[Callable[[], object]] = field(factory=list)
     """Each publishes an event or a message."""
+
+
+@define(eq=False)
+class Watch:
+    """Decides when to stop a script that has turned out to be a trial."""
+
+    run: Run
+    are_lent: Callable[[Iterable[bytes]], bool]
+    _keys: int = 0
+    _found_s: float = 0.0
+    """How long the script had run when it was last seen with a new key."""
+    _checked: int = 0
+    """How many keys it had when all of them were known to be lent."""
+
+    def is_futile(self, seconds: float) -> bool:
+        """Whether it lacks keys, and has found no new one in the second half of its time."""
+        if (keys := len(self.run.keys)) != self._keys:
+            self._keys, self._found_s = keys, seconds
+        if keys == self._checked or seconds < self._found_s + max(self._found_s, _GUESS_S):
+            return False
+        if not self.are_lent(self.run.keys):
+            return True
+        self._checked = keys
+        return False
 
 
 @define(eq=False)
@@ -189,11 +216,17 @@ class Copies:
     # Requests
 
     def run(
-        self, row: Row, args: list[bytes], resp: int, draw: Draw | None, are_lent: Callable[[Run], bool]
+        self,
+        request: tuple[Row, list[bytes]],
+        resp: int,
+        draw: Draw | None,
+        are_lent: Callable[[Iterable[bytes]], bool],
+        on_trial: Callable[[], None],
     ) -> Run | None:
-        """Run a request. If `are_lent` says that it lacked keys, undo it and return None.
+        """Run a request. If it has lacked keys, call `on_trial`, undo it and return None.
 
-        Before it says so, `are_lent` may call `foresee`."""
+        `on_trial` may call `foresee`."""
+        row, args = request
         keyspace, own = self._executor.keyspace, self.own.keyspace
         keyspace.scripts, keyspace.string_max, keyspace.on_event = own.scripts, own.string_max, own.on_event
         keyspace.wants_events, keyspace.event_classes = own.wants_events, own.event_classes
@@ -205,10 +238,11 @@ class Copies:
         if draw is not None:
             keyspace.rng, keyspace.clock.now_ms, draw.drawn = draw, draw.now_ms, 0
             own.scripts.start_random(draw.seed)
-        run.reply = self._executor.execute(row, args, resp, self.route)
+        run.reply = self._execute(row, args, resp, Watch(run, are_lent).is_futile)
         keyspace.rng, keyspace.clock.now_ms = own.rng, now_ms
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
-        if not are_lent(run):
+        if not are_lent(run.keys):
+            on_trial()
             undo.roll_back()
             return None
         own.hits, own.misses = own.hits + hits, own.misses + misses
@@ -218,14 +252,30 @@ class Copies:
             self._replace_patches(run)
         return run
 
-    def foresee(self, row: Row, args: list[bytes], resp: int) -> dict[bytes, None]:
-        """Return the keys that a request uses after the trial that is under way. It is undone with that."""
+    def foresee(self, row: Row, args: list[bytes], resp: int) -> tuple[dict[bytes, None], bool]:
+        """Return the keys that a request uses after the trial that is under way, and whether it was stopped
+        because it took long. It is undone with that trial."""
+        is_long = False
+
+        def is_futile(seconds: float) -> bool:
+            nonlocal is_long
+            is_long = is_long or seconds > _GUESS_S
+            return is_long
+
         keyspace = self._keyspace
         self._executor.run = run = Run()
         keyspace.undo.keep(row.keys(args))
-        self._executor.execute(row, args, resp, self.route)
+        self._execute(row, args, resp, is_futile)
         keyspace.hits = keyspace.misses = 0
-        return run.keys
+        return run.keys, is_long
+
+    def _execute(self, row: Row, args: list[bytes], resp: int, is_futile: Callable[[float], bool]) -> bytes:
+        scripts = self._keyspace.scripts
+        scripts.is_futile = is_futile
+        try:
+            return self._executor.execute(row, args, resp, self.route)
+        finally:
+            scripts.is_futile = None
 
     def _expired(self, run: Run, name: str, key: bytes) -> None:
         """Report the expiry of a key that a request overwrites. Its lender reports any other."""

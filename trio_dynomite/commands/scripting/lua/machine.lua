@@ -35,7 +35,7 @@ end
 local function is_late()
   local now = box.clock()
   started = started or now
-  return stopped or now - started > time_max
+  return stopped or box.is_futile(now - started) or now - started > time_max
 end
 
 local function look()
