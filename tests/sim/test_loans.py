@@ -129,29 +129,45 @@ def test_evalsha_finds_the_script_of_an_eval_in_its_pipeline(
         assert cluster.client(name).all(["EVAL", source, "1", "$a"], *by_sha) == [run] * 3
 
 
-class Socket(Connection):
-    """A connection whose end the node sees only while it reads."""
-
-    is_read = True
-
-    def hold(self, held: bool) -> None:
-        self.is_read = not held
+FIRST = [("MSETNX $a 1 $b 1", True), ("BLPOP $a $b 0", False), ("WAIT 9 0", False)]
+"""Requests, and whether their replies have a deadline."""
 
 
 @pytest.mark.parametrize("is_one_piece", [True, False])
-@pytest.mark.parametrize(("first", "runs"), [("MSETNX $a 1 $b 1", True), ("BLPOP $a $b 0", False)])
+@pytest.mark.parametrize(("first", "runs"), FIRST)
 def test_commands_run_after_their_client_has_left_unless_it_is_blocked(
     first: str, runs: bool, is_one_piece: bool
 ) -> None:
     cluster = started()
-    socket = Socket.open(cluster.simulation.nodes[cluster.borrower], ONE)
+    socket = Connection.open(cluster.simulation.nodes[cluster.borrower], ONE)
     for piece in [(first, "INCR $c")] if is_one_piece else [(first,), ("INCR $c",)]:
         Client(cluster, socket, []).send(*piece)
     cluster.simulation.run_for(0.0001)
-    cluster.run_until(lambda: socket.is_read)
     socket.leave()
     cluster.simulation.run_for(0.1)
     assert cluster.client()("GET $c") == (b"1" if runs else None)
+    assert socket.session.id not in socket.node.front.sessions
+
+
+def test_client_that_has_left_takes_nothing_by_a_later_blocking_command() -> None:
+    cluster = started()
+    gone, other = cluster.client(), cluster.client()
+    gone.send(*["SET $b 1", "RPUSH $c x"] * 3, "BLPOP $a 0", "DEL $c")
+    gone.connection.leave()
+    cluster.simulation.run_for(0.1)
+
+    assert other.all("RPUSH $a x", "LLEN $a", "LLEN $c") == [1, 1, 3]
+
+
+@pytest.mark.parametrize(("request_", "is_answered"), FIRST)
+def test_client_that_sends_no_more_gets_the_replies_that_are_due(request_: str, is_answered: bool) -> None:
+    cluster = started()
+    client = cluster.client()
+    client.send(request_)
+
+    assert client.connection.session.answers_first() is is_answered
+    cluster.simulation.run_for(0.1)
+    assert client.connection.is_open is not is_answered
 
 
 def test_transaction_sees_the_uses_that_the_lender_has_tracked() -> None:

@@ -75,7 +75,7 @@ class RawNode:
             if server.native is not None and server.native.core.is_congested:
                 server.native.end()  # if writers were released: the next commit may congest the disk again
         engine.end()
-        if server.touched:
+        if server.touched or server.abandoned:
             # A reply may let commands run that waited for it, and those have effects to send.
             server.end()
             engine.end()

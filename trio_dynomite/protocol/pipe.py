@@ -3,6 +3,10 @@
 from typing import Protocol
 
 
+class Lost(str):
+    """The reason of a connection's end, if the other side or the network has caused it."""
+
+
 class Handler(Protocol):
     """Interprets the bytes of a channel."""
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.server.outbox import Outbox, Place
 
 if TYPE_CHECKING:
@@ -24,6 +25,28 @@ _AHEAD = 64
 """Commands whose records are fetched from the disk together."""
 BACKLOG_BYTES = 1 << 20
 """The bytes that are read from a client during a blocking command."""
+
+
+@define(eq=False)
+class _Nowhere:
+    """The pipe of a session whose client has left."""
+
+    close_session: Callable[[str], None]
+    unsent: int = 0
+
+    def write(self, data: bytes) -> None:
+        """Drop a reply."""
+
+    def close(self, reason: str = "closed here") -> None:
+        """End the session."""
+        self.close_session(reason)
+
+    def close_when_sent(self) -> None:
+        """End the session."""
+        self.close()
+
+    def hold(self, held: bool) -> None:
+        """Do nothing: there is no input."""
 
 
 @define(eq=False)
@@ -42,6 +65,8 @@ class Paced(Outbox):
     _waits_for_store: bool = field(default=False, init=False)
     _stall: Place | None = field(default=None, init=False)
     """Nothing more is run until this has its reply."""
+    _endless: Place | None = field(default=None, init=False)
+    """The last place whose reply had no deadline."""
 
     def received(self, data: bytes) -> None:
         """Run every command in bytes from the client."""
@@ -128,12 +153,12 @@ class Paced(Outbox):
 
     @property
     def _may_wait_long(self) -> bool:
-        """Whether it waits for other clients, so that the node must notice if this one leaves."""
-        return self.server.pause.is_on or self.server.engine.blocking.has(self)
+        """Whether it waits without a deadline, so that the node must notice if the client leaves."""
+        is_endless = self._endless is not None and self._endless.reply is None
+        return is_endless or self.server.pause.is_on or self.server.engine.blocking.has(self)
 
     def _put_off(self, commands: list[Any], waits_for: Callable[[], object] | None = None) -> None:
-        """Delay these commands. Until they run, read nothing more, or little if that may take long: the end
-        of the connection would drop them."""
+        """Delay these commands. Until they run, read nothing more, or little if that may take long."""
         stall, self._stall = self._stall, None
         if stall is not None:
             waits_for = lambda: stall.reply is None  # noqa: E731 - a condition, not a function of its own
@@ -174,6 +199,10 @@ class Paced(Outbox):
         place.is_blocked = True
         return place
 
+    def wait_long(self) -> None:
+        """Note that the reply for which it has just stalled has no deadline."""
+        self._endless = self._stall
+
     def take_back(self) -> Place:
         """Remove and return the last place of the queue, and do not wait for it."""
         self._stall = None
@@ -209,8 +238,31 @@ class Paced(Outbox):
         else:
             self.pipe.close_when_sent()
 
+    def answers_first(self) -> bool:
+        """Called when the client sends no more. Return whether the session ends after replies that are due.
+
+        The client may have closed only its own direction, as `nc` does."""
+        if not self._queue or self._backlog or self._may_wait_long:
+            return False
+        self.end()
+        return True
+
+    @property
+    def has_commands(self) -> bool:
+        """Whether commands were read that only wait for earlier ones. Redis would have run them already."""
+        is_in_core = self.client is not None and self.client.has_work()
+        return bool(self._backlog or is_in_core) and not (self.is_closing or self._may_wait_long)
+
     def closed(self, reason: str) -> None:
-        """Called when the connection has ended; later replies are dropped."""
+        """Called when the connection has ended; later replies are dropped.
+
+        If its client has left, the session goes on while it `has_commands`."""
+        if isinstance(reason, Lost) and self.has_commands:
+            self.pipe = _Nowhere(self.closed)
+            self.server.abandoned[self] = None
+            self.server.engine.turn.soon(self.go_on)  # unread replies may have delayed them
+            return
+        self.server.abandoned.pop(self, None)
         self.is_closing = True
         self._queue.clear()
         self._backlog.clear()

@@ -33,6 +33,7 @@ from trio_dynomite.server.monitor import Monitors
 from trio_dynomite.server.notifications import Notifications
 from trio_dynomite.server.outbox import Outbox
 from trio_dynomite.server.output import DEFAULT_LIMITS, OutputLimit, class_of
+from trio_dynomite.server.paced import Paced
 from trio_dynomite.server.pause import Pause
 from trio_dynomite.server.permission import share
 from trio_dynomite.server.pubsub import PubSub
@@ -94,6 +95,8 @@ class Server:
     """Monotonic time from which on a foreign protocol is logged again."""
     touched: list[Outbox] = field(factory=list)
     """Sessions for which replies have come in this turn."""
+    abandoned: dict[Paced, None] = field(factory=dict)
+    """Sessions that run the last commands of a client that has left."""
     config: dict[str, bytes] = field(factory=dict)
     """The values of CONFIG SET, which CONFIG GET returns."""
     modes: int = 0
@@ -238,11 +241,14 @@ class Server:
         heappush(self._alarms, (self.engine.turn.mono_s + seconds, self._alarms_set, act))
 
     def end(self) -> None:
-        """The turn is over: send the replies that have come."""
+        """The turn is over: send the replies that have come, and end the sessions that have nothing to do."""
         while self.touched:
             touched, self.touched = self.touched, []
             for session in touched:
                 session.drain()
+        if self.abandoned:
+            for done in [one for one in self.abandoned if not one.has_commands]:
+                done.pipe.close()
 
     def is_shard_of(self, route: Route) -> bool:
         """Whether clients of `shard_port` expect the keys of `route` from this node.

@@ -14,6 +14,7 @@ import hiredis
 from attrs import define, field
 
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.server.session import Session
 
 if TYPE_CHECKING:
@@ -77,7 +78,7 @@ class Connection:
         """Close the connection. The node still reads what was sent."""
         self.has_left = True
         self.lose()
-        self.node.turn(lambda: self.session.closed("the client left"))
+        self.node.turn(lambda: self.session.closed(Lost("the client left")))
 
     def lose(self) -> None:
         """End the connection. Waiting callbacks get `LOST`."""

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Protocol
 from attrs import define, field
 
 from trio_dynomite.network.hub import poller
-from trio_dynomite.protocol.pipe import Handler
+from trio_dynomite.protocol.pipe import Handler, Lost
 
 if TYPE_CHECKING:
     from trio_dynomite.network.hub.hub import Hub
@@ -76,6 +76,8 @@ class Channel:
     """See `PeerPipe`."""
     client: Client | None = None
     """The client for the native core, if that may serve it."""
+    answers_first: Callable[[], bool] = lambda: False
+    """Called when the other side sends no more. Returns whether the handler closes the channel later."""
     is_closed: bool = False
     _closing: bool = False
 
@@ -97,7 +99,7 @@ class Channel:
             if self._watched[0] and not self._held:
                 self._read()
             elif event & _BROKEN:
-                self.close("connection lost")
+                self.close(Lost("connection lost"))
 
     def _read(self) -> None:
         if self.client is not None and self.waits_for_core():
@@ -107,13 +109,13 @@ class Channel:
         except BlockingIOError:
             return
         except OSError as error:
-            self.close(error.strerror or "connection lost")
+            self.close(Lost(error.strerror or "connection lost"))
             return
         if size:
             self.traffic.received += size
             self.handler.received(bytes(_view[:size]))
-        else:
-            self.close("closed by the other side")
+        elif not self.answers_first():
+            self.close(Lost("closed by the other side"))
 
     def waits_for_core(self) -> bool:
         """Pause reading if the native core has work of this client, which the connection's end would drop."""
@@ -156,7 +158,7 @@ class Channel:
         except BlockingIOError:
             pass
         except OSError as error:
-            self.close(error.strerror or "connection lost")
+            self.close(Lost(error.strerror or "connection lost"))
             return
         if self._closing and not self.unsent:
             self._leave()
@@ -237,5 +239,5 @@ class Channel:
         self._pending = None
         handler = self.handler
         # Breaks the reference cycle, so no garbage collection is needed.
-        del self.handler
+        del self.handler, self.answers_first
         handler.closed(reason)

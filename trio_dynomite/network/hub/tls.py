@@ -15,6 +15,8 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.protocol.pipe import Lost
+
 if TYPE_CHECKING:
     from trio_dynomite.network.hub.channel import Channel
     from trio_dynomite.network.hub.hub import Hub
@@ -120,7 +122,7 @@ class TlsPipe:
         try:
             while piece := self.tls.read(_READ_BYTES):
                 pieces.append(piece)
-            ended = "closed by the other side"
+            ended = Lost("closed by the other side")
         except ssl.SSLWantReadError:
             pass
         except ssl.SSLError as error:

@@ -35,10 +35,14 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
     if session.is_executing:
         timeout_s = 0.0
     acknowledgements = session.server.engine.acknowledgements
-    return reply_of(
+    reply = reply_of(
         session,
         lambda done: acknowledgements.wait(need, timeout_s, lambda number: done(integer(number))),
+        stalls=True,
     )
+    if reply is None and timeout_s:
+        session.wait_long()
+    return reply
 
 
 def answer_command(session: Session, args: list[bytes]) -> bytes:

@@ -52,6 +52,7 @@ def sync(session: Session, args: list[bytes]) -> None:
     if _PSYNC in session.replication:
         raise CommandError(f"ERR SYNC is not supported for replicas: {_INSTEAD}")
     transfer = _Transfer(session, session.block(), Export().steps())
+    session.wait_long()
     session.server.engine.turn.soon(transfer.begin)
 
 
