@@ -99,6 +99,9 @@ def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: Simulation
 )
 def test_other_writes_stay_parallel(cluster: Simulation, text: str) -> None:
     job, queue = key_of(cluster, SLOW, "job"), key_of(cluster, THIRD, "queue")
+    # The core leaves a script's first EVAL to Python, which begins after the earlier replies.
+    send(Connection.open(cluster.nodes[HERE], ONE), text, "other", "{other}2", lambda reply: None)
+    cluster.run_for(0.1)
     cluster.nodes[SLOW].pause()
 
     send(Connection.open(cluster.nodes[HERE], ONE), text, job, queue, lambda reply: None)
