@@ -294,7 +294,8 @@ class Contract(RuleBasedStateMachine):
             assert {key: mixed(total) for key, total in store.digests(slot)} == {
                 key: mixed(digest(record)) for key, record in model.records(slot)
             }
-            assert dict(store.living(slot, self.now_ms)) == {
+            kinds = {key: store.kind_at(slot, key, self.now_ms) for key in store.keys(slot)}
+            assert {key: found for key, found in kinds.items() if found} == {
                 key: kind(record) for key, record in model.records(slot) if is_live(record, self.now_ms)
             }
             assert store.slot_digests([slot]) == [model.slot_digest(slot)]

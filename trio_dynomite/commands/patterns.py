@@ -16,6 +16,8 @@ PATTERN_MAX = 8192
 _NEVER = b"(?!)"
 _STARS_MAX = 1000
 """With more stars, Redis gives up and matches nothing."""
+_LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
+_ESCAPED = re.compile(rb"\\(.)", re.DOTALL)
 
 
 def pattern_argument(text: bytes) -> bytes:
@@ -41,6 +43,12 @@ def compile_glob(pattern: bytes, *, ignore_case: bool = False) -> re.Pattern[byt
 def matches(pattern: bytes, text: bytes, *, ignore_case: bool = False) -> bool:
     """Whether the glob `pattern` matches all of `text`."""
     return compile_glob(pattern, ignore_case=ignore_case).fullmatch(text) is not None
+
+
+def literal_prefix(pattern: bytes) -> bytes:
+    """Return the bytes with which all matches begin."""
+    literal = _LITERAL.match(pattern)
+    return b"" if literal is None else _ESCAPED.sub(rb"\1", literal[0])
 
 
 def _split(pattern: bytes) -> list[list[bytes]]:

@@ -26,6 +26,7 @@ from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.all_keys import keyspace_commands
 from trio_dynomite.coordinator.all_keys.survey import Surveyor, perform
 from trio_dynomite.coordinator.all_keys.walk import Walker
+from trio_dynomite.coordinator.all_keys.windows import Windows
 from trio_dynomite.coordinator.blocking.blocking import Blocking
 from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.coordinator.execute import Executor
@@ -180,7 +181,8 @@ class Engine:
         self.expiry = Expiry(self.keyspace, self.turn)
         self.disk = FullDisk(roster, self.sender, self.eviction, self.counters)
         self._make_loans()
-        surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk, self.lender)
+        windows = Windows(self.written_keys, self.turn)
+        surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk, self.lender, windows)
         self.walker = Walker(surveyor, groups, self.parking, roster.peers)
         self.acknowledgements = Acknowledgements(
             self.node, self.turn, self.table, self.broadcasts, self.parking
@@ -243,6 +245,7 @@ class Engine:
         self.borrower.tick()
         self.recalls.tick()
         self.lender.trails.tick()
+        self.walker.surveyor.windows.tick()
         self.parking.retry()
         self.read_your_writes.expire(self.turn.mono_s)
         self.blocking.tick()
@@ -269,6 +272,7 @@ class Engine:
             or self.load.in_flight
             or self.borrower.is_busy
             or self.recalls.is_busy
+            or self.walker.surveyor.windows.is_used
         )
 
     def _expiry_s(self) -> float:

@@ -9,6 +9,7 @@ keys are names, so a hidden record has the position of the key that it is about.
 """
 
 import re
+from collections.abc import Iterable
 from zlib import crc32
 
 MARK = b"\xff{db"
@@ -40,6 +41,14 @@ def key_of(name: bytes) -> bytes:
         return name
     database, key = split(name)
     return key if database < HIDDEN else split(key)[1]
+
+
+def within(database: int, names: Iterable[bytes]) -> list[bytes]:
+    """Return the names that belong to a database."""
+    if not database:
+        return [name for name in names if name < MARK or not split(name)[0]]
+    prefix = prefix_of(database)
+    return [name for name in names if name.startswith(prefix)]
 
 
 def is_hidden(name: bytes) -> bool:

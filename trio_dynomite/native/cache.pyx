@@ -167,6 +167,8 @@ cdef class Cache(Source):
         if state != former:
             self.journal.recounted.add(slot)
             self.journal.counted[slot].size += (state != 0) - (former != 0)
+            if size and key[0] == 0xFF:
+                self.book.tallies.change(slot, key[:size], (state == IS_KNOWN) - (former == IS_KNOWN))
         return 0
 
     def take(self) -> tuple[dict, dict]:

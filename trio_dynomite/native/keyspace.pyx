@@ -120,7 +120,7 @@ cdef class Keyspace:
         self.may_lack_cutoffs = store.may_lack_cutoffs
         if self.written is not None:
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
-            self.is_followed = bool(watched.followers) or watched.unsaved is not None or watched.recount is not None
+            self.is_followed = watched.wants_all
         return 0
 
     cdef bint is_awaited(self, const uint8_t* key, size_t size) except -1:

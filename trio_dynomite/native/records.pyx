@@ -47,6 +47,12 @@ cdef enum:
     FIRST_PART = 24
     PLACE_BYTES = 20  # an entry's average share of its hash table
     CHILDREN = 4  # of an item in the heap
+    FEW_DATABASES = 64
+
+cdef struct Tally:
+    int64_t keys
+    int64_t expiring
+    double left_ms  # an integer could overflow
 
 cdef uint32_t _MAJORITY = MAJORITY, _MINORITY = MINORITY
 cdef object _MASK = (1 << 64) - 1
@@ -417,9 +423,14 @@ cdef class Table:
     def tally(self, slots, int64_t now_ms) -> dict[int, tuple[int, int, int]]:
         """As `Listing.tally`."""
         cdef dict found = {}
-        cdef int slot
+        cdef Tally[FEW_DATABASES] few
+        cdef int slot, database
+        memset(few, 0, sizeof(few))
         for slot in slots if self.is_numbered else ():
-            _tally(self, &self.places[self.checked(slot)], now_ms, found)
+            _tally(self, &self.places[self.checked(slot)], now_ms, few, found)
+        for database in range(1, FEW_DATABASES):
+            if few[database].keys:
+                found[database] = (few[database].keys, few[database].expiring, int(few[database].left_ms))
         return found
 
 
@@ -465,14 +476,15 @@ cdef bint _collect(Table table, int slot, Stamp cutoff, int64_t* gone) except -1
     return is_done
 
 
-cdef int _tally(Table table, Places* places, int64_t now_ms, dict found) except -1:
-    """Count the keys of a slot that are in numbered databases."""
+cdef int _tally(Table table, Places* places, int64_t now_ms, Tally* few, dict found) except -1:
+    """Count the keys of a slot that are in numbered databases: those with low numbers in `few`."""
     cdef Entry* entry
     cdef size_t marked, digit
     cdef int64_t expires_ms
     cdef uint64_t database
     cdef uint32_t at
     for at in range(places.size):
+        prefetch(places.entries[(at + 8) & (places.size - 1)])
         if places.tags[at] <= DELETED:
             continue
         entry = places.entries[at]
@@ -489,7 +501,11 @@ cdef int _tally(Table table, Places* places, int64_t now_ms, dict found) except 
         database = 0
         for digit in range(4, marked - 1):
             database = database * 10 + key_of(entry)[digit] - c"0"
-        if database:
+        if database < FEW_DATABASES:
+            few[database].keys += 1
+            few[database].expiring += expires_ms > 0
+            few[database].left_ms += max(expires_ms - now_ms, 0)
+        else:
             keys, expiring, left_ms = found.get(database, (0, 0, 0))
             left_ms += max(expires_ms - now_ms, 0) if expires_ms else 0
             found[database] = (keys + 1, expiring + (expires_ms > 0), left_ms)

@@ -1,6 +1,6 @@
 """List and count a store's keys, by database (`data/databases.py`).
 
-Writes keep no lists for this, except whether a numbered database was ever used.
+Writes keep no lists for this, except whether a numbered database was ever used, and tallies on disk.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 from attrs import define, field
 
-from trio_dynomite.data.databases import HIDDEN, MARK, split
+from trio_dynomite.data.databases import HIDDEN, MARK, split, within
 from trio_dynomite.data.record import ABSENT, DIGEST_MASK, EXPIRES, VALUE, Record, is_live
 from trio_dynomite.data.record import kind as kind_of
 from trio_dynomite.storage.contract import SLOTS, Records
@@ -85,22 +85,18 @@ class Listing(Dates):
         get = self.records[slot].get
         return [(key, record) for key in keys if (record := get(key)) is not None]
 
-    def living(self, slot: int, now_ms: int) -> Iterator[tuple[bytes, str]]:
-        """Iterate over a slot's live keys and their types."""
-        return iter([(key, kind_of(record)) for key, record in self.walk(slot) if is_live(record, now_ms)])
+    def names_in(self, database: int, slot: int) -> list[bytes]:
+        """Return a slot's names in one database, with or without a value."""
+        return within(database, self.marked(slot) if database else self.records[slot])
 
-    def living_in(self, database: int, slot: int, now_ms: int) -> Iterator[tuple[bytes, str]]:
-        """Iterate over a slot's live keys in one database, and their types."""
-        if database:
-            return (
-                (name, kind)
-                for name, kind, due_ms in self.numbered(slot)
-                if split(name)[0] == database and not 0 < due_ms <= now_ms
-            )
-        living = self.living(slot, now_ms)
-        if not (self.is_numbered or self.hidden.records):
-            return living
-        return ((name, kind) for name, kind in living if name < MARK or not split(name)[0])
+    def kind_at(self, slot: int, name: bytes, now_ms: int) -> str | None:
+        """Return the type of a live key; None for any other name."""
+        record = self.peek(slot, name)
+        return kind_of(record) if record is not None and is_live(record, now_ms) else None
+
+    def peek(self, slot: int, name: bytes) -> Record | None:
+        """Return a record for a look, which does not displace others from a cache."""
+        return self.records[slot].get(name)
 
     def count_in(self, database: int, slots: range, now_ms: int) -> int:
         """Count the keys of one database in some slots, with expired ones that were not removed yet."""
@@ -136,6 +132,10 @@ class Listing(Dates):
             record = self.records[slot].get(name, ABSENT)
             if record[VALUE] is not None:
                 yield name, kind_of(record), record[EXPIRES]
+
+    def uncounted(self, slot: int) -> int:
+        """Return how many records `tally` must read for a slot."""
+        return len(self.records[slot])
 
     def tally(self, slots: Sequence[int], now_ms: int) -> Mapping[int, Tally]:
         """Count the keys of each numbered database in some slots."""

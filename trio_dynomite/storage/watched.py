@@ -33,10 +33,17 @@ class Watched:
     for them, or they have a trail (`coordinator/loans/`). This holds also while no keys are listed."""
     followers: Set[object] = frozenset()
     """The peers that want all written keys."""
+    is_scanned: bool = False
+    """Whether SCAN wants all written keys, for its windows."""
     unsaved: set[bytes] | None = None
     """Gets all written keys at the end of each turn, while a snapshot is being made."""
     recount: Recounting | None = None
     """Gets them, too."""
+
+    @property
+    def wants_all(self) -> bool:
+        """Whether somebody needs every written key."""
+        return bool(self.followers or self.is_scanned or self.recount) or self.unsaved is not None
 
     def mark(self, names: Iterable[bytes]) -> None:
         """Add names to `lent`, which counts them."""

@@ -6,10 +6,12 @@ from typing import Any
 import hiredis
 from attrs import define
 
+from tests.engines import MakeStore
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.node.engine_factory import build_engine
+from trio_dynomite.storage.memory import memory_store
 from trio_dynomite.testing.client import Client
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import EPOCH_MS
@@ -51,10 +53,15 @@ def decoded(reply: bytes) -> Any:
     return value
 
 
-def lone_node(partitioner: str = "slots") -> Lone:
+def lone_node(partitioner: str = "slots", make_store: MakeStore = memory_store) -> Lone:
     """A node that serves."""
     engine = build_engine(
-        layout([1], partitioner=partitioner), "d1r1n1", EPOCH_MS, lambda event, **facts: None, Random(1)
+        layout([1], partitioner=partitioner),
+        "d1r1n1",
+        EPOCH_MS,
+        lambda event, **facts: None,
+        Random(1),
+        lambda ring: make_store(ring.slot),
     )
     engine.begin(EPOCH_MS, 0.0)
     engine.set_state(NodeState.NORMAL)

@@ -55,7 +55,7 @@ def test_slots_with_few_tombstones_take_turns() -> None:
 
 READERS: dict[str, Callable[[RocksStore], object]] = {
     "digests": lambda store: list(store.digests(0)),
-    "names": lambda store: list(store.living(0, 0)),
+    "names": lambda store: [store.kind_at(0, name, 0) for name in store.names_in(0, 0)],
     "verifier": lambda store: Verifier(store).step(0.0),
     "tombstones": lambda store: raise_cutoff(store, 0, 2 * TICK),
 }

@@ -5,11 +5,11 @@ That holds if the pattern has a hash tag of this node, or if this node is primar
 
 from __future__ import annotations
 
-import re
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.coordinator.all_keys import keyspace_commands, survey
+from trio_dynomite.coordinator.all_keys.places import FINE_BITS
 from trio_dynomite.coordinator.requests.internal_commands import PROBE, STRAYED, TOO_EARLY
 from trio_dynomite.data.databases import key_of, split
 from trio_dynomite.errors import CommandError
@@ -34,20 +34,12 @@ _ON_BORROWER = (
     "ERR a script that borrows keys can list keys only if one node is primary for all keys: use only keys"
     " with the pattern's hash tag, or call KEYS or SCAN outside"
 )
-_LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
-_ESCAPED = re.compile(rb"\\(.)", re.DOTALL)
 
 
 def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes | None:
     """Return a key with the hash tag of all keys that KEYS or SCAN can find; None if there is none."""
     pattern = args[1] if row.name == "keys" else keyspace_commands.scan_options(args[2:])[0]
-    literal = _LITERAL.match(pattern or b"")
-    if literal is None or not partitioner.hash_tag:
-        return None
-    prefix, (opening, closing) = _ESCAPED.sub(rb"\1", literal[0]), partitioner.hash_tag.encode()
-    start = prefix.find(opening) + 1
-    end = prefix.find(closing, start)
-    return prefix[start - 1 : end + 1] if 0 < start < end else None
+    return keyspace_commands.tag_of(partitioner, pattern)
 
 
 def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
@@ -84,8 +76,9 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int) ->
         return bulk_array(survey.list_keys(surveyor, asked))
     place = keyspace_commands.place_of(args[1])
     pattern, count, kind = keyspace_commands.scan_options(args[2:])
-    page = survey.scan(surveyor, Scan(first, last, Level.DC_ONE, place, count, pattern, kind, database))
-    return array([bulk(b"%d" % ((page.cursor or 0) >> survey.FINE_BITS)), bulk_array(page.keys)])
+    page = surveyor.scanner(Scan(first, last, Level.DC_ONE, place, count, pattern, kind, database)).page()
+    assert page is not None
+    return array([bulk(b"%d" % ((page.cursor or 0) >> FINE_BITS)), bulk_array(page.keys)])
 
 
 def list_borrowed(
@@ -105,8 +98,11 @@ def list_borrowed(
         pattern, _, wanted = keyspace_commands.scan_options(args[2:])
     matches = compile_glob(b"*" if pattern is None else pattern).fullmatch
     slots = store.filled(range(SLOTS))
-    kinds: dict[bytes, str | None] = {
-        name: kind for slot in slots for name, kind in store.living_in(database, slot, copies.now_ms)
+    kinds = {
+        name: store.kind_at(slot, name, copies.now_ms)
+        for slot in slots
+        for name in store.names_in(database, slot)
+        if matches(key_of(name))
     }
     # This node's own records of lent keys may be outdated. So the script uses these keys, too.
     for name in surveyor.lender.recalls.loans:
@@ -115,5 +111,5 @@ def list_borrowed(
             copies.call(PROBE, [PROBE.name.encode(), name], copies.resp, None)
             kinds[name] = copies.kind(name)
     names = [name for name, kind in kinds.items() if kind and wanted in (None, kind.encode())]
-    keys = bulk_array([key for key in map(key_of, names) if matches(key)])
+    keys = bulk_array([*map(key_of, names)])
     return keys if row.name == "keys" else array([bulk(b"0"), keys])

@@ -17,11 +17,11 @@ from attrs import evolve
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.dump.modules import may_be_module_type
 from trio_dynomite.commands.numeric import integer_argument
-from trio_dynomite.commands.patterns import pattern_argument
+from trio_dynomite.commands.patterns import literal_prefix, pattern_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scan_options import cursor_argument
-from trio_dynomite.coordinator.all_keys import survey
+from trio_dynomite.coordinator.all_keys.places import FINE_BITS, PLACE_BITS, cursor_position, position_cursor
 from trio_dynomite.coordinator.all_keys.walk import (
     SLOTS_A_SLICE,
     Stretch,
@@ -40,6 +40,7 @@ from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.topology.partitioner import Partitioner
 
 _SYNTAX = replies.error(SYNTAX)
 _COUNT_DEFAULT = 10
@@ -59,17 +60,37 @@ def submit(walker: Walker, row: Row, args: list[bytes], caller: Caller) -> bytes
         return replies.error(str(refusal))
 
 
+def tag_of(partitioner: Partitioner, pattern: bytes | None) -> bytes | None:
+    """Return a key with the hash tag of all keys that match a pattern; None if there is none."""
+    if not partitioner.hash_tag:
+        return None
+    prefix, (opening, closing) = literal_prefix(pattern or b""), partitioner.hash_tag.encode()
+    start = prefix.find(opening) + 1
+    end = prefix.find(closing, start)
+    return prefix[start - 1 : end + 1] if 0 < start < end else None
+
+
+def _matching(walker: Walker, pattern: bytes | None, slots_max: int, start: int = 0) -> Iterator[Stretch]:
+    """Return the stretches from position `start` on in which keys can match a pattern."""
+    table = walker.surveyor.table
+    if (tag := tag_of(table.view.partitioner, pattern)) is None:
+        return stretches(table, slots_max, start)
+    position = table.view.partitioner.position(tag)
+    return stretches(table, slots_max, max(start, position), position)
+
+
 def _keys(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
-    asked = partial(
-        ListKeys, level=caller.write_level, pattern=pattern_argument(args[1]), database=caller.database
-    )
-    return _gather(walker, caller, asked, SLOTS_A_SLICE, lambda found: replies.bulk_array([*chain(*found)]))
+    pattern = pattern_argument(args[1])
+    asked = partial(ListKeys, level=caller.write_level, pattern=pattern, database=caller.database)
+    ring = _matching(walker, pattern, SLOTS_A_SLICE)
+    return _gather(walker, caller, asked, ring, lambda found: replies.bulk_array([*chain(*found)]))
 
 
 def _dbsize(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     size = SLOTS_A_SLICE if walker.surveyor.store.is_numbered or caller.database else SLOTS
     asked = partial(CountKeys, level=caller.write_level, database=caller.database)
-    return _gather(walker, caller, asked, size, lambda counts: replies.integer(sum(counts)))
+    ring = stretches(walker.surveyor.table, size)
+    return _gather(walker, caller, asked, ring, lambda counts: replies.integer(sum(counts)))
 
 
 def _randomkey(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
@@ -123,16 +144,16 @@ def _gather(
     walker: Walker,
     caller: Caller,
     asked: Callable[[int, int], Survey],
-    slots_max: int,
+    ring: Iterator[Stretch],
     finish: Callable[[list[Any]], bytes],
 ) -> bytes | None:
-    """Survey all stretches. `finish` gets their answers, in an order that does not depend on timing."""
+    """Survey some stretches. `finish` gets their answers, in an order that does not depend on timing."""
 
     def fold(answers: list[Any], answer: Any) -> bool:
         answers.append(answer)
         return True
 
-    parts = divided(_shared(stretches(walker.surveyor.table, slots_max), caller))
+    parts = divided(_shared(ring, caller))
     found: list[list[Any]] = [[] for _ in parts]
     walks = [
         Walk(walker, asked, iter(part), partial(fold, answers), bytes)
@@ -151,8 +172,8 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     pattern, count, kind = scan_options(args[2:])
     partitioner = walker.surveyor.table.view.partitioner
     found: list[bytes] = []
-    begin = survey.cursor_position(partitioner, cursor)
-    ring = _shared(stretches(walker.surveyor.table, SLOTS, begin), caller)
+    begin = cursor_position(partitioner, cursor)
+    ring = _shared(_matching(walker, pattern, SLOTS, begin), caller)
 
     def asked(first: int, last: int) -> Scan:
         return Scan(first, last, caller.write_level, cursor, count, pattern, kind, caller.database)
@@ -162,7 +183,7 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
         found.extend(page.keys)
         assert walk.stretch is not None
         if page.cursor is None:
-            cursor = survey.position_cursor(partitioner, walk.stretch.last + 1)
+            cursor = position_cursor(partitioner, walk.stretch.last + 1)
             count -= len(page.keys) if page.looked is None else page.looked
         elif page.looked is None:  # a released version does not say how many it has looked at
             cursor, count = page.cursor, 0
@@ -180,7 +201,7 @@ def _scan(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     return walk.start(caller.block)
 
 
-_END = SLOTS << survey.PLACE_BITS
+_END = SLOTS << PLACE_BITS
 
 
 def _shown(walker: Walker, place: int) -> int:
@@ -189,7 +210,7 @@ def _shown(walker: Walker, place: int) -> int:
     Released versions take such a number for a place near the beginning of the ring. While one is connected,
     places are returned unchanged."""
     is_mixed = any(peer.is_open and not peer.takes_groups for peer in walker.peers.values())
-    return place if is_mixed else place >> survey.FINE_BITS
+    return place if is_mixed else place >> FINE_BITS
 
 
 def place_of(text: bytes) -> int:
@@ -198,7 +219,7 @@ def place_of(text: bytes) -> int:
     cursor = cursor_argument(text)
     if cursor >= _END or not text.isdigit():
         raise CommandError("ERR invalid cursor")
-    return cursor << survey.FINE_BITS if cursor < _END >> survey.FINE_BITS else cursor
+    return cursor << FINE_BITS if cursor < _END >> FINE_BITS else cursor
 
 
 _TYPES = frozenset([b"string", b"list", b"set", b"zset", b"hash", b"stream"])

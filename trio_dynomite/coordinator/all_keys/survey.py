@@ -1,8 +1,5 @@
 """Surveys: what a replica does with one stretch of the ring for a command on all keys.
 
-A SCAN cursor is a place in an order that is the same on all replicas: by ring position, then by the key's
-hash. So any node can continue a scan. Clients get a shorter form of the cursor (`keyspace_commands.py`).
-
 FLUSHDB deletes the keys one by one, some in each turn (`Emptying`), if other databases have keys, too. A
 floor (`storage/store.py`) would also delete writes to those that have not arrived here yet.
 """
@@ -10,41 +7,33 @@ floor (`storage/store.py`) would also delete writes to those that have not arriv
 from __future__ import annotations
 
 from bisect import bisect_left
+from collections import deque
 from collections.abc import Callable, Iterable, Iterator
-from itertools import accumulate, islice, takewhile
 from typing import TYPE_CHECKING, Any
 
-import xxhash
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.patterns import compile_glob
+from trio_dynomite.coordinator.all_keys.scanner import Scanner
 from trio_dynomite.coordinator.requests.internal_commands import DROP
 from trio_dynomite.coordinator.requests.request import ReplyTo
 from trio_dynomite.coordinator.requests.router import ask
-from trio_dynomite.data.databases import key_of
+from trio_dynomite.data.databases import MARK, key_of
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, ScanPage, Survey
+from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, Survey
 from trio_dynomite.protocol.replies import OK, error, is_error
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.topology.partitioner import Partitioner
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.all_keys.windows import Windows
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.loans.lender import Lender
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
-
-
-PLACE_BITS = 48
-FINE_BITS = 18
-"""The lowest bits of a place, which are 0 in this version. Released versions used all bits."""
-_SCAN_SLOTS_MAX, _SCAN_KEYS_MAX = 2048, 20_000
-_RING_SHIFT = 18
-"""Bits of a 32-bit ring position below the slot."""
 
 _NO_LIST = error("ERR a node's storage cannot list the keys of one database: use FLUSHALL to delete all keys")
 
@@ -61,6 +50,11 @@ class Surveyor:
     turn: Turn
     disk: FullDisk
     lender: Lender
+    windows: Windows
+
+    def scanner(self, asked: Scan) -> Scanner:
+        """Begin one step of SCAN."""
+        return Scanner(self.store, self.windows, self.table.view.partitioner, asked)
 
 
 def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
@@ -84,6 +78,8 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
         _flush(surveyor, first, last, survey.level, answer)
     elif isinstance(survey, Empty):
         _empty(surveyor, first, last, survey.level, survey.database, answer)
+    elif isinstance(survey, Scan):
+        _scan(surveyor, surveyor.scanner(survey), answer)
     elif surveyor.store.when_open(
         _to_look_at(surveyor, survey), lambda: _perform(surveyor, survey, answer), is_full=False
     ):
@@ -92,6 +88,19 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
         except UnreadableError as why:
             found = _unreadable(surveyor, why)
         answer(found)
+
+
+def _scan(surveyor: Surveyor, scanner: Scanner, answer: Answer) -> None:
+    if not _is_one_stretch(surveyor, scanner.asked.first, scanner.asked.last):
+        answer(None)
+        return
+    try:
+        page = scanner.page(lambda: _scan(surveyor, scanner, answer))
+    except UnreadableError as why:
+        answer(_unreadable(surveyor, why))
+        return
+    if page is not None:
+        answer(page)
 
 
 def _unreadable(surveyor: Surveyor, why: UnreadableError) -> bytes:
@@ -124,8 +133,6 @@ def _to_look_at(surveyor: Surveyor, survey: Survey) -> list[int]:
     is_counted = surveyor.table.view.partitioner.ring_size == SLOTS and not surveyor.store.is_numbered
     if isinstance(survey, CountKeys) and is_counted:
         return []
-    if isinstance(survey, Scan):
-        return list(_slots_from(surveyor, first, last, survey.cursor))
     return surveyor.store.filled(_slots(surveyor, first, last))
 
 
@@ -137,65 +144,33 @@ def _is_one_stretch(surveyor: Surveyor, first: int, last: int) -> bool:
     return view.ranges[at].last >= last and surveyor.table.of_position(first).is_replica
 
 
-def key_place(partitioner: Partitioner, key: bytes) -> int:
-    """Return the place of `key` in its slot's order, which is the same on every replica."""
-    hashed = int(xxhash.xxh3_64_intdigest(key))
-    if partitioner.ring_size == SLOTS:
-        return hashed & ((1 << PLACE_BITS) - 1) >> FINE_BITS << FINE_BITS
-    low = partitioner.position(key) & ((1 << _RING_SHIFT) - 1)
-    rest = hashed & ((1 << (PLACE_BITS - _RING_SHIFT)) - 1) >> FINE_BITS << FINE_BITS
-    return low << (PLACE_BITS - _RING_SHIFT) | rest
-
-
-def cursor_position(partitioner: Partitioner, cursor: int) -> int:
-    """Return the ring position of a cursor."""
-    if partitioner.ring_size == SLOTS:
-        return cursor >> PLACE_BITS
-    return cursor >> (PLACE_BITS - _RING_SHIFT)
-
-
-def position_cursor(partitioner: Partitioner, position: int) -> int:
-    """Return the cursor for the start of a ring position."""
-    if partitioner.ring_size == SLOTS:
-        return position << PLACE_BITS
-    return position << (PLACE_BITS - _RING_SHIFT)
-
-
 def _slots(surveyor: Surveyor, first: int, last: int) -> range:
     slot_of = surveyor.table.view.partitioner.slot_of_position
     return range(slot_of(first), slot_of(last) + 1)
 
 
-def _slots_from(surveyor: Surveyor, first: int, last: int, cursor: int) -> range:
-    """Return the slots for one step of a SCAN: enough to find some keys, as a rule."""
-    partitioner, store = surveyor.table.view.partitioner, surveyor.store
-    slots = _slots(surveyor, max(first, cursor_position(partitioner, cursor)), last)[:_SCAN_SLOTS_MAX]
-    if store.is_numbered:  # most keys may be of other databases
-        sizes = accumulate(len(store.records[slot]) for slot in slots)
-        slots = slots[: 1 + sum(1 for _ in takewhile(lambda size: size < _SCAN_KEYS_MAX, sizes))]
-    most = surveyor.store.slots_at_once(len(slots))
-    filled = list(islice((slot for slot in slots if len(store.records[slot])), most))
-    return slots if len(filled) < most else slots[: filled[-1] + 1 - slots[0]]
-
-
 def _live_names(
-    surveyor: Surveyor, slot: int, first: int, last: int, database: int
-) -> Iterator[tuple[bytes, str]]:
-    """Iterate over a database's live keys in a slot, within these ring positions, and their types."""
-    partitioner, now_ms = surveyor.table.view.partitioner, surveyor.turn.now_ms
-    is_whole = partitioner.ring_size == SLOTS
-    for name, kind in surveyor.store.living_in(database, slot, now_ms):
-        if is_whole or first <= partitioner.position(name) <= last:
-            yield name, kind
+    surveyor: Surveyor, slot: int, first: int, last: int, database: int, pattern: bytes = b"*"
+) -> Iterator[bytes]:
+    """Iterate over a database's live keys in a slot that match, within these ring positions."""
+    partitioner, store, now_ms = surveyor.table.view.partitioner, surveyor.store, surveyor.turn.now_ms
+    names = store.names_in(database, slot)
+    if pattern != b"*":
+        matches = compile_glob(pattern).fullmatch
+        names = [name for name in names if matches(name if name < MARK else key_of(name))]
+    if partitioner.ring_size != SLOTS:
+        names = [name for name in names if first <= partitioner.position(name) <= last]
+    return (name for name in names if store.kind_at(slot, name, now_ms))
 
 
 def list_keys(surveyor: Surveyor, survey: ListKeys) -> list[bytes]:
     """Return the keys of a stretch that match. Its slots must be open."""
-    first, last, database = survey.first, survey.last, survey.database
-    matches = compile_glob(survey.pattern).fullmatch
-    slots = surveyor.store.filled(_slots(surveyor, first, last))
-    names = (name for slot in slots for name, _ in _live_names(surveyor, slot, first, last, database))
-    return [key for key in map(key_of, names) if matches(key)]
+    first, last = survey.first, survey.last
+    return [
+        key_of(name)
+        for slot in surveyor.store.filled(_slots(surveyor, first, last))
+        for name in _live_names(surveyor, slot, first, last, survey.database, survey.pattern)
+    ]
 
 
 def _count(surveyor: Surveyor, survey: CountKeys) -> int:
@@ -208,42 +183,17 @@ def _count(surveyor: Surveyor, survey: CountKeys) -> int:
 
 def _random(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
     """Return a random key of the stretch in a list, or an empty list."""
-    first, last, database = survey.first, survey.last, survey.database
-    rng = surveyor.router.keyspace.rng
+    first, last, store = survey.first, survey.last, surveyor.store
+    rng, position = surveyor.router.keyspace.rng, surveyor.table.view.partitioner.position
     for slot in sorted(_slots(surveyor, first, last), key=lambda slot: rng.random()):
-        names = [name for name, _ in _live_names(surveyor, slot, first, last, database)]
-        if names:
-            return [key_of(names[rng.randrange(len(names))])]
+        names = store.names_in(survey.database, slot) if len(store.records[slot]) else []
+        while names:
+            at = rng.randrange(len(names))
+            names[at], names[-1] = names[-1], names[at]
+            name = names.pop()
+            if first <= position(name) <= last and store.kind_at(slot, name, surveyor.turn.now_ms):
+                return [key_of(name)]
     return []
-
-
-def scan(surveyor: Surveyor, survey: Scan) -> ScanPage:
-    """Do one step of SCAN. Its slots must be open."""
-    first, last, database = survey.first, survey.last, survey.database
-    count, pattern, wanted = survey.count, survey.pattern, survey.type
-    cursor = survey.cursor >> FINE_BITS << FINE_BITS
-    partitioner = surveyor.table.view.partitioner
-    matches = compile_glob(pattern).fullmatch if pattern is not None else None
-    found: list[bytes] = []
-    looked = 0
-    slots = _slots_from(surveyor, first, last, cursor)
-    if not slots:  # the ring has changed, and the cursor is behind this part of it
-        return ScanPage(None, found, looked)
-    for slot in slots:
-        base = slot << PLACE_BITS
-        names = _live_names(surveyor, slot, first, last, database)
-        placed = [(base | key_place(partitioner, name), key_of(name), kind) for name, kind in names]
-        before = -1
-        for place, key, kind in sorted([entry for entry in placed if entry[0] >= cursor]):
-            if looked >= count and place != before:
-                return ScanPage(place, found, looked)
-            before = place
-            looked += 1
-            if (wanted is None or kind.lower().encode() == wanted) and (matches is None or matches(key)):
-                found.append(key)
-    if slots[-1] >= partitioner.slot_of_position(last):
-        return ScanPage(None, found, looked)
-    return ScanPage(slots[-1] + 1 << PLACE_BITS, found, looked)
 
 
 def _flush(surveyor: Surveyor, first: int, last: int, level: Level, answer: Answer) -> None:
@@ -279,8 +229,8 @@ def _empty(surveyor: Surveyor, first: int, last: int, level: Level, database: in
         answer(None)
     else:
 
-        def names(slot: int) -> list[bytes]:
-            return [name for name, _ in _live_names(surveyor, slot, first, last, database)]
+        def names(slot: int) -> Iterator[bytes]:
+            return _live_names(surveyor, slot, first, last, database)
 
         Emptying(surveyor, store.filled(_slots(surveyor, first, last)), names, level, answer).go_on()
 
@@ -289,7 +239,6 @@ _LOOKS: dict[type[Survey], Callable[..., Any]] = {
     ListKeys: list_keys,
     CountKeys: _count,
     RandomKey: _random,
-    Scan: scan,
 }
 
 
@@ -309,7 +258,7 @@ class Emptying:
     level: Level
     answer: Callable[[Any], None]
     """Called with OK, with the first slot that is left, or with an error."""
-    _found: list[bytes] = field(factory=list)
+    _found: deque[bytes] = field(factory=deque)
     """Keys from the slots that were read, still to be deleted."""
     _deleted: int = 0
 
@@ -329,7 +278,7 @@ class Emptying:
                 self.slots = self.slots[1:]
                 if len(self._found) >= _A_TURN:
                     break
-        some, self._found = self._found[:_A_TURN], self._found[_A_TURN:]
+        some = [self._found.popleft() for _ in range(min(len(self._found), _A_TURN))]
         if not some:
             self.answer(OK)
             return

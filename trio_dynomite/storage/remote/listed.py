@@ -409,8 +409,10 @@ class ListedStore(RemoteStore):
             if key >= MARK and head.kind is not None:
                 yield key, head.kind, head.expires_ms
 
-    def living(self, slot: int, now_ms: int) -> Iterator[tuple[bytes, str]]:
-        """As in `Store`, of an open slot."""
-        for key, head in list(self.heads(slot).items()):
-            if head.kind is not None and not 0 < head.expires_ms <= now_ms:
-                yield key, head.kind
+    def kind_at(self, slot: int, name: bytes, now_ms: int) -> str | None:
+        """As in `Store`, if the slot is open or the record was fetched."""
+        heads = self.records[slot].heads
+        if heads is None:
+            return super().kind_at(slot, name, now_ms)
+        head = heads.get(name)
+        return None if head is None or 0 < head.expires_ms <= now_ms else head.kind

@@ -10,8 +10,10 @@ the old one is dropped.
 from collections.abc import Iterable
 from typing import Any, Protocol
 
+from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.record import VALUE, Record
 from trio_dynomite.storage.rocksdb.journal import Journal
+from trio_dynomite.storage.rocksdb.tallies import Tallies
 
 _ENTRY_BYTES = 150
 _UNKNOWN: Any = object()
@@ -21,6 +23,7 @@ class Owner(Protocol):
     """What a cache needs of the book (`records.py`)."""
 
     journal: Journal
+    tallies: Tallies
     notes: dict[bytes, Any]
     """A record's note leaves with it."""
     packed_max: int
@@ -96,6 +99,9 @@ class Cache:
             slot = int.from_bytes(name[1:3])
             journal.recounted.add(slot)
             journal.counted[slot].size += (record is not None) - (old is not None)
+            if name[3:] >= MARK:
+                has, had = (one is not None and one[VALUE] is not None for one in (record, old))
+                self._book.tallies.change(slot, name[3:], has - had)
         self.keep(name, record)
         self._changed[name] = None
 

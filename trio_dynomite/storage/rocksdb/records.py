@@ -31,6 +31,7 @@ from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing, count_of
 from trio_dynomite.storage.rocksdb.shelf import DiskShelf
+from trio_dynomite.storage.rocksdb.tallies import Tallies
 from trio_dynomite.storage.sizes import weight_of_any
 
 RECORDS, NUMBERS = b"R", b"N"
@@ -71,6 +72,7 @@ class Book:
     ) -> None:
         self._disk, self.journal, self.calendar = disk, journal, calendar
         self.headers = disk.area(RECORDS)
+        self.tallies = Tallies(disk)
         self._numbers = disk.area(NUMBERS)
         self._misshapen: set[bytes] = set()
         """The records whose bodies may change their form at the commit."""
@@ -106,6 +108,13 @@ class Book:
     def read(self, name: bytes, data: bytes) -> Record:
         """Return the record `name` from memory, or decode it from `data` without keeping it."""
         return self.cache.peek(name) or self._decode(name, data)
+
+    def peek(self, name: bytes) -> Record | None:
+        """Return the record `name` from memory, or read it without keeping it."""
+        if not self.cache.missing([name]):
+            return self.cache.get(name)
+        data = self.headers.get(name)
+        return None if data is None else self._decode(name, data)
 
     def _decode(self, name: bytes, data: bytes) -> Record:
         if data[0] == PACKED:
@@ -187,6 +196,8 @@ class Book:
         if due_ms != before_ms:
             slot, key = key_in(name)
             self.calendar.move(slot, key, before_ms, due_ms)
+            if key >= MARK:
+                self.tallies.change(slot, key, 0, before_ms, due_ms)
             if not (due_ms and before_ms):
                 self.journal.counted[slot].volatile += 1 if due_ms else -1
                 self.journal.recounted.add(slot)
@@ -247,6 +258,7 @@ class Book:
                     self._reshape(name, record)
             self.write()
             self._misshapen.clear()
+        self.tallies.write()
         if (self.journal.touched or self._disk.is_pending) and self._disk.commit(self.journal.put_into):
             self.journal.committed()
         self.cache.trim()
@@ -306,19 +318,18 @@ class Slot:
 
     def marked(self) -> Iterator[bytes]:
         """Return the names that may contain a database: they are last in order."""
-        self._book.write()
-        for name, _ in self._book.headers.walk(self._head + MARK, HEADS[self._slot + 1]):
+        for name, _ in self._written(MARK):
             yield name[_HEAD:]
 
-    def items(self) -> Iterator[tuple[bytes, Record]]:
-        """Iterate over all keys and records."""
-        for name, data in self._written():
+    def items(self, first: bytes = b"") -> Iterator[tuple[bytes, Record]]:
+        """Iterate over the keys from `first` on, and their records."""
+        for name, data in self._written(first):
             yield name[_HEAD:], self._book.read(name, data)
 
-    def _written(self) -> Iterator[Pair]:
-        """Iterate over all headers."""
+    def _written(self, first: bytes = b"") -> Iterator[Pair]:
+        """Iterate over the headers from a key on."""
         self._book.write()
-        return self._book.headers.walk(self._head, HEADS[self._slot + 1])
+        return self._book.headers.walk(self._head + first, HEADS[self._slot + 1])
 
     def values(self) -> Iterator[Record]:
         """Iterate over all records."""

@@ -1,6 +1,6 @@
 """The RocksDB store: records on disk, and some figures of each slot in memory.
 
-Besides the records, the bodies, the journal and the calendar, the database has these keys:
+Besides the records, the bodies, the journal, the tallies and the calendar, the database has these keys:
 
     "F", first slot, last slot (2 bytes each) → the timestamp of the newest flush of just those slots
     "C", slot → its cutoff
@@ -12,18 +12,18 @@ Besides the records, the bodies, the journal and the calendar, the database has 
     "P" → the members of its cluster
     "U" → the keys of its unsettled writes
 
-A start reads the journal, the floors and the cutoffs, whatever the number of records. The data survives the
-end of the process in every case. `syncing.py` describes which writes survive a loss of power.
+A start reads the journal, the tallies, the floors and the cutoffs, whatever the number of records. The data
+survives the end of the process in every case. `syncing.py` describes which writes survive a loss of power.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from math import inf
 from typing import ClassVar
 
 from attrs import define, field
 
-from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.databases import MARK, is_hidden
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError
@@ -32,6 +32,7 @@ from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.in_core import InCore
+from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
 from trio_dynomite.storage.rocksdb.disk import Area, Disk
@@ -107,6 +108,7 @@ class RocksStore(Store):
             super().set_cutoff(int.from_bytes(key[1:]), unpack(stamp))
         self._is_numbered = self._has_numbered = self.disk.area(_DATABASES).get(_DATABASES) is not None
         self._journal.load()
+        self._book.tallies.load(self.filled(range(SLOTS)) if self._is_numbered else [])
         self._calendar.count = sum([records.volatile for records in self.records])
         self.is_restored = any(records.size for records in self.records)
         self.newest = max(*self.absent_at, *self._journal.newests)
@@ -155,6 +157,22 @@ class RocksStore(Store):
         """As in `Store`."""
         return self.records[slot].marked()
 
+    def uncounted(self, slot: int) -> int:
+        """As in `Store`."""
+        return self.records[slot].size if slot in self._book.tallies.uncounted else 0
+
+    def tally(self, slots: Sequence[int], now_ms: int) -> Mapping[int, Tally]:
+        """As in `Store`. A key also counts as expiring if one of its fields does."""
+        self._book.write()
+        tallies = self._book.tallies
+        for slot in tallies.uncounted.intersection(slots) if tallies.uncounted else ():
+            tallies.count(slot, self.records[slot].items(MARK))
+        return tallies.of(slots, now_ms)
+
+    def peek(self, slot: int, name: bytes) -> Record | None:
+        """As in `Store`."""
+        return self._book.peek(HEADS[slot] + name)
+
     def set_cutoff(self, slot: int, cutoff: int) -> None:
         """As in `Store`. The turn's commit writes it."""
         super().set_cutoff(slot, cutoff)
@@ -198,6 +216,7 @@ class RocksStore(Store):
         self.disk.wipe(HEADS[first], HEADS[last + 1])
         self.disk.wipe(bodies_of(first), bodies_of(last + 1))
         self._journal.touch(range(first, last + 1))
+        self._book.tallies.wiped(range(first, last + 1))
         slots = self.records[first : last + 1]
         self._calendar.wiped(sum([records.volatile for records in slots]), self.disk)
         for records in slots:

@@ -196,8 +196,7 @@ def test_a_listing_has_what_the_server_refused() -> None:
     settle(server)
     found: list[bytes] = []
     slots = [SLOT, redis_slot(b"other")]
-    store.look(
-        slots, lambda: found.extend(key for slot in slots for key, _ in store.living(slot, 0)), is_full=False
-    )
+    living = (key for slot in slots for key in store.names_in(0, slot) if store.kind_at(slot, key, 0))
+    store.look(slots, lambda: found.extend(living), is_full=False)
     settle(server)
     assert found == [b"other"]

@@ -271,8 +271,11 @@ def get_keys(session: Session, args: list[bytes]) -> bytes | None:
     engine = session.server.engine
 
     def keys() -> bytes:
-        living = engine.store.living_in(session.database, slot, engine.turn.now_ms)
-        return bulk_array([key_of(name) for name, _ in islice(living, count)])
+        store, now_ms = engine.store, engine.turn.now_ms
+        living = (
+            name for name in store.names_in(session.database, slot) if store.kind_at(slot, name, now_ms)
+        )
+        return bulk_array([key_of(name) for name in islice(living, count)])
 
     if engine.store.when_open([slot], lambda: place.done(keys()), is_full=False):
         return keys()

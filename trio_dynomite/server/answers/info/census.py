@@ -1,12 +1,13 @@
 """Count this node's keys in each numbered database, for INFO.
 
-Writes do not count anything. A large keyspace is counted in parts, one each turn, and the result is reused
-for a while.
+Only RocksDB counts them while it writes. Otherwise, a large keyspace is counted in parts, one each turn, and
+the result is reused for a while.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -23,6 +24,8 @@ _A_TURN = 20_000
 _LITTLE_S = 0.01
 _REST = 20
 """The result of a longer count is reused for this many times its duration."""
+_PATIENCE_S = 1.0
+"""After this time, INFO gets the earlier result: clients send it to check a new connection."""
 
 
 @define(eq=False)
@@ -30,45 +33,77 @@ class Census:
     """The counts of one node."""
 
     engine: Engine
-    tallies: Mapping[int, Tally] = field(factory=dict)
-    """The latest counts by database."""
-    _counted: dict[int, Tally] = field(factory=dict)
-    _left: list[int] = field(factory=list)
-    """Slots that are still to be looked at."""
+    _tallies: Mapping[int, Mapping[int, Tally]] = field(factory=dict)
+    """The latest counts by database, for each range of the ring by its first slot."""
+    _counted: dict[int, Mapping[int, Tally]] = field(factory=dict)
+    _left: deque[tuple[int, deque[int]]] = field(factory=deque)
+    """The ranges that are still to be looked at, with their slots."""
     _began_s: float = 0.0
     _good_until_s: float = 0.0
     _waiting: list[Callable[[], None]] = field(factory=list)
 
+    def tallies(self, slots: list[tuple[int, int]]) -> Mapping[int, Tally]:
+        """Return the latest counts by database, for the ranges of the ring from these first to last slots."""
+        return _added(
+            tallies
+            for start, tallies in self._tallies.items()
+            if any([first <= start <= last for first, last in slots])
+        )
+
     def ask(self, then: Callable[[], None]) -> None:
         """Call `then` when `tallies` are up to date: immediately, if counting is quick."""
-        if not self.engine.store.is_numbered or perf_counter() < self._good_until_s:
+        store, view = self.engine.store, self.engine.table.view
+        if not store.is_numbered or perf_counter() < self._good_until_s:
             then()
             return
         self._waiting.append(then)
-        if len(self._waiting) == 1:
+        if not self._left:
+            is_cut = view.partitioner.ring_size == SLOTS
+            ranges = [range(part.first, part.last + 1) for part in view.ranges] if is_cut else [range(SLOTS)]
             self._counted, self._began_s = {}, perf_counter()
-            self._left = self.engine.store.filled(range(SLOTS))
+            self._left = deque([(slots[0], deque(store.filled(slots))) for slots in ranges])
             self._go_on()
 
     def _go_on(self) -> None:
-        store = self.engine.store
-        most = SLOTS * _A_TURN // max(_A_TURN, store.key_count(0, SLOTS - 1))
-        slots = self._left[: store.slots_at_once(max(1, most))]
-        if not store.when_open(slots, self._go_on, is_full=False):
-            return
-        tallies: Mapping[int, Tally] = {}
-        with store.beside_damage():
-            tallies = store.tally(slots, self.engine.turn.now_ms)
-        for database, more in tallies.items():
-            keys, expiring, left_ms = self._counted.get(database, NOTHING)
-            self._counted[database] = (keys + more[0], expiring + more[1], left_ms + more[2])
-        self._left = self._left[len(slots) :]
-        if self._left:
-            self.engine.turn.soon(self._go_on)
-            return
-        self.tallies, now_s = self._counted, perf_counter()
+        store, room = self.engine.store, _A_TURN
+        while self._left and room > 0:
+            (start, left), slots = self._left[0], list[int]()
+            most = store.slots_at_once(len(left))
+            for slot in left:
+                if len(slots) == most or room <= 0:
+                    break
+                slots.append(slot)
+                room -= store.uncounted(slot)
+            if slots and not store.when_open(slots, self._go_on, is_full=False):
+                break
+            with store.beside_damage():
+                more = store.tally(slots, self.engine.turn.now_ms)
+                self._counted[start] = _added([self._counted.get(start, {}), more])
+            for _ in slots:
+                left.popleft()
+            if not left:
+                self._left.popleft()
+            if self._left and room <= 0:
+                self.engine.turn.soon(self._go_on)
+        self._answer()
+
+    def _answer(self) -> None:
+        now_s = perf_counter()
         took_s = now_s - self._began_s
-        self._good_until_s = now_s + _REST * took_s if took_s > _LITTLE_S else 0.0
+        if not self._left:
+            self._tallies = self._counted
+            self._good_until_s = now_s + _REST * took_s if took_s > _LITTLE_S else 0.0
+        elif took_s < _PATIENCE_S:
+            return
         waiting, self._waiting = self._waiting, []
         for then in waiting:
             then()
+
+
+def _added(counts: Iterable[Mapping[int, Tally]]) -> dict[int, Tally]:
+    total: dict[int, Tally] = {}
+    for tallies in counts:
+        for database, more in tallies.items():
+            keys, expiring, left_ms = total.get(database, NOTHING)
+            total[database] = (keys + more[0], expiring + more[1], left_ms + more[2])
+    return total

@@ -250,13 +250,7 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
     if share is not None:
         ranges = engine.table.view.ranges
         slots = [(part.first, part.last) for part in ranges if share(engine.table.of_position(part.first))]
-    numbered = server.census.tallies
-    if share is not None:
-        numbered = {}
-        for first, last in slots:
-            for database, tally in store.tally(range(first, last + 1), engine.turn.now_ms).items():
-                known = numbered.get(database, (0, 0, 0))
-                numbered[database] = (known[0] + tally[0], known[1] + tally[1], known[2] + tally[2])
+    numbered = server.census.tallies(slots)
     keys = sum([store.key_count(first, last) for first, last in slots])
     in_memory = store.capabilities.is_in_memory
     expires, left_ms = (

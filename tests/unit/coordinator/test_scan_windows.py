@@ -1,0 +1,130 @@
+"""SCAN over a hash tag with very many keys costs as much for each key as over any others."""
+
+from collections.abc import Iterator
+from random import Random
+
+import pytest
+
+from tests.engines import rocks_store
+from tests.unit.coordinator.lone_node import Lone, lone_node
+from tests.unit.coordinator.test_scan import PARTITIONERS, scan
+from trio_dynomite.coordinator.all_keys import scanner, windows
+from trio_dynomite.coordinator.all_keys.places import FINE_BITS, PLACE_BITS
+from trio_dynomite.storage.store import Store
+
+STEP = 20
+KEYS = [b"{queue}%d" % number for number in range(100 * STEP)]
+
+
+@pytest.fixture(autouse=True)
+def short_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    for module in (scanner, windows):
+        monkeypatch.setattr(module, "KEYS_A_STEP", STEP)
+
+
+@pytest.fixture
+def passes(monkeypatch: pytest.MonkeyPatch) -> list[int]:
+    """The slots whose names were read for a window."""
+    slots, keys = list[int](), Store.keys
+
+    def counting(store: Store, slot: int) -> Iterator[bytes]:
+        slots.append(slot)
+        return keys(store, slot)
+
+    monkeypatch.setattr(Store, "keys", counting)
+    return slots
+
+
+def write(lone: Lone, keys: list[bytes]) -> Lone:
+    assert lone.ask(b"MSET", *[word for key in keys for word in (key, b"v")]) == b"OK"
+    return lone
+
+
+def found(lone: Lone, *options: bytes) -> list[bytes]:
+    return sorted(key for page in scan(lone.ask, *options) for key in page)
+
+
+@pytest.mark.parametrize("partitioner", PARTITIONERS)
+@pytest.mark.parametrize("is_on_disk", [False, True])
+def test_a_huge_slot_is_read_a_few_times(partitioner: str, is_on_disk: bool, passes: list[int]) -> None:
+    lone = lone_node(partitioner, rocks_store) if is_on_disk else lone_node(partitioner)
+    others = [b"key:%d" % number for number in range(50)]
+    write(lone, KEYS + others).ask(b"DEL", *KEYS[:500])
+
+    pages = list(scan(lone.ask))
+
+    assert sorted(key for page in pages for key in page) == sorted(KEYS[500:] + others)
+    assert max(map(len, pages)) == 10 or partitioner != "slots"
+    assert len(passes) <= 10
+
+
+def test_a_later_scan_finds_the_keys_that_were_written_after_its_window_was_made(passes: list[int]) -> None:
+    lone = write(lone_node(), KEYS[:100])
+    lone.ask(b"SCAN", b"0")
+    passes.clear()
+    write(lone, KEYS[100:125]).turn()
+    write(lone, KEYS[125:150])
+
+    assert found(lone) == sorted(KEYS[:150])
+    assert not passes
+
+
+def test_many_scans_take_turns_while_keys_come_and_go() -> None:
+    rng, lone = Random(1), write(lone_node(), KEYS[:300])
+    begun = [{b"0"} for _ in range(20)]
+    scans = {number: scan(lone.ask, b"COUNT", b"%d" % rng.randint(5, 60)) for number in range(20)}
+    seen: list[list[bytes]] = [[] for _ in scans]
+    while scans:
+        number = rng.choice([*scans])
+        if begun[number] == {b"0"}:
+            write(lone, KEYS[300 + 10 * number :][:10])
+            begun[number] = set(lone.ask(b"KEYS", b"{queue}[0-9]*"))
+        page = next(scans[number], None)
+        seen[number] += page or []
+        if page is None:
+            del scans[number]
+        lone.ask(rng.choice([b"INCR", b"DEL"]), b"{queue}passing:%d" % rng.randrange(50))
+
+    for keys, wanted in zip(seen, begun, strict=True):
+        assert len(keys) == len(set(keys))
+        assert wanted <= set(keys)
+
+
+def test_a_call_that_would_wait_for_long_gets_its_cursor_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scanner, "_PATIENCE_S", 0.01)
+    lone = write(lone_node(), KEYS)
+    cursor = b"%d" % (lone.engine.store.slot_of(KEYS[0]) << PLACE_BITS - FINE_BITS)
+
+    assert lone.ask(b"SCAN", cursor) == [cursor, []]
+    assert found(lone, b"COUNT", b"500") == sorted(KEYS)
+
+
+def test_the_cursor_0_is_not_given_back(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scanner, "_PATIENCE_S", 0.0)
+    lone, keys = lone_node(), [b"{06S}%d" % number for number in range(5 * STEP)]
+    assert lone.engine.store.slot_of(keys[0]) == 0
+
+    assert found(write(lone, keys)) == sorted(keys)
+
+
+def test_an_abandoned_scan_stops_costing_anything() -> None:
+    lone = write(lone_node(), KEYS[:100])
+    lone.ask(b"SCAN", b"0")
+    assert lone.engine.store.written is not None
+
+    lone.now_s += 60
+    lone.turn()
+    lone.engine.tick()
+    lone.turn()
+
+    assert lone.engine.store.written is None
+
+
+@pytest.mark.parametrize("partitioner", PARTITIONERS)
+def test_a_pattern_with_a_hash_tag_looks_at_no_other_keys(partitioner: str) -> None:
+    lone = write(lone_node(partitioner), KEYS[:5] + [b"key:%d" % number for number in range(300)])
+
+    assert [sorted(page) for page in scan(lone.ask, b"MATCH", b"{queue}*")] == [KEYS[:5]]
+    assert sorted(lone.ask(b"KEYS", b"{queue}*")) == KEYS[:5]
+    assert lone.turns < 5
+    assert sorted(lone.ask(b"KEYS", b"{que*}*")) == found(lone, b"MATCH", b"*{queue}*") == KEYS[:5]
