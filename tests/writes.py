@@ -151,7 +151,7 @@ def mark(ks: Any, key: bytes, rng: Random) -> None:
 def append(ks: Any, key: bytes, rng: Random) -> None:
     value = ks.get(key)
     if value is not None:
-        ks.patch(key, value + b"1", b"append", b"1")
+        ks.patch(key, b"append", b"1")
 
 
 def count(ks: Any, key: bytes, rng: Random) -> None:

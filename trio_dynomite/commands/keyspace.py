@@ -41,6 +41,14 @@ class Chance(Protocol):
         """In 0..stop-1."""
 
 
+class String(Protocol):
+    """A string whose parts can be read without a copy of the whole. It is not used after a write."""
+
+    def __len__(self) -> int: ...
+
+    def __getitem__(self, part: slice, /) -> bytes: ...
+
+
 class Hash(Protocol):
     """The hash at one key. Expired fields are absent."""
 
@@ -298,6 +306,9 @@ class Keyspace(Protocol):
     def get(self, key: bytes) -> bytes | None:
         """Return the string at `key`, or None if it is absent."""
 
+    def string_at(self, key: bytes) -> String | None:
+        """Like `get`, for a command that reads only parts."""
+
     def kind(self, key: bytes) -> str | None:
         """Return the type of `key` ("string", …) as in TYPE, or None if it is absent."""
 
@@ -342,11 +353,11 @@ class Keyspace(Protocol):
     def put_opaque(self, key: bytes, type_: str, payload: bytes, expires_ms: int) -> None:
         """Set `key` to a value of a module's type, whatever its type was."""
 
-    def patch(self, key: bytes, value: bytes, *op: bytes | int) -> None:
-        """Change the existing string at `key` to `value`; its expiry time and client flags stay.
+    def patch(self, key: bytes, *op: bytes | int) -> None:
+        """Change a part of the existing string at `key`; its expiry time and client flags stay.
 
-        `op` is a short, deterministic description of the change that replicas repeat: `(b"append", suffix)`
-        or `(b"setrange", offset, piece)`.
+        `op` is `(b"append", suffix)` or `(b"setrange", offset, piece)`, which fills a gap with zeros.
+        Replicas repeat it.
         """
 
     def put_built(self, key: bytes, value: bytes, expires_ms: int = 0) -> None:

@@ -206,7 +206,8 @@ def patched(value: bytes, operation: Any) -> bytes:
         return value + bytes(operation[1])
     if operation[0] == b"setrange":
         offset, piece = operation[1], operation[2]
-        return value[:offset].ljust(offset, b"\0") + bytes(piece) + value[offset + len(piece) :]
+        old = memoryview(value)
+        return b"".join([old[:offset], bytes(max(0, offset - len(old))), piece, old[offset + len(piece) :]])
     raise ProtocolError(f"patch of unknown operation {operation[0]!r}; is the peer newer?")
 
 

@@ -1,5 +1,7 @@
 """The class of `cells.pyx` that Python code uses."""
 
+from typing import Any
+
 from trio_dynomite.data.cells import ShelvedCells
 
 class NativeCells(ShelvedCells):  # only a `Cells`, with all its abstract methods
@@ -7,3 +9,5 @@ class NativeCells(ShelvedCells):  # only a `Cells`, with all its abstract method
     """About the bytes that it takes, without its tombstones."""
 
     def __init__(self, kind: str) -> None: ...
+    def draft(self, values: list[Any]) -> None: ...
+    def stamp_draft(self, stamp: int) -> None: ...

@@ -61,6 +61,9 @@ cdef class Keyspace:
         self, int kind, int slot, const uint8_t* key, size_t size, uint64_t clock, uint32_t node,
         Packed payload, int64_t expires_ms
     ) except -1
+    cdef int _merge_patch(
+        self, int slot, const uint8_t* key, size_t size, Entry* entry, Stamp stamp, Packed payload
+    ) except -1
     cdef int _merge_count(
         self, int slot, const uint8_t* key, size_t size, Entry* entry, Packed payload
     ) except -1
@@ -69,6 +72,11 @@ cdef class Keyspace:
     cdef int _set_expiry(self, int slot, const uint8_t* key, size_t size, Entry* entry, Date date) except -1
     cdef Entry* _dated(self, int slot, const uint8_t* key, size_t size, Entry* old, Date date) except NULL
 
+cdef bint is_plain(Entry* entry) noexcept nogil
+cdef Entry* splice(
+    Table table, int slot, const uint8_t* key, size_t size, Entry* entry, Stamp stamp,
+    size_t offset, const uint8_t* piece, size_t piece_size
+) except NULL
 cdef bint is_live(Entry* entry, int64_t now_ms) noexcept nogil
 cdef int total_of(Entry* entry, int64_t* total) noexcept nogil
 cdef int parse_number(const uint8_t* text, size_t size, int64_t* number) noexcept nogil

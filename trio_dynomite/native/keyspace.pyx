@@ -7,7 +7,7 @@ function changes nothing and returns 0. The Python code then runs the command.
 
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
-from libc.string cimport memcpy
+from libc.string cimport memcmp, memcpy
 
 import msgspec
 
@@ -28,6 +28,9 @@ from trio_dynomite.native.records cimport (
     count_of, date_of, digest_of, minus, mixed, plus, prefetch, read_sum, set_count, set_date, stamp_as_int,
     stamp_from_int, sum_of, sum_of_stamp, times, value_of, weight_of_origin,
 )
+
+cdef enum:
+    OFFSET_MAX = 1 << 29  # no string is longer
 
 cdef extern from *:
     bint add_overflows "__builtin_add_overflow"(int64_t a, int64_t b, int64_t* sum) noexcept nogil
@@ -97,6 +100,33 @@ cdef bint _has_value(Table table, Entry* entry) except -1:
     if entry.form & IS_OBJECT:
         return table.record(entry)[1] is not None
     return entry.form & HAS_VALUE != 0
+
+
+cdef bint is_plain(Entry* entry) noexcept nogil:
+    """Whether a record has a string without counts or client flags."""
+    return entry != NULL and entry.form & (HAS_VALUE | IS_COUNTED | IS_OBJECT) == HAS_VALUE
+
+
+cdef Entry* splice(
+    Table table, int slot, const uint8_t* key, size_t size, Entry* entry, Stamp stamp,
+    size_t offset, const uint8_t* piece, size_t piece_size
+) except NULL:
+    """Write a piece into a plain string in place, under a newer timestamp. Its expiry time stays."""
+    cdef Date date = date_of(entry)
+    cdef Sum before = digest_of(entry)
+    cdef bytes value
+    if entry.form & IS_DATED and not date.expires_ms:  # the new version does not remember a PERSIST
+        value = value_of(entry)[:entry.value_size]
+        entry = table.renew(slot, key, size, entry, HAS_VALUE, len(value))
+        memcpy(value_of(entry), <const uint8_t*>value, len(value))
+    if offset + piece_size > entry.value_size:
+        entry = table.lengthen(slot, entry, offset + piece_size)
+    memcpy(value_of(entry) + offset, piece, piece_size)
+    entry.clock, entry.node = stamp.clock, stamp.node
+    if date.expires_ms:
+        set_date(entry, Date(stamp.clock, stamp.node, date.expires_ms))
+    _add(table, slot, key, size, minus(digest_of(entry), before))
+    return entry
 
 
 @cython.final
@@ -246,20 +276,11 @@ cdef class Keyspace:
     ) except -1:
         """Append to an existing string that is no counter. Its expiry time stays."""
         cdef Date date = date_of(old)
-        cdef Sum before = digest_of(old)
         cdef uint64_t clock = old.clock
         cdef uint32_t node = old.node
-        cdef uint8_t form = HAS_VALUE | (IS_DATED if date.expires_ms else 0)
         cdef Buffer* content
-        # A copy, because `renew` frees the old value.
-        cdef bytes value = value_of(old)[:old.value_size] + suffix[:suffix_size]
-        cdef Entry* entry = self.table.renew(slot, key, size, old, form, len(value))
-        entry.clock, entry.node = self._stamp(key, size), self.node
-        if date.expires_ms:
-            set_date(entry, Date(self.clock, self.node, date.expires_ms))
-        memcpy(value_of(entry), <const uint8_t*>value, len(value))
-        _add(self.table, slot, key, size, minus(digest_of(entry), before))
-        _wrote(self, slot, entry)
+        cdef Stamp stamp = Stamp(self._stamp(key, size), self.node)
+        _wrote(self, slot, splice(self.table, slot, key, size, old, stamp, old.value_size, suffix, suffix_size))
         if self.effects is not None:
             self.effects.head(PATCH, slot, key, size, self.clock)
             content = &self.effects.buffer
@@ -453,16 +474,20 @@ cdef class Keyspace:
         cdef const uint8_t* value = NULL
         cdef size_t value_size = 0
         cdef Date date
-        if kind not in (PUT, COUNT, EXPIRE):
+        if kind not in (PUT, COUNT, EXPIRE, PATCH):
             return 0
         if not _is_newer(clock, node, absent_at.clock, absent_at.node):
-            return 1  # older than the last flush, or than tombstones that were collected
+            return kind != PATCH  # older than the last flush, or than tombstones that were collected
         entry = self.table.find(slot, key, size)
         if entry != NULL and entry.form & IS_OBJECT:
             return 0
         if kind == COUNT:
             return self._merge_count(slot, key, size, entry, payload)
         date = Date(0, 0, 0) if entry == NULL else date_of(entry)
+        if kind == PATCH:
+            if not is_plain(entry) or date.expires_ms != expires_ms or _is_newer(date.clock, date.node, clock, node):
+                return 0
+            return self._merge_patch(slot, key, size, entry, Stamp(clock, node), payload)
         if entry != NULL and not _is_newer(clock, node, entry.clock, entry.node):
             # An older effect changes nothing. One with the same timestamp may restore a value that expired by
             # another clock.
@@ -478,6 +503,34 @@ cdef class Keyspace:
         if not read_none(&payload) and not read_bytes(&payload, &value, &value_size):
             return 0
         self.write(slot, key, size, clock, node, value, value_size, expires_ms)
+        return 1
+
+    cdef int _merge_patch(
+        self, int slot, const uint8_t* key, size_t size, Entry* entry, Stamp stamp, Packed payload
+    ) except -1:
+        """Merge a patch that builds on a plain string as it is here."""
+        cdef uint32_t fields = 0
+        cdef Stamp parent
+        cdef uint64_t offset = entry.value_size
+        cdef const uint8_t* name = NULL
+        cdef const uint8_t* piece = NULL
+        cdef size_t name_size = 0, piece_size = 0
+        if not (
+            read_array(&payload, &fields) and _read_stamp(&payload, &parent) and read_bytes(&payload, &name, &name_size)
+        ):
+            return 0
+        if parent.clock != entry.clock or parent.node != entry.node:
+            return 0
+        if fields == 4 and name_size == 8 and not memcmp(name, b"setrange", 8):
+            if not read_unsigned(&payload, &offset) or offset > OFFSET_MAX:
+                return 0
+        elif fields != 3 or name_size != 6 or memcmp(name, b"append", 6):
+            return 0
+        if not read_bytes(&payload, &piece, &piece_size):
+            return 0
+        if not _is_newer(stamp.clock, stamp.node, parent.clock, parent.node):
+            return 0
+        _wrote(self, slot, splice(self.table, slot, key, size, entry, stamp, offset, piece, piece_size))
         return 1
 
     cdef int _merge_count(

@@ -145,6 +145,7 @@ cdef class Table:
     cdef Entry* renew(
         self, int slot, const uint8_t* key, size_t size, Entry* old, uint8_t form, size_t value_size
     ) except NULL
+    cdef Entry* lengthen(self, int slot, Entry* entry, size_t value_size) except NULL
     cdef void forget(self, int slot, const uint8_t* key, size_t size) noexcept
     cdef object record(self, Entry* entry)
     cdef int date(self, int slot, Entry* entry, int change) except -1

@@ -258,6 +258,29 @@ cdef class Table:
         _count(self, entry, 1)
         return entry
 
+    cdef Entry* lengthen(self, int slot, Entry* entry, size_t value_size) except NULL:
+        """Add zeros to the value of a string, and return its entry. Most times, the allocator moves no bytes."""
+        cdef Places* places = &self.places[slot]
+        cdef size_t size = entry.key_size, before = entry.value_size
+        cdef uint32_t at = _look_up(places, key_of(entry), size, <size_t>hash_of_bytes(key_of(entry), size))
+        cdef Item* item = item_of(self, entry)
+        cdef uint32_t planned = planned_at(entry)
+        if value_size > 0xFFFFFFFF:
+            raise OverflowError("a value of 4 GB")
+        entry = <Entry*>PyMem_RawRealloc(entry, ENTRY_SIZE + _size_of_parts(entry.form) + size + value_size)
+        if entry == NULL:
+            raise MemoryError
+        places.entries[at] = entry
+        if item != NULL:
+            item.entry = entry
+        if planned:
+            self.due.items[planned - 1].entry = entry
+        _count(self, entry, -1)
+        entry.value_size = <uint32_t>value_size
+        _count(self, entry, 1)
+        memset(value_of(entry) + before, 0, value_size - before)
+        return entry
+
     cdef void forget(self, int slot, const uint8_t* key, size_t size) noexcept:
         """Remove the entry of a key."""
         cdef Places* places = &self.places[slot]

@@ -1,4 +1,4 @@
-"""Collections as commands see them (`commands/keyspace.py`), for the usual cases.
+"""Collections and long strings as commands see them (`commands/keyspace.py`), for the usual cases.
 
 A write gets a timestamp, is merged as on a replica (`merging.pyx`), and adds its effect. In every other case,
 nothing changes here, and the Python method of the same name runs (`storage/keyspace.py`, `views.py`,
@@ -28,9 +28,9 @@ from trio_dynomite.native.cell cimport NOTHING, Cell, Tally, is_same, packed_sta
 from trio_dynomite.native.cells cimport elements_of, integer_in, is_native, text_in, texts_from
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.fields cimport Field, assign, field_of, is_none, read
-from trio_dynomite.native.keyspace cimport is_live
+from trio_dynomite.native.keyspace cimport is_live, is_plain, splice
 from trio_dynomite.native.merging cimport CELLS, EXPIRE, GONE, PATCH, PUT, TALLY, WHOLE, Merger, Site, is_collection
-from trio_dynomite.native.records cimport Stamp, prefetch, stamp_from_int
+from trio_dynomite.native.records cimport Entry, Stamp, date_of, prefetch, stamp_from_int, value_of
 from trio_dynomite.native.sequence cimport Sequence, elements_between, length
 from trio_dynomite.native.usage cimport Usage
 from trio_dynomite.native.varints cimport Text, bytes_of, text_at, text_of
@@ -46,6 +46,7 @@ cdef enum:
     REPLY_KEPT = 1 << 16  # a longer buffer is freed after its use
     SLOTS_KEPT = 1024
     KEY_SIZE_KEPT = 256
+    STRING_COPIED = 4096  # a longer string is read where it is
     AHEAD = 8  # cells that are fetched into the processor's cache before they are read
 
 cdef object _encode = msgspec.msgpack.Encoder().encode
@@ -235,6 +236,39 @@ cdef class Access:
             return self.python.expires_ms(self.host, key)
         return 0 if record is None else (<tuple>record)[3]
 
+    # Parts of strings
+
+    def string_at(self, bytes key not None):
+        cdef Site site = self._site_of(key)
+        if not is_plain(site.entry) or not is_live(site.entry, read(self.now_ms)):
+            return self.python.get(self.host, key)
+        self._count(key, True)
+        if not is_none(self.accesses):
+            (<Usage?>read(self.accesses)).was_read(site.entry, read(self.now_ms))
+        if site.entry.value_size <= STRING_COPIED:
+            return value_of(site.entry)[:site.entry.value_size]
+        cdef StringView view = StringView.__new__(StringView)
+        view.access, view.key, view.slot = self, key, site.slot
+        return view
+
+    def patch(self, bytes key not None, *operation) -> None:
+        cdef Site site = self._site_of(key)
+        if not is_plain(site.entry):
+            self.python.patch(self.host, key, *operation)
+            return
+        cdef bytes piece = operation[-1]
+        cdef size_t offset = site.entry.value_size if operation[0] == b"append" else operation[1]
+        parent, expires_ms = packed_stamp(Stamp(site.entry.clock, site.entry.node)), date_of(site.entry).expires_ms
+        self.take_stamp()
+        cdef Entry* entry = splice(
+            self.merger.table, site.slot, key, len(key), site.entry, self.parts, offset, piece, len(piece)
+        )
+        if not is_none(self.merger.usage):
+            (<Usage?>read(self.merger.usage)).wrote(site.slot, entry, read(self.now_ms))
+        if not is_none(self.merger.written):
+            read(self.merger.written).append(key)
+        self.add_effect(PATCH, site.slot, key, [parent, *operation], expires_ms)
+
     # Writes of whole keys
 
     def expire(self, bytes key not None, expires_ms) -> None:
@@ -297,6 +331,26 @@ cdef class View:
         if not is_none(access.effects):
             access.add_effect(PATCH, self.slot, self.key, [packed_stamp(stamp_from_int(old[0])), *operation], old[3])
         return result
+
+
+@cython.final
+@cython.no_gc
+cdef class StringView(View):
+    """A long string, of which only the parts that are read are copied."""
+
+    cdef Entry* entry(self) except NULL:
+        cdef Entry* entry = self.site().entry
+        if not is_plain(entry):
+            raise RuntimeError("a view was used after its key had been replaced")
+        return entry
+
+    def __len__(self) -> int:
+        return self.entry().value_size
+
+    def __getitem__(self, slice part not None) -> bytes:
+        cdef Py_ssize_t start, stop
+        start, stop, _ = part.indices(len(self))
+        return value_of(self.entry())[start:max(start, stop)]
 
 
 @cython.no_gc

@@ -8,7 +8,7 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.commands.keyspace import Chance, Item
+from trio_dynomite.commands.keyspace import Chance, Item, String
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, integer_argument
 from trio_dynomite.commands.refusals import PROTO_MAX_BULK_LEN
 from trio_dynomite.data import effect
@@ -222,6 +222,10 @@ class StoreKeyspace(Reads):
             self.accesses.note_read(slot, key)
         return record[1] if record[4] is None else text(record)
 
+    def string_at(self, key: bytes) -> String | None:
+        """The string at `key`, to read parts of it."""
+        return self.get(key)
+
     def kind(self, key: bytes) -> str | None:
         """Return the type of `key`."""
         record = self._live(key)
@@ -314,10 +318,11 @@ class StoreKeyspace(Reads):
         self.store.set(slot, key, with_body(stamp, body, expires_ms))
         self.add_effect(WHOLE, slot, key, stamp >> NODE_BITS, body.pack(), expires_ms)
 
-    def patch(self, key: bytes, value: bytes, *op: bytes | int) -> None:
-        """Change the existing string at `key` to `value`."""
+    def patch(self, key: bytes, *op: bytes | int) -> None:
+        """Change a part of the existing string at `key`."""
         slot = self.store.slot_of(key)
         old = self.store.get(slot, key)
+        value = effect.patched(text(old), op)
         if old[COUNTS] is not None:
             if flags := client_flags(old):
                 self.put_item(key, value, old[EXPIRES], flags)
@@ -332,7 +337,7 @@ class StoreKeyspace(Reads):
         """Set `key` to the string `value`. An empty patch tells other nodes that this was no plain write."""
         self.put(key, value, expires_ms)
         if self.effects is not None:
-            self.patch(key, value, b"append", b"")
+            self.patch(key, b"append", b"")
 
     def count(self, key: bytes, delta: int) -> int:
         """Add to the integer at `key`."""
@@ -414,9 +419,10 @@ class StoreKeyspace(Reads):
             self.put_item(target, text(record), record[EXPIRES], client_flags(record))
             return
         slot, stamp = self.store.slot_of(target), self.clock.next()
-        new = copied(record, stamp)
+        new = copied(record, stamp, self.store.shelf)
         self.store.set(slot, target, new)
-        self.add_effect(RECORD, slot, target, stamp >> NODE_BITS, pack_record(new), 0)
+        if self.effects is not None:
+            self.add_effect(RECORD, slot, target, stamp >> NODE_BITS, pack_record(new), 0)
 
     def flush(self, first: int, last: int) -> None:
         """Delete every key in the slots `first` to `last`."""

@@ -1,4 +1,4 @@
-"""The keyspace of a store with the native core, whose views of collections are compiled."""
+"""The keyspace of a store with the native core, whose views of collections and strings are compiled."""
 
 from collections.abc import Callable
 from typing import Any
@@ -24,6 +24,8 @@ class NativeKeyspace(StoreKeyspace):
     sorted_set_at: Callable[..., Any] = field(init=False)
     list_at: Callable[..., Any] = field(init=False)
     stream_at: Callable[..., Any] = field(init=False)
+    string_at: Callable[..., Any] = field(init=False)
+    patch: Callable[..., None] = field(init=False)
     kind: Callable[..., str | None] = field(init=False)
     expires_ms: Callable[..., int] = field(init=False)
     expire: Callable[..., None] = field(init=False)
@@ -36,6 +38,7 @@ class NativeKeyspace(StoreKeyspace):
         access = Access(self.store.merger, self, StoreKeyspace, _VIEWS, NOT_READ)
         self.hash_at, self.set_at, self.sorted_set_at = access.hash_at, access.set_at, access.sorted_set_at
         self.list_at, self.stream_at = access.list_at, access.stream_at
+        self.string_at, self.patch = access.string_at, access.patch
         self.kind, self.expires_ms = access.kind, access.expires_ms
         self.expire, self.delete = access.expire, access.delete
 

@@ -90,7 +90,7 @@ def test_a_patch_names_its_parent_and_keeps_the_deadline(ks: StoreKeyspace) -> N
     ks.put(b"k", b"a", NOW + 100)
     parent = stamp_of(ks)
     told(ks)
-    ks.patch(b"k", b"ab", b"append", b"b")
+    ks.patch(b"k", b"append", b"b")
 
     assert (ks.get(b"k"), ks.expires_ms(b"k")) == (b"ab", NOW + 100)
     assert told(ks) == [(PATCH, SLOT, b"k", [pack(parent), b"append", b"b"], NOW + 100)]
@@ -100,7 +100,7 @@ def test_a_patch_names_its_parent_and_keeps_the_deadline(ks: StoreKeyspace) -> N
 def test_a_patch_of_a_counted_number_tells_the_whole_value(ks: StoreKeyspace) -> None:
     """A replica may have other counts under the same stamp."""
     ks.count(b"k", 5)
-    ks.patch(b"k", b"51", b"append", b"1")
+    ks.patch(b"k", b"append", b"1")
 
     assert ks.get(b"k") == b"51"
     assert told(ks)[-2] == (PUT, SLOT, b"k", b"51", 0)
@@ -222,7 +222,7 @@ def test_with_nobody_to_tell_nothing_is_collected(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"1", NOW + 100)
     ks.count(b"k", 1)
     ks.expire(b"k", 0)
-    ks.patch(b"k", b"2x", b"append", b"x")
+    ks.patch(b"k", b"append", b"x")
     ks.flush(0, 16383)
     ks.put(b"k", b"v")
     ks.delete(b"k")

@@ -59,7 +59,7 @@ def test_a_mark_that_is_added_changes_neither_value_nor_version(ks: StoreKeyspac
 
 def test_a_plain_put_takes_marks_away_and_a_patch_does_not(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", NOW + 9, 5)
-    ks.patch(b"k", b"vw", b"append", b"w")
+    ks.patch(b"k", b"append", b"w")
     patched = ks.item(b"k")
     ks.put(b"k", b"v")
     put = ks.item(b"k")

@@ -1,13 +1,13 @@
 """BITFIELD and BITFIELD_RO: integers of any width inside a string (https://valkey.io/commands/bitfield).
 
 All words are read before anything is touched; then the string grows as far as the farthest write reaches,
-and the steps run one after the other on a mutable copy, of which the span that they wrote is replicated.
+and the steps run one after the other on the bytes that they concern. Only the changed parts are written.
 """
 
-from attrs import frozen
+from attrs import define, field, frozen
 
 from trio_dynomite.commands.bits.bits import field_offset
-from trio_dynomite.commands.keyspace import Keyspace
+from trio_dynomite.commands.keyspace import Keyspace, String
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.refusals import SYNTAX, check_size
 from trio_dynomite.errors import CommandError
@@ -19,6 +19,8 @@ _READ_ONLY = "ERR BITFIELD_RO only supports the GET subcommand"
 _WIDTH_MAX = {b"i": 64, b"u": 63}
 _ARGUMENTS = {b"GET": 2, b"SET": 3, b"INCRBY": 3, b"OVERFLOW": 1}
 _UINT64 = 1 << 64
+_GAP_MAX, _PATCHES_MAX = 64, 32
+"""Changes that are nearer to each other, or more, are written as one."""
 
 
 @frozen
@@ -43,6 +45,35 @@ class _Step:
         return (self.offset + self.width + 7) >> 3
 
 
+@define
+class _Data:
+    """A string that is followed by zeros, with the changes so far."""
+
+    value: String
+    changes: dict[int, int] = field(factory=dict)
+    """Bytes by their index."""
+
+    def read(self, start: int, stop: int) -> bytearray:
+        piece, changes = bytearray(self.value[start:stop].ljust(stop - start, b"\0")), self.changes
+        for at in range(start, stop) if stop - start < len(changes) else changes:
+            if start <= at < stop and at in changes:
+                piece[at - start] = changes[at]
+        return piece
+
+    def pieces(self) -> list[tuple[int, bytes]]:
+        """Return the parts that differ from the value, with their offsets."""
+        spans: list[list[int]] = []
+        for at, byte in sorted(self.changes.items()):
+            if self.value[at : at + 1] == bytes([byte]):
+                continue
+            if not spans or at > spans[-1][1] + _GAP_MAX:
+                spans.append([at, at])
+            spans[-1][1] = at + 1
+        if len(spans) > _PATCHES_MAX:
+            spans = [[spans[0][0], spans[-1][1]]]
+        return [(start, bytes(self.read(start, stop))) for start, stop in spans]
+
+
 def bitfield(ks: Keyspace, args: list[bytes]) -> bytes:
     """BITFIELD key [GET type offset | [OVERFLOW how] SET type offset value | INCRBY type offset n ...]."""
     steps = _parse(args[2:])
@@ -50,18 +81,22 @@ def bitfield(ks: Keyspace, args: list[bytes]) -> bytes:
     if not writes:
         return _answer_reads(ks, args[1], steps)
     key = args[1]
-    value = ks.get(key)
+    value = ks.string_at(key)
     end = max([step.stop_byte for step in writes])
     check_size(end, ks.string_max)
-    data = bytearray(value or b"")
-    data += bytes(max(end - len(data), 0))
-    grew = value is None or len(data) > len(value)
+    data = _Data(value or b"")
+    if grew := end > len(data.value):
+        data.changes[end - 1] = 0
     replies, changed = [], False
     for step in steps:
         answer, wrote = _run(data, step)
         replies.append(NULL[ks.resp] if answer is None else integer(answer))
         changed |= wrote is not None and (grew or wrote)
-    _store(ks, key, value, data, writes)
+    if value is None:
+        ks.put_built(key, bytes(data.read(0, end)))
+    else:
+        for offset, piece in data.pieces():
+            ks.patch(key, b"setrange", offset, piece)
     if changed and ks.wants_events:
         ks.event("setbit", key)
     return array(replies)
@@ -76,11 +111,11 @@ def bitfield_ro(ks: Keyspace, args: list[bytes]) -> bytes:
 
 
 def _answer_reads(ks: Keyspace, key: bytes, steps: list[_Step]) -> bytes:
-    value = ks.get(key) or b""
-    return array([integer(_read(value, step)) for step in steps])
+    data = _Data(ks.string_at(key) or b"")
+    return array([integer(_read(data, step)) for step in steps])
 
 
-def _run(data: bytearray, step: _Step) -> tuple[int | None, bool | None]:
+def _run(data: _Data, step: _Step) -> tuple[int | None, bool | None]:
     """Run `step` and return its result (None: OVERFLOW FAIL prevented it), and whether the field changed
     (None: it did not write)."""
     old = _read(data, step)
@@ -110,31 +145,19 @@ def _fit(number: int, step: _Step) -> int | None:
     return (number - least) % (1 << step.width) + least
 
 
-def _read(data: bytes | bytearray, step: _Step) -> int:
-    size = step.stop_byte - step.first_byte
-    piece = data[step.first_byte : step.stop_byte].ljust(size, b"\0")
+def _read(data: _Data, step: _Step) -> int:
+    piece = data.read(step.first_byte, step.stop_byte)
     number = int.from_bytes(piece, "big") >> step.stop_byte * 8 - step.offset - step.width
     number &= (1 << step.width) - 1
     return number - (1 << step.width) if step.signed and number >> step.width - 1 else number
 
 
-def _write(data: bytearray, step: _Step, number: int) -> None:
+def _write(data: _Data, step: _Step, number: int) -> None:
     shift = step.stop_byte * 8 - step.offset - step.width
     mask = (1 << step.width) - 1
-    span = slice(step.first_byte, step.stop_byte)
-    around = int.from_bytes(data[span], "big") & ~(mask << shift)
-    data[span] = (around | (number & mask) << shift).to_bytes(step.stop_byte - step.first_byte, "big")
-
-
-def _store(ks: Keyspace, key: bytes, value: bytes | None, data: bytearray, writes: list[_Step]) -> None:
-    """Change the string to `data`, which differs from `value` only within the range of `writes`."""
-    new = bytes(data)
-    if value is None:
-        ks.put_built(key, new)
-    elif new != value:
-        start = min([step.first_byte for step in writes])
-        stop = max([step.stop_byte for step in writes])
-        ks.patch(key, new, b"setrange", start, new[start:stop])
+    old = data.read(step.first_byte, step.stop_byte)
+    around = int.from_bytes(old, "big") & ~(mask << shift)
+    data.changes.update(enumerate((around | (number & mask) << shift).to_bytes(len(old)), step.first_byte))
 
 
 def _parse(words: list[bytes]) -> list[_Step]:

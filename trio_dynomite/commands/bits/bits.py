@@ -4,7 +4,7 @@ Bit 0 is the highest bit of the first byte. Bits beyond the end are zero. A valu
 integer or in large chunks, so a long bitmap costs a pass in C and not a loop in Python.
 """
 
-from trio_dynomite.commands.keyspace import Keyspace
+from trio_dynomite.commands.keyspace import Keyspace, String
 from trio_dynomite.commands.numeric import integer_argument, parse_int64
 from trio_dynomite.commands.refusals import PROTO_MAX_BULK_LEN, SYNTAX, check_size
 from trio_dynomite.errors import CommandError
@@ -43,41 +43,32 @@ def setbit(ks: Keyspace, args: list[bytes]) -> bytes:
     key, offset = args[1], bit_offset(args[2])
     if args[3] not in (b"0", b"1"):
         raise CommandError(_BAD_BIT)
-    value = ks.get(key)
+    value = ks.string_at(key)
     at, mask = offset >> 3, 128 >> (offset & 7)
     check_size(at + 1, ks.string_max)
-    old = value[at] if value is not None and at < len(value) else None
-    new = (old or 0) | mask if args[3] == b"1" else (old or 0) & ~mask
-    if new != old:
-        _write(ks, key, value, at, bytes((new,)))
-        if ks.wants_events:
-            ks.event("setbit", key)
-    return ONE if old is not None and old & mask else ZERO
-
-
-def _write(ks: Keyspace, key: bytes, value: bytes | None, at: int, piece: bytes) -> None:
-    """Write `piece` at byte `at` of the string."""
+    found = b"" if value is None else value[at : at + 1]
+    old = int.from_bytes(found)
+    piece = bytes([old | mask if args[3] == b"1" else old & ~mask])
     if value is None:
         ks.put_built(key, bytes(at) + piece)
-    else:
-        new = b"".join((value[:at].ljust(at, b"\0"), piece, value[at + 1 :]))
-        ks.patch(key, new, b"setrange", at, piece)
+    elif piece != found:
+        ks.patch(key, b"setrange", at, piece)
+    if piece != found and ks.wants_events:
+        ks.event("setbit", key)
+    return ONE if old & mask else ZERO
 
 
 def getbit(ks: Keyspace, args: list[bytes]) -> bytes:
     """GETBIT key offset."""
     offset = bit_offset(args[2])
-    value = ks.get(args[1])
-    at = offset >> 3
-    if value is None or at >= len(value):
-        return ZERO
-    return ONE if value[at] & 128 >> (offset & 7) else ZERO
+    value, at = ks.string_at(args[1]) or b"", offset >> 3
+    return ONE if int.from_bytes(value[at : at + 1]) & 128 >> (offset & 7) else ZERO
 
 
 def bitcount(ks: Keyspace, args: list[bytes]) -> bytes:
     """BITCOUNT key [start [end [BYTE | BIT]]]: how many bits are one."""
     start, end, unit = _range(args[2:])
-    value = ks.get(args[1]) or b""
+    value = ks.string_at(args[1]) or b""
     if end is not None and end < start < 0:
         return ZERO
     first, last = _bit_range(start, end, unit, len(value))
@@ -92,7 +83,7 @@ def bitpos(ks: Keyspace, args: list[bytes]) -> bytes:
     if bit not in (0, 1):
         raise CommandError(_BAD_SOUGHT)
     start, end, unit = _range(args[3:])
-    value = ks.get(args[1])
+    value = ks.string_at(args[1])
     if value is None:
         return MINUS_ONE if bit else ZERO
     first, last = _bit_range(start, end, unit, len(value))
@@ -133,15 +124,15 @@ def _bit_range(start: int, end: int | None, unit: int, size: int) -> tuple[int, 
     return first * unit, (min(last, total - 1) + 1) * unit - 1
 
 
-def _ones(value: bytes, first: int, last: int) -> int:
-    head, tail = first >> 3, last >> 3
-    count = int.from_bytes(value[head : tail + 1], "little").bit_count()
-    before = value[head] >> 8 - (first & 7)
-    after = value[tail] & (1 << 7 - (last & 7)) - 1
+def _ones(value: String, first: int, last: int) -> int:
+    part = value[first >> 3 : (last >> 3) + 1]
+    count = int.from_bytes(part, "little").bit_count()
+    before = part[0] >> 8 - (first & 7)
+    after = part[-1] & (1 << 7 - (last & 7)) - 1
     return count - before.bit_count() - after.bit_count()
 
 
-def _find(value: bytes, bit: int, first: int, last: int) -> int | None:
+def _find(value: String, bit: int, first: int, last: int) -> int | None:
     """Return the first index of `bit` in first..last. One comparison skips a chunk without it."""
     head, tail = first >> 3, last >> 3
     without = _ZEROS if bit else _ONES

@@ -173,6 +173,6 @@ def _store(ks: Keyspace, key: bytes, old: bytes | None, new: bytes) -> None:
     elif old != new:
         changes = int.from_bytes(old, "little") ^ int.from_bytes(new, "little")
         start = (changes & -changes).bit_length() - 1 >> 3
-        ks.patch(key, new, b"setrange", start, new[start : changes.bit_length() + 7 >> 3])
+        ks.patch(key, b"setrange", start, new[start : changes.bit_length() + 7 >> 3])
     if ks.wants_events:
         ks.event("pfadd", key)

@@ -156,9 +156,9 @@ def _lengthen(ks: Keyspace, key: bytes, piece: bytes, how: Storing, item: Item) 
     if client_flags > FLAGS:
         ks.put_item(key, new, expires_ms, client_flags & FLAGS)
     elif how.mode == _APPEND:
-        ks.patch(key, new, b"append", piece)
+        ks.patch(key, b"append", piece)
     else:
-        ks.patch(key, new, b"setrange", 0, new)
+        ks.patch(key, b"setrange", 0, new)
     if ks.wants_events:
         ks.event("append" if how.mode == _APPEND else "setrange", key)
     return STORED

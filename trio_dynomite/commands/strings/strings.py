@@ -173,13 +173,13 @@ def msetnx(ks: Keyspace, args: list[bytes]) -> bytes:
 def append(ks: Keyspace, args: list[bytes]) -> bytes:
     """APPEND key value; the new length."""
     key, suffix = args[1], args[2]
-    value = ks.get(key)
+    value = ks.string_at(key)
     size = len(value or b"") + len(suffix)
     if value is None:
         ks.put_built(key, suffix)
     else:
         check_size(size, ks.string_max)
-        ks.patch(key, value + suffix, b"append", suffix)
+        ks.patch(key, b"append", suffix)
     if ks.wants_events:
         ks.event("append", key)
     return integer(size)
@@ -187,7 +187,7 @@ def append(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def strlen(ks: Keyspace, args: list[bytes]) -> bytes:
     """STRLEN key."""
-    return integer(len(ks.get(args[1]) or b""))
+    return integer(len(ks.string_at(args[1]) or b""))
 
 
 def setrange(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -196,25 +196,24 @@ def setrange(ks: Keyspace, args: list[bytes]) -> bytes:
     offset = integer_argument(args[2])
     if offset < 0:
         raise CommandError(OFFSET_OUT_OF_RANGE)
-    value = ks.get(key)
-    old = value or b""
+    value = ks.string_at(key)
+    size = len(value or b"")
     if not piece:
-        return integer(len(old))
+        return integer(size)
     check_size(offset + len(piece), ks.string_max)
-    new = b"".join([old[:offset].ljust(offset, b"\0"), piece, old[offset + len(piece) :]])
     if value is None:
-        ks.put_built(key, new)
+        ks.put_built(key, bytes(offset) + piece)
     else:
-        ks.patch(key, new, b"setrange", offset, piece)
+        ks.patch(key, b"setrange", offset, piece)
     if ks.wants_events:
         ks.event("setrange", key)
-    return integer(len(new))
+    return integer(max(size, offset + len(piece)))
 
 
 def getrange(ks: Keyspace, args: list[bytes]) -> bytes:
     """GETRANGE key start end, and SUBSTR its old name: both ends belong to the range."""
     start, end = integer_argument(args[2]), integer_argument(args[3])
-    value = ks.get(args[1])
+    value = ks.string_at(args[1])
     if not value or (start < 0 and end < 0 and start > end):
         return EMPTY_BULK
     size = len(value)
