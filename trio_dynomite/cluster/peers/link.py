@@ -151,6 +151,8 @@ class Link:
     _acked: int = 0
     _asked: dict[int, Asked] = field(factory=dict)
     _next_id: int = 1
+    _page_id: int = 0
+    """The number of the last question of a sync or repair."""
     _runs: list[RunEntry] = field(factory=list)
     _groups: list[GroupEntry] = field(factory=list)
     _questions: list[tuple[Any, DigestAnswer, int | None]] = field(factory=list)
@@ -212,6 +214,11 @@ class Link:
         """Bytes of the oldest unacknowledged frame, which may be long."""
         return self._unacked[0][3] if self._unacked else 0
 
+    @property
+    def awaits_page(self) -> bool:
+        """Whether the peer may be encoding records for a sync or repair."""
+        return self._page_id in self._asked
+
     def lag_s(self, now_s: float) -> float:
         """The age of the oldest unacknowledged frame."""
         return now_s - self._unacked[0][4] if self._unacked else 0.0
@@ -263,7 +270,10 @@ class Link:
 
     def fetch(self, keys: list[bytes], answer: Answer, lacks: tuple[Lack, ...] = ()) -> None:
         """Ask for the peer's records of some keys, and for the deltas of others."""
-        self.pipe.write(Fetch(self._ask(Asked(answer)), keys, lacks).encoded())
+        number = self._ask(Asked(answer))
+        if lacks:
+            self._page_id = number
+        self.pipe.write(Fetch(number, keys, lacks).encoded())
 
     def sync(
         self,
@@ -276,7 +286,7 @@ class Link:
         is_part: bool = False,
     ) -> None:
         """Ask for the peer's records in the slots whose digests differ."""
-        number = self._ask(Asked(answer))
+        number = self._page_id = self._ask(Asked(answer))
         self.pipe.write(SyncSlots(number, slots, digests, is_mixed, known, is_part).encoded())
 
     def ping(self) -> None:

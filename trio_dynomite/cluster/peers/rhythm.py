@@ -22,6 +22,7 @@ LEASE_SHARE = 0.6
 """The length of a primary's lease as a part of `down_after_s`."""
 MERGED_A_SECOND = 16 << 20
 """The bytes that a node merges in a second, even if its machine is busy."""
+_DOUBLINGS_MAX = 6
 _LEAD = 0.95
 """A node that pings on its own schedule uses this part of the interval, so it stays ahead of the others."""
 
@@ -42,8 +43,12 @@ class Rhythm:
         return LEASE_SHARE * self.roster.settings.down_after_s
 
     def silence_s(self, link: Link) -> float:
-        """How long a peer may be silent: it does nothing else while it merges a long frame."""
-        return self.roster.settings.down_after_s + link.oldest_bytes / MERGED_A_SECOND
+        """How long a peer may be silent: it does nothing else while it merges a long frame.
+
+        The same holds while it encodes a large value. Its size is unknown here, so each attempt gets twice
+        the time of the last. Otherwise, no sync would ever get past that value."""
+        factor = 1 << min(link.peer.silent_pages, _DOUBLINGS_MAX) if link.awaits_page else 1
+        return factor * self.roster.settings.down_after_s + link.oldest_bytes / MERGED_A_SECOND
 
     def ticked(self, now_s: float) -> None:
         """Note the time of a tick."""

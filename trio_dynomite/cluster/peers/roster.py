@@ -412,6 +412,7 @@ class Roster:
         if link is not None:
             link.look_at_pipe()
         if link is not None and now - link.heard_s > self.rhythm.silence_s(link):
+            peer.silent_pages += link.awaits_page
             link.close(f"silent for {now - link.heard_s:.1f} s")
             if not self.gossip_view.is_alive(peer):
                 self._declare_down(peer, "silent")

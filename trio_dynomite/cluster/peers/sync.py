@@ -111,6 +111,7 @@ class Sync:
             if store.when_open([one.slot for one in named], lambda: self._ask_for_keys(named), is_full=False):
                 self._ask_for_keys(named)
         elif self._at and self._at >= len(self.slots):
+            self.peer.silent_pages = 0
             self.on_done(self.roster.own.view_number == self._own_view)
         else:
             self._ask(self.slots[self._at : self._at + self.slots_a_page])

@@ -4,13 +4,14 @@ A slot that differs is sent whole if it is tiny, or empty at the asking node, or
 `Ability.DELTAS`. Any other is only named. The asking node then sends a **token** for each of its keys there,
 the digest of the key with its record, and gets the records whose tokens are missing. Large collections are
 only offered (`deltas.py`). A slot with many keys, as under a busy hash tag, is named with the digests of
-groups of its keys, and only groups that differ need tokens. A huge slot is read part by part (`parts.py`).
+groups of its keys, and only groups that differ need tokens. A slot with very many keys, or with more bytes
+than a page, is read part by part (`parts.py`).
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import islice
+from itertools import islice, starmap
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -104,6 +105,8 @@ class SyncPage:
     """Sorted, if it asks for a part."""
     _weight: int = 0
     _keys: int = 0
+    _weighed: tuple[int, list[tuple[bytes, Record]], int] = (-1, [], 0)
+    """The last slot that needed no parts, its records, and their weight."""
 
     def to_open(self) -> list[int]:
         """Return the first few slots whose records the answer needs."""
@@ -120,7 +123,7 @@ class SyncPage:
             if is_full or is_closed or self._keys > SYNC_PAGE_KEYS:
                 page.compared = at
                 break
-            if self.may_divide and not self.asked.known and (count := parts_for(self.store, slots[at])):
+            if self.may_divide and not self.asked.known and (count := self._parts_for(at)):
                 named.append(NamedSlot(slots[at], b""))
                 page.parts += ((slots[at], count),)
             elif self._is_named(at):
@@ -136,6 +139,30 @@ class SyncPage:
         both = zip(self.store.slot_digests(asked.slots, is_mixed=asked.is_mixed), asked.digests, strict=True)
         return (at for at, (ours, theirs) in enumerate(both) if ours != theirs)
 
+    def _parts_for(self, at: int) -> int:
+        """Like `parts_for`. A slot is also divided if its records would make a page too long."""
+        store, slot = self.store, self.asked.slots[at]
+        if (count := parts_for(store, slot)) or store.capabilities.is_remote:
+            return count
+        if len(store.records[slot]) < 2 or not self._needs_records(at):
+            return 0
+        records, weight = [], 0
+        for key, record in store.walk(slot):
+            weight += weight_of_any(key, record)
+            if weight <= PAGE_BYTES:
+                records.append((key, record))
+        if weight > PAGE_BYTES:
+            return weight // PAGE_BYTES + 1
+        self._weighed = slot, records, weight
+        return 0
+
+    def _scan(self, slot: int) -> tuple[list[tuple[bytes, Record]], int]:
+        """Return the records of a slot, and their weight."""
+        if self._weighed[0] == slot:
+            return self._weighed[1:]
+        records = list(self.store.scan(slot))
+        return records, sum(starmap(weight_of_any, records))
+
     def _may_be_named(self, at: int) -> bool:
         return self.may_name and not self.asked.known and self.asked.digests[at] != 0
 
@@ -147,7 +174,7 @@ class SyncPage:
         store, slot = self.store, self.asked.slots[at]
         return self._may_be_named(at) and (
             len(store.records[slot]) > _TINY
-            or any(weight_of_any(key, record) > LARGE_BYTES for key, record in store.scan(slot))
+            or any(weight_of_any(key, record) > LARGE_BYTES for key, record in self._scan(slot)[0])
         )
 
     def _named(self, slot: int) -> NamedSlot:
@@ -166,8 +193,14 @@ class SyncPage:
         if known is not None and self.parts is None and unpack(known.cutoff) < store.cutoffs[slot]:
             known = None  # our cutoff may remove the peer's records, so it needs ours in the same turn
         self._keys += len(store.records[slot])
-        for key, record in store.scan(slot) if known is None else self._unknown(slot, known):
-            if known is not None and known.cutoff and is_divisible(key, record):
+        if known is None:
+            records, weight = self._scan(slot)
+            self._weight += weight
+            for key, record in records:
+                page.effects += record_effect(slot, key, record)
+            return
+        for key, record in self._unknown(slot, known):
+            if known.cutoff and is_divisible(key, record):
                 page.effects += offer_effect(slot, key, record)
             else:
                 page.effects += record_effect(slot, key, record)
