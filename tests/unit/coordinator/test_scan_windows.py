@@ -10,6 +10,8 @@ from tests.unit.coordinator.lone_node import Lone, lone_node
 from tests.unit.coordinator.test_scan import PARTITIONERS, scan
 from trio_dynomite.coordinator.all_keys import scanner, windows
 from trio_dynomite.coordinator.all_keys.places import FINE_BITS, PLACE_BITS
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import Scan
 from trio_dynomite.storage.store import Store
 
 STEP = 20
@@ -97,6 +99,22 @@ def test_a_call_that_would_wait_for_long_gets_its_cursor_back(monkeypatch: pytes
 
     assert lone.ask(b"SCAN", cursor) == [cursor, []]
     assert found(lone, b"COUNT", b"500") == sorted(KEYS)
+
+
+def test_a_script_is_not_led_back_by_the_window_of_another_scan(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(scanner, "_PATIENCE_S", 0.0)
+    lone = write(lone_node(), KEYS)
+    slot = lone.engine.store.slot_of(KEYS[0])
+    start, middle = slot << PLACE_BITS, (2 * slot + 1) << PLACE_BITS - 1
+    for _ in range(2):
+        assert lone.ask(b"SCAN", b"%d" % (start >> FINE_BITS))[1] == []
+        lone.turn()
+
+    page = lone.engine.walker.surveyor.scanner(Scan(slot, slot, Level.DC_ONE, middle, 10, None, None)).page()
+
+    assert page is not None
+    assert page.cursor is not None
+    assert page.cursor > middle
 
 
 def test_the_cursor_0_is_not_given_back(monkeypatch: pytest.MonkeyPatch) -> None:

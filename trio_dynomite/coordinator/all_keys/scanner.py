@@ -92,6 +92,8 @@ class Scanner:
             window.step()
             if again is not None:
                 return self._wait(cursor, again)
+        if cursor >= window.end:  # it was begun by another scan, and is full before this place
+            return self._page_of_huge(slot, again)
         return self._page_of_window(window, cursor, again)
 
     def _wait(self, cursor: int, again: Callable[[], None]) -> ScanPage | None:
