@@ -2,7 +2,9 @@
 
 import pytest
 
+from tests.sim.spanning import ONE, QUORUM, started
 from trio_dynomite.model import Level
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -16,14 +18,10 @@ def cluster() -> Simulation:
 
 def wait(cluster: Simulation, name: str, need: int, timeout_s: float) -> list[tuple[int, float]]:
     """Where the number will be, and after how long."""
-    node, found, began_s = cluster.nodes[name], [], cluster.timeline.now_s
-    node.turn(
-        lambda: node.engine.acknowledgements.wait(
-            need,
-            timeout_s,
-            lambda number: found.append((number, cluster.timeline.now_s - began_s)),
-        )
-    )
+    found, began_s = list[tuple[int, float]](), cluster.timeline.now_s
+    request = [b"WAIT", b"%d" % need, b"%d" % (timeout_s * 1000)]
+    connection = Connection.open(cluster.nodes[name], ONE)
+    connection.send([request], [lambda number: found.append((number, cluster.timeline.now_s - began_s))])
     return found
 
 
@@ -58,3 +56,61 @@ def test_without_replicas_there_are_none() -> None:
     found = wait(simulation, "d1r1n1", 1, 0.1)
     simulation.run_for(0.5)
     assert found[0][0] == 0
+
+
+def test_it_ends_at_its_timeout_after_several_rounds(cluster: Simulation) -> None:
+    found = wait(cluster, "d1r1n1", 3, 2.0)
+    cluster.run_for(3.0)
+    assert found == [(2, pytest.approx(2.0, abs=0.15))]
+
+
+def test_no_node_goes_on_waiting_for_a_client_that_has_left() -> None:
+    cluster = started()
+    client = cluster.client()
+    client.send("WAIT 9 0")
+    cluster.simulation.run_for(0.1)
+    client.connection.leave()
+    cluster.simulation.run_for(1.0)
+    assert not any(node.engine.parking.is_used for node in cluster.simulation.nodes.values())
+
+
+@pytest.mark.parametrize(
+    ("how", "reply"), [("TIMEOUT", 2), ("ERROR", "UNBLOCKED client unblocked via CLIENT UNBLOCK")]
+)
+def test_its_client_is_blocked_and_can_be_unblocked(how: str, reply: object) -> None:
+    cluster = started()
+    client, other = cluster.client(), cluster.client()
+    replies = client.send("WAIT 9 0", "PING")
+    cluster.simulation.run_for(1.0)
+    assert b"blocked_clients:1" in other("INFO clients")
+    assert other.all(*[f"CLIENT UNBLOCK {client.connection.session.id} {how}"] * 2) == [1, 0]
+    cluster.simulation.run_for(1.0)
+    assert replies == [reply, b"PONG"]
+
+
+@pytest.mark.parametrize("is_waiting", [False, True])
+def test_write_that_is_lost_with_its_primary_has_no_replicas(is_waiting: bool) -> None:
+    cluster = started([2, 2, 2])
+    simulation, primary = cluster.simulation, cluster.primary(cluster.keys["$a"])
+    replicas = simulation.nodes[primary].engine.table.of_key(cluster.keys["$a"]).local_names
+    client = cluster.client(next(name for name in cluster.names if name not in replicas))
+    for name in replicas[1:]:
+        simulation.network.cut(primary, name)
+    assert client("SET $a 1") == b"OK"
+    replies = client.send("WAIT 1 3000") if is_waiting else []
+    simulation.run_for(0.01)
+    simulation.crash(primary)
+    simulation.run_for(3.5)
+
+    assert client("GET $a") is None
+    assert (replies or client.all("WAIT 1 3000")) == [0]
+    assert client("SET $a 2", "WAIT 1 3000") == 1
+
+
+def test_quorum_write_keeps_its_majority_when_its_primary_fails() -> None:
+    cluster = started()
+    client = cluster.client(level=QUORUM)
+    assert client("SET $b 1") == b"OK"
+    cluster.simulation.crash(cluster.primary(cluster.keys["$b"]))
+    cluster.simulation.run_for(1.0)
+    assert client("WAIT 1 1000") == 1

@@ -624,6 +624,7 @@ class Engine:
     def peer_gone(self, peer: Peer) -> None:
         """A link has ended."""
         self.blocking.peer_gone(peer)
+        self.acknowledgements.peer_gone(peer)
 
     def caller_gone(self, acceptor: Acceptor) -> None:
         """A peer's connection to this node has ended."""

@@ -200,8 +200,9 @@ class Paced(Outbox):
         return place
 
     def wait_long(self) -> None:
-        """Note that the reply for which it has just stalled has no deadline."""
-        self._endless = self._stall
+        """Note that the reply for which it has just stalled has no deadline: the client is blocked."""
+        assert self._stall is not None
+        self._endless, self._stall.is_blocked = self._stall, True
 
     def take_back(self) -> Place:
         """Remove and return the last place of the queue, and do not wait for it."""

@@ -269,6 +269,7 @@ class Server:
         """A session has ended."""
         self.sessions.pop(session.id, None)
         self.engine.blocking.gone(session)
+        self.engine.acknowledgements.waiting.pop(session, None)
         self.pubsub.forget(session)
         self.tracking.disable(session)
         self.monitors.remove(session)

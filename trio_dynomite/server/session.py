@@ -76,6 +76,8 @@ class Session(Paced):
     """CLIENT REPLY SKIP: this many replies are not sent."""
     last_command: str = "NULL"
     last_active_s: float = 0.0
+    waited_s: float = 0.0
+    """When its last WAIT was answered."""
     commands: int = 0
     subscriptions: Subscriptions = NONE
     tracking: Tracking | None = None

@@ -54,7 +54,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
-_UNBLOCKED = error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
+UNBLOCKED = error("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 _TYPES = {"bl": "list", "br": "list", "bz": "zset", "xr": "stream"}
 """The type that commands with these first letters wait for."""
 
@@ -529,7 +529,7 @@ class Blocking:
         blocked = self.blocked.get(owner)
         if blocked is None or blocked.place is None or blocked.executed or blocked.ending is not None:
             return False
-        blocked.end_with(_UNBLOCKED if as_error else blocked.null)
+        blocked.end_with(UNBLOCKED if as_error else blocked.null)
         return True
 
     @property

@@ -1,22 +1,26 @@
 """WAIT: count the replicas that have acknowledged all writes so far.
 
 Every primary of the datacenter reports the number for its keys when enough replicas have them, or at the
-timeout. The lowest number is the reply.
+timeout. The lowest number is the reply. A long wait asks in rounds, so that no node goes on waiting for a
+client that has left.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.protocol.calls import WaitForReplicas
+from trio_dynomite.protocol.replies import integer
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
     from trio_dynomite.cluster.peers.broadcast import Broadcasts
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.forwarding.parking import Parking
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
@@ -25,6 +29,25 @@ if TYPE_CHECKING:
 
 _ANY = 1 << 31
 """Reported by a node that is primary for no replicated key."""
+_FIRST_ROUND_S = 0.25
+"""Each further round is twice as long, so that replicas with any lag can catch up within one."""
+_RECENT_S = 10.0
+"""For so long after a primary has failed, WAIT may be meant for a write that was lost with it."""
+
+
+@define(eq=False)
+class Waiting:
+    """The WAIT of a client of this node."""
+
+    need: int
+    until_s: float
+    since_s: float
+    """When the first of the writes that it is meant for can have been sent."""
+    has_majority: bool
+    """Whether the client writes at a quorum level."""
+    answer: Callable[[bytes], None]
+    number: int = 0
+    """The best result of its rounds."""
 
 
 @define(eq=False)
@@ -36,18 +59,54 @@ class Acknowledgements:
     table: RouteTable
     broadcasts: Broadcasts
     parking: Parking
+    waiting: dict[object, Waiting] = field(factory=dict)
+    """By client. One that is removed gets no answer."""
+    _failed_s: float = -inf
+    """When the link to a primary was last lost."""
 
     def __attrs_post_init__(self) -> None:
         self.broadcasts.listen_late(WaitForReplicas, self._asked)
 
-    def wait(self, need: int, timeout_s: float, answer: Callable[[int], None]) -> None:
-        """Wait until `need` replicas have all writes of this datacenter. Pass the number to `answer`."""
+    def wait(self, client: object, waiting: Waiting) -> None:
+        """Wait until enough replicas have all writes of this datacenter."""
+        waiting.since_s = max(waiting.since_s, self.turn.mono_s - _RECENT_S)
+        self.waiting[client] = waiting
+        self._begin_round(client, waiting, _FIRST_ROUND_S)
+
+    def end(self, client: object, failure: bytes | None = None) -> bool:
+        """Answer a client with what is known now, or with an error. Return whether it waited."""
+        if (waiting := self.waiting.pop(client, None)) is None:
+            return False
+        if self._failed_s > waiting.since_s:
+            # The failed primary cannot report its last writes. They have only what their level has required.
+            sure = min([route.others_needed for route in self.table.routes]) if waiting.has_majority else 0
+            waiting.number = min(waiting.number, sure)
+        waiting.answer(failure or integer(waiting.number))
+        return True
+
+    def peer_gone(self, peer: Peer) -> None:
+        """Note that a link has ended."""
+        if any([route.primary is peer for route in self.table.routes]):
+            self._failed_s = self.turn.mono_s
+
+    def _begin_round(self, client: object, waiting: Waiting, round_s: float) -> None:
+        def counted(number: int) -> None:
+            if self.waiting.get(client) is waiting:
+                waiting.number = max(waiting.number, number % _ANY)  # 0 if there are no replicas
+                if number >= waiting.need or self.turn.mono_s >= waiting.until_s:
+                    self.end(client)
+                else:
+                    self._begin_round(client, waiting, 2 * round_s)
+
+        self._count(waiting.need, min(round_s, waiting.until_s - self.turn.mono_s), counted)
+
+    def _count(self, need: int, timeout_s: float, answer: Callable[[int], None]) -> None:
         counts: list[int] = []
 
         def counted(number: int) -> None:
             counts.append(number)
             if len(counts) > 1:
-                answer(min(counts) % _ANY)  # 0 if there are no replicas
+                answer(min(counts))
 
         def heard(answers: list[Any]) -> None:
             # A node of another datacenter, or an older one, returns no number.
@@ -86,7 +145,8 @@ class _Wait:
                 batch = route.batch if has_more else route.sent
                 batch.is_urgent = batch.is_urgent or has_more
                 self.batches.append((route, batch))
-                batch.waiting.append((self.need, self, b""))
+                if has_more or batch.outstanding:
+                    batch.waiting.append((self.need, self, b""))
         self._poll()
 
     def done(self, reply: bytes) -> None:

@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from math import inf
 from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.introspection import command
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.table import SUBCOMMANDS
-from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, array, bulk, bulk_array, integer
+from trio_dynomite.coordinator.replication.wait import Waiting
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, array, bulk, bulk_array
 from trio_dynomite.server.answers.answer import Answer, timeout_ms
 from trio_dynomite.server.answers.lolwut import lolwut
 from trio_dynomite.server.deferred import reply_of
@@ -34,12 +36,18 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
     need, timeout_s = integer_argument(args[1]), timeout_ms(args[2]) / 1000 or inf
     if session.is_executing:
         timeout_s = 0.0
-    acknowledgements = session.server.engine.acknowledgements
-    reply = reply_of(
-        session,
-        lambda done: acknowledgements.wait(need, timeout_s, lambda number: done(integer(number))),
-        stalls=True,
-    )
+    engine = session.server.engine
+
+    def ask(done: Callable[[bytes], None]) -> None:
+        def answer(reply: bytes) -> None:
+            session.waited_s = engine.turn.mono_s
+            done(reply)
+
+        since_s, has_majority = max(session.created_s, session.waited_s), session.write_level != Level.DC_ONE
+        waiting = Waiting(need, engine.turn.mono_s + timeout_s, since_s, has_majority, answer)
+        engine.acknowledgements.wait(session, waiting)
+
+    reply = reply_of(session, ask, stalls=True)
     if reply is None and timeout_s:
         session.wait_long()
     return reply

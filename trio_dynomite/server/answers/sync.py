@@ -51,7 +51,7 @@ def sync(session: Session, args: list[bytes]) -> None:
     """SYNC. The connection ends after the file."""
     if _PSYNC in session.replication:
         raise CommandError(f"ERR SYNC is not supported for replicas: {_INSTEAD}")
-    transfer = _Transfer(session, session.block(), Export().steps())
+    transfer = _Transfer(session, session.stall(), Export().steps())
     session.wait_long()
     session.server.engine.turn.soon(transfer.begin)
 

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import SYNTAX, quoted
+from trio_dynomite.coordinator.blocking.blocking import UNBLOCKED
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import (
     NULL,
@@ -136,7 +137,11 @@ def client_unblock(session: Session, args: list[bytes]) -> bytes:
     """CLIENT UNBLOCK id [TIMEOUT|ERROR]: 1 when that client was blocked by its command."""
     as_error = len(args) > 3 and _is_error(args[3])
     target = session.server.sessions.get(integer_argument(args[2]))
-    is_unblocked = target is not None and session.server.engine.blocking.unblock(target, as_error=as_error)
+    engine = session.server.engine
+    is_unblocked = target is not None and (
+        engine.blocking.unblock(target, as_error=as_error)
+        or engine.acknowledgements.end(target, UNBLOCKED if as_error else None)
+    )
     if target is not None and is_unblocked and as_error:
         session.server.statistics.tallies.failed(target.last_command, "UNBLOCKED")
     return integer(is_unblocked)
