@@ -86,6 +86,24 @@ def test_an_impossible_change_is_refused(operator: Operator, words: tuple[str, .
     assert (code, reason in error) == (1, True), error
 
 
+def test_a_preview_has_all_processes_of_a_machine(operator: Operator) -> None:
+    alone = Path(operator.file).with_name("processes.toml")
+    alone.write_text(
+        '[cluster]\nprocesses = 2\nbase_port = 9000\n[[nodes]]\nname = "a"\nrack = "r"\n', "utf-8"
+    )
+    at, operator.file = f":{load(Path(operator.file), {}).nodes[0].admin_port}", str(alone)
+
+    joined = operator.targets("join", "127.0.0.1:1", "--rack", "rack1", "--name", "new", "--plan", "--at", at)
+
+    assert joined == {"new": 4096, "new-2": 4096, "node1": 4096, "node2": 4096}
+
+
+def test_a_mistyped_node_is_not_replaced(operator: Operator) -> None:
+    code, error = operator.run("replace", "node22", "--rack", "rack1", "--plan")
+
+    assert (code, "there is no node 'node22'" in error) == (2, True), error
+
+
 def test_replace_runs_a_node_from_a_file_of_its_own(
     operator: Operator, cluster: LocalCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -36,8 +36,9 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     port = options.base_port or _free_port(found)
     name = options.name or f"{socket.gethostname().partition('.')[0]}-{port}"
     if options.plan or options.cancel:
-        weights = f"{name}={more['weight']}" if "weight" in more else ""
-        change = {"add": name, "datacenter": place[0], "rack": place[1], "weights": weights}
+        names = [name] if "replaces" in more else _names(name, found)
+        weights = ",".join([f"{one}={more['weight']}" for one in names if "weight" in more])
+        change = {"add": ",".join(names), "datacenter": place[0], "rack": place[1], "weights": weights}
         return _moves.carry_out(options, change | {"replaces": more.get("replaces")})
     node = {
         "name": name,
@@ -52,6 +53,15 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     sys.stderr.flush()
     which = ["--node", name] if found.cluster.processes == 1 or "replaces" in more else ["--verbose"]
     return os.execv(sys.executable, [sys.executable, "-m", "trio_dynomite", str(path), *which])
+
+
+def _names(name: str, found: "Settings") -> list[str]:
+    """The nodes that one new `[[nodes]]` table stands for."""
+    from trio_dynomite.config.processes import multiply
+
+    tree: dict[str, Any] = {"cluster": {"processes": found.cluster.processes}, "nodes": [{"name": name}]}
+    multiply(tree, [])
+    return [table["name"] for table in tree["nodes"]]
 
 
 def _checked(name: str) -> str:

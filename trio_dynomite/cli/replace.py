@@ -30,14 +30,21 @@ def run(options: Namespace) -> int:
 
 
 def _place(options: Namespace) -> tuple[str, str]:
-    if options.rack is not None:
-        return options.datacenter, options.rack
+    """The datacenter and rack of OLD. With a mistyped name, the new node would only join."""
+    typed = None if options.rack is None else (options.datacenter, options.rack)
     for node in settings(options.file).nodes:
         if node.name == options.old:
-            return node.place
-    members = nodes_by_name(cluster(options)[1])
-    if options.old not in members:
-        raise RefusedError(
-            f"there is no node {options.old!r}; the nodes are {', '.join(sorted(members))}", MISUSE
-        )
-    return members[options.old]["datacenter"], members[options.old]["rack"]
+            return typed or node.place
+    try:
+        members = nodes_by_name(cluster(options)[1])
+    except RefusedError:
+        if typed is None:
+            raise
+        return typed  # admin ports may be closed to this machine
+    if options.old in members:
+        return typed or (members[options.old]["datacenter"], members[options.old]["rack"])
+    if typed and options.name in members:  # the command is repeated
+        return typed
+    raise RefusedError(
+        f"there is no node {options.old!r}; the nodes are {', '.join(sorted(members))}", MISUSE
+    )
