@@ -18,7 +18,7 @@ from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
-from trio_dynomite.topology.plan import Plan
+from trio_dynomite.topology.plan import TARGET, Plan, slot_counts
 
 A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
 KEYS = [b"key:%d" % number for number in range(100)]
@@ -150,6 +150,17 @@ def test_a_new_rack_waits_only_for_nodes_that_may_come(joins: bool, listed: int,
     assert bool(plan_of(simulation, A).incomplete) == waits
     simulation.run_for(0.2)
     assert made.is_serving == waits, "or nodes that are started one after the other would wait for good"
+
+
+def test_the_first_node_of_a_rack_has_its_weight() -> None:
+    simulation = Simulation(layout([2]), 1)
+    for node, weight in zip(simulation.settings.nodes, (3, 1), strict=True):
+        simulation.add(evolve(node, weight=weight), [A]).start()
+        simulation.run_for(3.0)
+    until(simulation, lambda: plan_of(simulation, A).share("d1r1n2"))
+
+    first, second = slot_counts(plan_of(simulation, A).shares, TARGET).values()
+    assert first == 3 * second
 
 
 def test_nodes_that_start_shortly_after_each_other_copy_each_key_once() -> None:
@@ -289,6 +300,36 @@ def test_nodes_without_tokens_keep_their_ring_when_seeds_are_turned_on(
         until(simulation, lambda: all([one.is_serving for one in simulation.nodes.values()]))
         assert replies(simulation) == FOUND
         assert {one.engine.table.view.ring for one in simulation.nodes.values()} == {ring}
+
+
+@pytest.mark.parametrize(("had_seeds", "has_disks"), [(True, False), (True, True), (False, False)])
+def test_a_node_that_is_listed_first_and_has_never_run_takes_no_slots(
+    had_seeds: bool, has_disks: bool
+) -> None:
+    closed = layout([1, 1], repair=QUICKLY)
+    seeded = evolve(closed, cluster=evolve(closed.cluster, seeds=ListedSeeds(())))
+    simulation = Simulation(seeded if had_seeds else closed, 1)
+    if has_disks:
+        simulation.give_disks()
+    simulation.start()
+    for key in KEYS[::10]:
+        simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE)
+    added = [evolve(node, name=f"a-{node.name}", host=f"a-{node.name}") for node in closed.nodes]
+
+    for name, node in simulation.nodes.items():
+        simulation.crash(name)
+        node.settings = evolve(seeded, nodes=(*added, *seeded.nodes))
+        simulation.restart(name)
+        until(simulation, lambda: all([one.is_serving for one in simulation.nodes.values()]))
+        assert set(node.engine.table.of_key(KEYS[0]).placement.all) == {A, B}
+    assert replies(simulation) == FOUND
+
+    made = simulation.add(added[0], [])
+    made.settings = simulation.nodes[A].settings
+    made.start()
+    until(simulation, lambda: held(simulation, made.name))
+    settle(simulation)
+    assert 0 < held(simulation, A) == len(KEYS[::10]) - held(simulation, made.name)
 
 
 def test_a_node_whose_data_shows_that_it_is_alone_does_not_wait_for_others() -> None:

@@ -1,6 +1,6 @@
 """Derive the nodes of the ring from the members. All nodes with the same members get the same ring."""
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from attrs import evolve
 
@@ -22,6 +22,18 @@ def nodes_of(members: Iterable[Member]) -> list[Node]:
         taken.update([(*place, token) for token in tokens])
         nodes.append(evolve(member.node, tokens=tuple(tokens)))
     return nodes
+
+
+def overruled(members: Collection[Member]) -> list[Member]:
+    """The members that only a file names, with a token that another node of their rack has announced."""
+    listed = [member for member in members if member.tokens and not member.incarnation]
+    taken = {
+        (member.datacenter, member.rack, token)
+        for member in (members if listed else ())
+        if member.incarnation and member.status is not Status.FORGOTTEN
+        for token in member.tokens
+    }
+    return [one for one in listed if (one.datacenter, one.rack, one.tokens[0]) in taken]
 
 
 def is_on_ring(member: Member, ring_size: int) -> bool:

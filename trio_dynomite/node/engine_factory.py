@@ -106,6 +106,7 @@ def build_engine(
     known[name] = Member.of(node, now_ms)
     roster.members = Members(roster, known, engine.adopt, engine.moves.follow)
     engine.moves.learning.rate = settings.repair.move_rate
+    engine.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
     if settings.cluster.seeds is not None:
         roster.members.open(settings.timeouts.warm_up)
     if store.capabilities.can_list:  # otherwise replicas cannot be compared

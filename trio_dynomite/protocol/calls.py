@@ -491,6 +491,8 @@ class Progress(Fields):
     """It leaves, and has handed everything over."""
     obstacle: str
     """Why it does not get further; the sentence begins with its name."""
+    weight: int = 1
+    """That of its configuration."""
 
 
 class AskProgress(NodeCall):

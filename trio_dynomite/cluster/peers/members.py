@@ -21,7 +21,7 @@ from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
-from trio_dynomite.membership.ring import is_on_ring, is_token_taken, why_not_beside
+from trio_dynomite.membership.ring import is_on_ring, is_token_taken, overruled, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged
@@ -139,30 +139,41 @@ class Members:
             is_renamed = member.name == owner and why_not_beside(member, [self.own], self._ring_size)
             if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
                 self._put(member)
-        self._keep_tokens(stored)
+        self._settle_tokens(stored)
         if owner == self.own.name and not self.roster.store.may_lack_writes:
             self._recalled = [one.name for one in stored if one.status is not Status.FORGOTTEN]
         self._update_ring()
 
-    def _keep_tokens(self, members: Iterable[Member]) -> bool:
+    def _settle_tokens(self, told: list[Member]) -> bool:
         """Take the tokens of an earlier run, if the file gives none. Return whether the entry has changed."""
+        self._drop_guesses()
         own = self.own
-        before = next((member for member in members if member.name == own.name), own)
-        tokens = before.tokens if self._may_keep(before) else own.tokens
+        before = next((member for member in told if member.name == own.name), own)
+        tokens = before.tokens if self._may_keep(before, told) else own.tokens
         is_outdated = not own.incarnation and evolve(before, state=own.state) != own
         if tokens == own.tokens and not is_outdated:
             return False
         self._announce(tokens)
+        self._drop_guesses()
         return True
 
-    def _may_keep(self, before: Member) -> bool:
+    def _drop_guesses(self) -> None:
+        """A file without tokens gives a rack to its first node, which may be new. The real owner keeps it."""
+        if not self.roster.settings.has_tokens and self.plans.plan is None:
+            for member in overruled(self.known.values()):
+                self._put(evolve(member, tokens=()))
+
+    def _may_keep(self, before: Member, told: list[Member]) -> bool:
         roster, own = self.roster, self.own
         if roster.settings.has_tokens or roster.has_served or self.plans.plan is not None:
             return False
         is_here = (before.datacenter, before.rack) == (own.datacenter, own.rack)
         if not is_here or before.status is Status.FORGOTTEN or not before.tokens:
             return False
-        return why_not_beside(before, self.known.values(), self._ring_size) is None
+        # What only this node's file suggests does not count.
+        suggested = {member.name for member in told if member.tokens}
+        others = [member for member in self.known.values() if member.incarnation or member.name in suggested]
+        return why_not_beside(before, others, self._ring_size) is None
 
     def keep(self) -> None:
         """Store the members and the plan. A cache stores none: it has nothing to lose by starting alone."""
@@ -281,7 +292,7 @@ class Members:
         for member in news:
             self._put(member)
         is_new_plan = self.plans.take(plan, self.known, self.roster.holdings.former_nodes)
-        if self._keep_tokens(members):
+        if self._settle_tokens(members):
             news.append(self.own)
         for member in members:
             if member.name == self.own.name:

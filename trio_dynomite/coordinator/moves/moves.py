@@ -131,6 +131,7 @@ class Moves:
             has_copied=has_all_data and self.learning.has_copied,
             is_empty=is_leaving and not (has_hints or self.doubts.open) and self.handoff.is_done,
             obstacle=obstacle,
+            weight=roster.settings.weight,
         )
 
     def tick(self) -> None:

@@ -54,6 +54,8 @@ class Proposals:
     progress: Callable[[], Progress]
     """Returns that of this node."""
     waiting: deque[Proposal] = field(factory=deque)
+    weights: dict[str, int] = field(factory=dict)
+    """For the first plan: as the nodes have told them, or else from this node's file."""
     _is_asking: bool = False
     _next_s: float = 0.0
 
@@ -70,8 +72,10 @@ class Proposals:
             )
         if not roster.members.is_introduced:
             raise PlanError(f"{roster.node.name} has not found its cluster yet: ask another node")
-        view = roster.own.view
-        return plans.plan or Plan.of(view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
+        if plans.plan is not None:
+            return plans.plan
+        plan = Plan.of(roster.own.view.nodes.values(), roster.turn.now_ms, spreads=roster.settings.spreads)
+        return plan.with_shares([replace(one, weight=self.weights.get(one.name, 1)) for one in plan.shares])
 
     def updated(self, base: Plan) -> Plan:
         """Return the plan to make a change to: without the nodes that were forgotten since."""
@@ -125,6 +129,7 @@ class Proposals:
 
     def _confirmed(self, proposal: Proposal, owners: list[str], answers: dict[str, Progress]) -> None:
         self._is_asking = False
+        self.weights.update({name: answer.weight for name, answer in answers.items()})
         ring, peers = self.roster.own.view.ring, self.roster.peers
         agreeing = {name for name, answer in answers.items() if answer.ring == ring and not answer.version}
         excused = {name for name in proposal.leavers if name in peers and not peers[name].is_up}
