@@ -302,6 +302,24 @@ def test_nodes_without_tokens_keep_their_ring_when_seeds_are_turned_on(
         assert {one.engine.table.view.ring for one in simulation.nodes.values()} == {ring}
 
 
+def test_data_of_an_older_version_is_not_taken_for_a_whole_rack_when_seeds_are_turned_on() -> None:
+    simulation = Simulation(layout([2], repair=QUICKLY), 1)
+    simulation.give_disks()
+    simulation.start()
+    for key in KEYS[::10]:
+        simulation.ask(A, Level.DC_QUORUM, b"SET", key, VALUE)
+    for name, node in simulation.nodes.items():
+        node.engine.store.members = node.engine.store.identity = b""
+        simulation.crash(name)
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=ListedSeeds(())))
+
+    for name in simulation.nodes:
+        simulation.restart(name)
+    until(simulation, lambda: simulation.nodes[A].is_serving)
+
+    assert {simulation.ask(A, Level.DC_ONE, b"GET", key) for key in KEYS[::10]} == FOUND
+
+
 @pytest.mark.parametrize(("had_seeds", "has_disks"), [(True, False), (True, True), (False, False)])
 def test_a_node_that_is_listed_first_and_has_never_run_takes_no_slots(
     had_seeds: bool, has_disks: bool

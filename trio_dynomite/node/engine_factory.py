@@ -137,13 +137,17 @@ def _roster_settings(
 ) -> RosterSettings:
     node, cluster = settings.node(name), settings.cluster
     other = evolve(cluster, primaries=next(one for one in PRIMARIES if one != cluster.primaries))
+    has_tokens = node.tokens is not None or not cluster.may_be_planned
+    rack_size = sum([one.place == node.place for one in settings.nodes]) if node.may_be_first else None
+    is_divided = not has_tokens and (rack_size or 0) > 1
     return RosterSettings(
         cluster=settings.cluster.name,
         fingerprint=fingerprint_of(settings, partitioner, able),
         other_fingerprint=fingerprint_of(evolve(settings, cluster=other), partitioner, able),
-        has_tokens=node.tokens is not None or not cluster.may_be_planned,
+        has_tokens=has_tokens,
         weight=node.weight,
-        rack_size=sum([one.place == node.place for one in settings.nodes]) if node.may_be_first else None,
+        rack_size=rack_size,
+        without_seeds=evolve(settings, cluster=evolve(cluster, seeds=None)).members if is_divided else (),
         replaces=node.replaces or "",
         spreads=settings.cluster.spreads,
         heartbeat_s=settings.timeouts.heartbeat,

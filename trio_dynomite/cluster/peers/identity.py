@@ -76,7 +76,7 @@ class Identity:
         roster.members.begin()
         if self.run:
             roster.runs.begin({} if is_copy else kept, roster.turn.now_ms, is_own=is_own)
-        roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.own.view)
+        roster.holdings.recall(None if is_copy else kept.get("holdings"), store, roster.members.presumed_ring)
         self.keep()
 
     def keep(self) -> None:

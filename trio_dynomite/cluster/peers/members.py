@@ -26,6 +26,7 @@ from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
+from trio_dynomite.topology.view import View
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -105,8 +106,8 @@ class Members:
         So such a node does not know its tokens yet. It has no incarnation until it does, and what others
         know of it stays valid."""
         self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
-        settings, self._incarnation = self.roster.settings, self.own.incarnation
-        if not settings.has_tokens and (settings.rack_size or 0) > 1:
+        self._incarnation = self.own.incarnation
+        if self.roster.settings.without_seeds:
             self._put(evolve(self.own, incarnation=0))
 
     def _announce(self, tokens: tuple[int, ...], above: int = 0) -> None:
@@ -131,6 +132,12 @@ class Members:
             self._recall(*decode_members(store.members, self.roster.settings.cluster))
         self.keep()
         self.on_plan()
+
+    @property
+    def presumed_ring(self) -> View:
+        """The ring of data that names none. Older versions needed tokens to divide a rack with seeds."""
+        view, nodes = self.roster.own.view, self.roster.settings.without_seeds
+        return View.of(nodes, view.partitioner) if nodes and self._lacks_members else view
 
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         self.plans.recall(plan, is_own=owner == self.own.name)

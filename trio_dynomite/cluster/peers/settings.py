@@ -2,6 +2,8 @@
 
 from attrs import define
 
+from trio_dynomite.model import Node
+
 
 @define(kw_only=True)
 class RosterSettings:
@@ -29,6 +31,8 @@ class RosterSettings:
     weight: int = 1
     rack_size: int | None = None
     """How many nodes its file lists in its rack; None if it only joins, since that file lists no others."""
+    without_seeds: tuple[Node, ...] = ()
+    """The ring that its file gives without seeds, if this node shares a rack and has no tokens."""
     replaces: str = ""
     """The node whose slots this one takes when it joins."""
     hints_per_peer_max: int
