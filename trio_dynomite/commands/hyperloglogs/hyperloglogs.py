@@ -6,7 +6,9 @@ cardinality into the string. Any replica may answer it, and a read must not caus
 """
 
 import math
+from bisect import bisect_left
 from collections.abc import Sequence
+from functools import lru_cache
 
 from trio_dynomite.commands.hyperloglogs.dense import (
     DENSE,
@@ -56,9 +58,15 @@ def pfcount(ks: Keyspace, args: list[bytes]) -> bytes:
         if value is None:
             return ZERO
         known = cached(value)
-        return integer(estimate(_registers(value)) if known is None else known)
+        return integer(_count(value) if known is None else known)
     _, registers = _merged(ks, args[1:])
     return integer(estimate(registers))
+
+
+@lru_cache(maxsize=64)
+def _count(value: bytes) -> int:
+    """Estimate the cardinality. The cache stands in for the one in the string."""
+    return estimate(_registers(value))
 
 
 def pfmerge(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -171,8 +179,15 @@ def _store(ks: Keyspace, key: bytes, old: bytes | None, new: bytes) -> None:
     if old is None or len(old) != len(new):
         ks.put_built(key, new, 0 if old is None else ks.expires_ms(key))
     elif old != new:
-        changes = int.from_bytes(old, "little") ^ int.from_bytes(new, "little")
-        start = (changes & -changes).bit_length() - 1 >> 3
-        ks.patch(key, b"setrange", start, new[start : changes.bit_length() + 7 >> 3])
+        start = _common(old, new)
+        ks.patch(key, b"setrange", start, new[start : len(new) - _common(old, new, is_from_end=True)])
     if ks.wants_events:
         ks.event("pfadd", key)
+
+
+def _common(old: bytes, new: bytes, *, is_from_end: bool = False) -> int:
+    """Return how many bytes two different strings of one length share at their start, or end."""
+    size, part = len(new), memoryview(new)
+    if is_from_end:
+        return bisect_left(range(1, size + 1), True, key=lambda count: not old.endswith(part[size - count :]))
+    return bisect_left(range(1, size + 1), True, key=lambda count: not old.startswith(part[:count]))

@@ -6,6 +6,7 @@ runs were merged. So an edit splits one opcode and checks its neighbours in the 
 `hyperloglog.c`. A string that grows too long, or needs a higher register, becomes dense.
 """
 
+import re
 from bisect import bisect_right
 from itertools import accumulate
 
@@ -30,8 +31,12 @@ _BODY_MAX = 2 * REGISTERS
 EMPTY = MAGIC + bytes([SPARSE]) + bytes(HEADER_SIZE - 5) + b"\x7f\xff"
 """Redis's HyperLogLog without elements. Its cached cardinality, zero, is valid."""
 
-_SPANS = [(head & 3) + 1 if head & _VALUE_BIT else 0 if head & _LONG_BIT else head + 1 for head in range(256)]
+_SPANS = bytes(
+    (head & 3) + 1 if head & _VALUE_BIT else 0 if head & _LONG_BIT else head + 1 for head in range(256)
+)
 """The number of registers that a one-byte opcode represents; 0: it has two bytes."""
+_LONG = re.compile(rb"[\x40-\x7f].?", re.DOTALL)
+"""An opcode of two bytes."""
 _PIECES = [
     bytes(((head >> 2 & 31) + 1 if head & _VALUE_BIT else 0,)) * span for head, span in enumerate(_SPANS)
 ]
@@ -105,16 +110,13 @@ def parse(value: bytes) -> Sparse:
     """Split a sparse HyperLogLog into opcodes. Raises CommandError if it is longer than possible."""
     if len(value) > HEADER_SIZE + _BODY_MAX:
         raise CommandError(CORRUPTED)
-    codes, firsts, first = bytearray(value[HEADER_SIZE:]), [], 0
-    heads = iter(codes)
-    for head in heads:
-        firsts.append(first)
-        span = _SPANS[head]
-        if span == 0:
-            firsts.append(first)
-            span = ((head & 63) << 8 | next(heads, 0)) + 1
-        first += span
-    return Sparse(value[:HEADER_SIZE], codes, firsts, first)
+    codes = bytearray(value[HEADER_SIZE:])
+    spans = list(codes.translate(_SPANS))
+    for long in _LONG.finditer(value, HEADER_SIZE):
+        at = long.start() - HEADER_SIZE
+        spans[at : at + 2] = 0, (int.from_bytes(long[0].ljust(2, b"\0")) & REGISTERS - 1) + 1
+    firsts = list(accumulate(spans, initial=0))
+    return Sparse(value[:HEADER_SIZE], codes, firsts, firsts.pop())
 
 
 def registers(value: bytes) -> bytes:
