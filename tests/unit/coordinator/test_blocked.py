@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
+from trio_dynomite.coordinator.blocking.blocking import Blocked
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
 from trio_dynomite.model import Level
 from trio_dynomite.testing.client import Client
@@ -248,6 +249,34 @@ def test_every_reader_of_a_group_hears_of_its_end(cluster: Simulation, end: list
     cluster.run_for(0.5)
     assert [replies[0][:8] for replies in waiting] == [b"-NOGROUP"] * 6
     assert plain == []
+
+
+def test_an_entry_calls_one_idle_consumer_of_each_group(
+    cluster: Simulation, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    waiting = {}
+    for group in (b"g", b"h"):
+        cluster.ask(NODES[0], QUORUM, b"XGROUP", b"CREATE", b"s", group, b"$", b"MKSTREAM")
+        for number, name in enumerate([*NODES] * 3):
+            read = [b"XREADGROUP", b"GROUP", group, b"c%d" % number, b"BLOCK", b"0", b"STREAMS", b"s", b">"]
+            waiting[group, number] = wait(cluster, name, *read)
+    called, call = [], Blocked.call
+    monkeypatch.setattr(Blocked, "call", lambda *args: (called.append(args), call(*args)))
+
+    for entry_id in (b"1-0", b"2-0"):
+        cluster.ask(NODES[1], QUORUM, b"XADD", b"s", entry_id, b"f", b"v")
+        cluster.run_for(0.3)
+        cluster.ask(NODES[1], QUORUM, b"XACK", b"s", b"g", entry_id)
+
+    assert [one for one, replies in waiting.items() if replies] == [
+        (b"g", 0),
+        (b"g", 1),
+        (b"h", 0),
+        (b"h", 1),
+    ]
+    assert len(called) == 4
+    cluster.ask(NODES[1], QUORUM, b"DEL", b"s")
+    cluster.run_for(1.0)
 
 
 def test_another_type_is_nothing_to_most_and_the_end_of_a_group(cluster: Simulation) -> None:

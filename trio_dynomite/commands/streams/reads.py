@@ -103,6 +103,12 @@ def xreadgroup(ks: Keyspace, args: list[bytes]) -> bytes:
     return _answer(ks, reading, found)
 
 
+def is_drained(ks: Keyspace, key: bytes, group: bytes) -> bool:
+    """Whether the consumers of a group that wait for a stream would keep waiting."""
+    body = ks.stream_at(key).body if ks.kind(key) == "stream" else None
+    return body is not None and group in body.groups and body.top_id <= body.groups[group].last_id
+
+
 def no_group_to_read(key: bytes, group: bytes) -> CommandError:
     """Return the error of XREADGROUP for an absent key or group."""
     return no_group(key, group, " in XREADGROUP with GROUP option")
@@ -137,8 +143,8 @@ def _serve(ks: Keyspace, reading: Reading, key: bytes, after: int, *, waits: boo
 def _ask(ks: Keyspace, reading: Reading, stream: Stream, key: bytes, *, waits: bool) -> None:
     """Note when the consumer asked, although there was nothing to read: once, if it is going to wait.
 
-    A waiting request runs again whenever the stream changes. If each run changed the stream, requests waiting
-    for one stream would wake each other forever.
+    A waiting request can run again when the stream changes. If each run changed the stream, requests waiting
+    for one stream could wake each other forever.
     """
     consumer = stream.body.groups[reading.group].consumers.get(reading.consumer)
     if consumer is not None and waits and not 0 < (reading.block_ms or 0) <= ks.now_ms - consumer.seen_ms:

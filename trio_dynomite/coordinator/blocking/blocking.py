@@ -24,7 +24,8 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.streams.reads import resolve_ids
+from trio_dynomite.commands.streams.read_options import parse
+from trio_dynomite.commands.streams.reads import is_drained, resolve_ids
 from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.blocking.moves import Move
 from trio_dynomite.coordinator.blocking.split import MOVES, STREAMS, check_groups, joined, split
@@ -243,7 +244,7 @@ class Blocked(Request):
             stake.number = stake.number or blocking.room.next_number()
             keys = self.row.keys(stake.args)
             call = partial(self._called_here, stake)
-            stake.entry = QueueEntry(stake.number, keys, call, self.row.name == "xreadgroup")
+            stake.entry = QueueEntry(stake.number, keys, call, _group_of(self.row, stake.args))
             blocking.enqueue(stake.entry)
         else:
             self._replied(stake, reply)
@@ -381,6 +382,10 @@ def is_nothing(router: Router, row: Row, args: list[bytes], reply: bytes) -> boo
     keys = row.keys(args)[:1] if row.name in MOVES else row.keys(args)
     wanted = _TYPES[row.name[:2]]
     return any(router.keyspace.kind(key) not in (None, wanted) for key in keys)
+
+
+def _group_of(row: Row, args: list[bytes]) -> bytes | None:
+    return parse(args).group if row.name == "xreadgroup" else None
 
 
 def routes_of(router: Router, row: Row, args: list[bytes]) -> dict[Route, list[bytes]]:
@@ -598,7 +603,7 @@ class Blocking:
         reply = self.run(row, args, route, attempt)
         if reply is BLOCKED or (number and reply is not None and is_nothing(self.router, row, args, reply)):
             number = number or self.room.next_number()
-            entry = QueueEntry(number, keys, partial(self._call, acceptor, token), row.name == "xreadgroup")
+            entry = QueueEntry(number, keys, partial(self._call, acceptor, token), _group_of(row, args))
             self._of_peers[acceptor, token] = entry
             self.enqueue(entry)
             answer(Queued(entry.number, self.resolved(row, args)))
@@ -666,4 +671,5 @@ class Blocking:
         for key in keys:
             again = partial(self.call_again, [key], after)
             if key in self.room.queues and self.store.when_here([key], again):
-                self.room.written(key, now_s, lambda key: keyspace.kind(key) is not None, after)
+                drained = partial(is_drained, keyspace)
+                self.room.written(key, now_s, lambda key: keyspace.kind(key) is not None, drained, after)

@@ -25,8 +25,8 @@ class QueueEntry:
     keys: list[bytes]
     call: Callable[[], bool]
     """Run the command, or notify its node. True: it is served or gone. False: it stays in the queue."""
-    wants_end: bool = False
-    """Whether to call it also when its key is deleted (XREADGROUP, whose group is deleted, too)."""
+    group: bytes | None = None
+    """That of XREADGROUP, which is also called when its key is deleted, since the group is deleted, too."""
     held_until_s: float = 0.0
     """Until when the keys are reserved for it, after it was called."""
 
@@ -63,19 +63,32 @@ class WaitingRoom:
                 if not queue:
                     del self.queues[key]
 
-    def written(self, key: bytes, now_s: float, is_there: Callable[[bytes], bool], after: int = 0) -> None:
+    def written(
+        self,
+        key: bytes,
+        now_s: float,
+        is_there: Callable[[bytes], bool],
+        is_drained: Callable[[bytes, bytes], bool],
+        after: int = 0,
+    ) -> None:
         """Call the commands that wait for `key`, as long as there is something for them.
 
+        `is_drained`: whether a group has read all of a stream. Otherwise each entry, its delivery and its
+        acknowledgement would call all idle consumers.
         `after`: only those behind this number; the others were called before."""
         entries = [entry for entry in self.queues.get(key, ()) if entry.number > after]
         if not is_there(key):
             for entry in entries:
-                if entry.wants_end and entry.call():
+                if entry.group is not None and entry.call():
                     self.leave(entry)
             return
+        drained: set[bytes] = set()
         for entry in entries:
             if entry.held_until_s > now_s:
                 return
+            if entry.group is not None and (entry.group in drained or is_drained(key, entry.group)):
+                drained.add(entry.group)
+                continue
             if entry not in self.queues.get(key, ()):
                 continue
             if entry.call():
