@@ -15,6 +15,9 @@ from trio_dynomite.admin.availability import Levels, availability_of
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.cli import repair
 from trio_dynomite.cli.repair import unequal
+from trio_dynomite.commands.memcached.rows import SET, STORING
+from trio_dynomite.commands.memcached.store import STALE
+from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.report import report_of
@@ -194,6 +197,36 @@ def test_conflicts_are_counted_and_other_concurrent_writes_are_not(is_cut: bool)
     assert counted == CONFLICTS
     assert problems(simulation).keys() == {"writes_discarded"}
     assert any("write.discarded {'key': 'k'" in note for note in simulation.notes)
+
+
+@pytest.mark.parametrize("is_cut", [False, True])
+@pytest.mark.parametrize("flags", [7, 7 | STALE])
+def test_appends_to_an_item_with_flags_are_a_conflict(flags: int, is_cut: bool) -> None:
+    simulation = two_datacenters()
+
+    def send(name: str, row: Row, *args: bytes) -> None:
+        request = [row.name.encode(), b"k", *args]
+        simulation._submit(
+            name,
+            Level.DC_ONE,
+            lambda _: None,
+            lambda engine, client: engine.submit(row, request, client),
+            None,
+        )
+
+    send(A, SET, b"v", b"%d" % flags, b"0")
+    simulation.run_for(0.5)
+    if is_cut:
+        simulation.isolate([FAR])
+        simulation.run_for(2.0)
+    for name in (A, FAR):
+        send(name, STORING[b"append"], b"x", b"0", b"0", b"1000")
+    simulation.network.heal()
+    simulation.run_for(2.0)
+
+    items = {node.engine.keyspace.item(b"k") for node in simulation.nodes.values()}
+    assert [item and item[:2] for item in items] == [(b"vx", 7)]
+    assert problems(simulation).keys() == {"writes_discarded"}
 
 
 @pytest.mark.parametrize("write", WRITES)

@@ -360,8 +360,8 @@ class Keyspace(Protocol):
         Replicas repeat it.
         """
 
-    def put_built(self, key: bytes, value: bytes, expires_ms: int = 0) -> None:
-        """Like `put`, for a value that builds on the former one or on its absence, where `patch` cannot
+    def put_built(self, key: bytes, value: bytes, expires_ms: int = 0, number: int = 0) -> None:
+        """Like `put_item`, for a value that builds on the former one or on its absence, where `patch` cannot
         describe the change. A concurrent write of the key is then reported as a conflict."""
 
     def count(self, key: bytes, delta: int) -> int:

@@ -321,16 +321,11 @@ cdef int append(Keyspace ks, int slot, Request* request, Buffer* out, int resp) 
     cdef size_t size = request.sizes[2]
     if not _find(ks, slot, request, &entry):
         return 0
-    if entry == NULL:
-        ks.put(slot, request.args[1], request.sizes[1], request.args[2], size, 0)
-        if ks.effects is not None:  # as `Keyspace.put_built`
-            entry = ks.table.find(slot, request.args[1], request.sizes[1])
-            ks.patch(slot, request.args[1], request.sizes[1], entry, request.args[2], 0)
-    else:
+    if entry != NULL:
         size += entry.value_size
         if entry.form & IS_COUNTED or size > ks.string_max:
             return 0
-        ks.patch(slot, request.args[1], request.sizes[1], entry, request.args[2], request.sizes[2])
+    ks.patch(slot, request.args[1], request.sizes[1], entry, request.args[2], request.sizes[2])
     _event(ks, STRING, "append", request)
     add_integer(out, <int64_t>size)
     return 1

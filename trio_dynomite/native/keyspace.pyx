@@ -274,22 +274,14 @@ cdef class Keyspace:
     cdef int patch(
         self, int slot, const uint8_t* key, size_t size, Entry* old, const uint8_t* suffix, size_t suffix_size
     ) except -1:
-        """Append to an existing string that is no counter. Its expiry time stays."""
+        """Append to a string that is no counter, or to nothing if `old` is NULL. Its expiry time stays."""
+        if old == NULL:  # as `StoreKeyspace.put_built`
+            self.put(slot, key, size, suffix, suffix_size, 0)
+            return _tell_append(self, slot, key, size, Stamp(self.clock, self.node), suffix, 0, 0)
         cdef Date date = date_of(old)
-        cdef uint64_t clock = old.clock
-        cdef uint32_t node = old.node
-        cdef Buffer* content
-        cdef Stamp stamp = Stamp(self._stamp(key, size), self.node)
+        cdef Stamp parent = Stamp(old.clock, old.node), stamp = Stamp(self._stamp(key, size), self.node)
         _wrote(self, slot, splice(self.table, slot, key, size, old, stamp, old.value_size, suffix, suffix_size))
-        if self.effects is not None:
-            self.effects.head(PATCH, slot, key, size, self.clock)
-            content = &self.effects.buffer
-            pack_array(content, 3)
-            pack_stamp(content, clock, node)
-            pack_bytes(content, b"append", 6)
-            pack_bytes(content, suffix, suffix_size)
-            pack_signed(content, date.expires_ms)
-        return 0
+        return _tell_append(self, slot, key, size, parent, suffix, suffix_size, date.expires_ms)
 
     cdef int count(self, int slot, const uint8_t* key, size_t size, int64_t delta, int64_t* result) except -1:
         """Add to the integer at a key. Return 0 if it is no integer, has expired, would overflow, or other
@@ -485,6 +477,8 @@ cdef class Keyspace:
             return self._merge_count(slot, key, size, entry, payload)
         date = Date(0, 0, 0) if entry == NULL else date_of(entry)
         if kind == PATCH:
+            if entry != NULL and entry.clock == clock and entry.node == node:
+                return 1  # as after `put_built`
             if not is_plain(entry) or date.expires_ms != expires_ms or _is_newer(date.clock, date.node, clock, node):
                 return 0
             return self._merge_patch(slot, key, size, entry, Stamp(clock, node), payload)
@@ -581,6 +575,23 @@ cdef class Keyspace:
         _wrote(self, slot, entry)
         _add(self.table, slot, key, size, plus(change, times(sum_of(count.sequence - steps), self._weight(origin))))
         return 1
+
+
+cdef int _tell_append(
+    Keyspace ks, int slot, const uint8_t* key, size_t size, Stamp parent,
+    const uint8_t* suffix, size_t suffix_size, int64_t expires_ms
+) except -1:
+    """Add the effect of an append that has the last timestamp."""
+    cdef Buffer* content
+    if ks.effects is not None:
+        ks.effects.head(PATCH, slot, key, size, ks.clock)
+        content = &ks.effects.buffer
+        pack_array(content, 3)
+        pack_stamp(content, parent.clock, parent.node)
+        pack_bytes(content, b"append", 6)
+        pack_bytes(content, suffix, suffix_size)
+        pack_signed(content, expires_ms)
+    return 0
 
 
 cdef bint _has_prefix(bytes key, dict prefixes) except -1:

@@ -324,20 +324,20 @@ class StoreKeyspace(Reads):
         old = self.store.get(slot, key)
         value = effect.patched(text(old), op)
         if old[COUNTS] is not None:
-            if flags := client_flags(old):
-                self.put_item(key, value, old[EXPIRES], flags)
-            else:
-                self.put_built(key, value, old[EXPIRES])
+            self.put_built(key, value, old[EXPIRES], client_flags(old))
             return
         stamp = self.clock.next()
         self.store.put(slot, key, stamp, value, old[EXPIRES])
         self.add_effect(PATCH, slot, key, stamp >> NODE_BITS, [pack(old[STAMP]), *op], old[EXPIRES])
 
-    def put_built(self, key: bytes, value: bytes, expires_ms: int = 0) -> None:
-        """Set `key` to the string `value`. An empty patch tells other nodes that this was no plain write."""
-        self.put(key, value, expires_ms)
+    def put_built(self, key: bytes, value: bytes, expires_ms: int = 0, number: int = 0) -> None:
+        """Like `put_item`. An empty patch tells other nodes that this was no plain write.
+
+        It has the timestamp of the write, so no replica applies it."""
+        self.put_item(key, value, expires_ms, number)
         if self.effects is not None:
-            self.patch(key, b"append", b"")
+            slot, stamp = self.slot if key is self.key else self.store.slot_of(key), self.clock.last
+            self.effects.extend((PATCH, slot, key, stamp >> NODE_BITS, [pack(stamp), b"append", b""], 0))
 
     def count(self, key: bytes, delta: int) -> int:
         """Add to the integer at `key`."""

@@ -103,7 +103,10 @@ def test_a_patch_of_a_counted_number_tells_the_whole_value(ks: StoreKeyspace) ->
     ks.patch(b"k", b"append", b"1")
 
     assert ks.get(b"k") == b"51"
-    assert told(ks)[-2] == (PUT, SLOT, b"k", b"51", 0)
+    assert told(ks)[-2:] == [
+        (PUT, SLOT, b"k", b"51", 0),
+        (PATCH, SLOT, b"k", [pack(stamp_of(ks)), b"append", b""], 0),
+    ]
     assert ks.count(b"k", 1) == 52
 
 

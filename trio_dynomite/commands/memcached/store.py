@@ -154,7 +154,7 @@ def _lengthen(ks: Keyspace, key: bytes, piece: bytes, how: Storing, item: Item) 
     if weight(key, new, client_flags & FLAGS) > how.item_max:
         return NOT_STORED
     if client_flags > FLAGS:
-        ks.put_item(key, new, expires_ms, client_flags & FLAGS)
+        ks.put_built(key, new, expires_ms, client_flags & FLAGS)
     elif how.mode == _APPEND:
         ks.patch(key, b"append", piece)
     else:
