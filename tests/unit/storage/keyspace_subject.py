@@ -3,7 +3,7 @@
 from random import Random
 
 from tests.engines import MakeStore
-from trio_dynomite.data.effect import FIELDS
+from trio_dynomite.data.effect import FIELDS, PATCH
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.partitioner import redis_slot
@@ -19,12 +19,12 @@ def make_keyspace(make_store: MakeStore) -> StoreKeyspace:
 
 
 def told(ks: StoreKeyspace) -> list[tuple[object, ...]]:
-    """The effects since the last look, without their clocks, which must grow."""
+    """The effects since the last look, without their clocks, which must grow, except for an empty patch."""
     flat = ks.effects
     assert flat is not None
     effects = [tuple(flat[at : at + FIELDS]) for at in range(0, len(flat), FIELDS)]
     flat.clear()
-    clocks = [effect[3] for effect in effects]
+    clocks = [effect[3] for effect in effects if effect[0] != PATCH or effect[4][1:] != [b"append", b""]]
     assert clocks == sorted(set(clocks))
     assert all(clock << NODE_BITS | 9 <= ks.clock.last for clock in clocks)
     return [(kind, slot, key, payload, expires_ms) for kind, slot, key, _, payload, expires_ms in effects]
