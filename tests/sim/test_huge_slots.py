@@ -11,6 +11,7 @@ import pytest
 from trio_dynomite.cluster.peers import parts
 from trio_dynomite.cluster.peers.replica import Replica
 from trio_dynomite.cluster.repair import comparison, handoff
+from trio_dynomite.config.settings import Repair
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import MAJORITY, cutoff_at, partial_cutoff
@@ -139,6 +140,33 @@ def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
     assert set(here.store.records[slot]) == set(KEYS[1::2])
     assert (here.store.cutoffs[slot], here.store.early_cutoffs) == (cutoff, {})
     assert max(sizes) <= STEP
+
+
+@pytest.mark.usefixtures("simulation")
+@pytest.mark.parametrize("has_parts", [True, False], ids=["in parts", "in one turn"])
+def test_an_outdated_copy_keeps_its_live_keys_if_two_peers_have_different_cutoffs(has_parts: bool) -> None:
+    simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0)), seed=1)
+    simulation.start()
+    write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])
+    simulation.run_for(1.0)
+    here, newer, older = (node.engine for node in simulation.nodes.values())
+    slot, syncs, peers = here.store.slot_of(KEYS[0]), here.roster.syncs, here.roster.peers
+    for there, age_ms in ((newer, 100), (older, 200)):
+        for key in KEYS[::2]:
+            there.store.forget(slot, key)
+        there.store.set_cutoff(slot, cutoff_at(here.turn.now_ms - age_ms))
+    here.roster.replica.regained.add(slot)
+    if not has_parts:
+        older.roster.peers[here.node.name].abilities &= ~Ability.PARTS
+        peers[older.node.name].abilities &= ~Ability.PARTS
+
+    syncs.copy_again(peers[newer.node.name], [slot])
+    while len(here.store.records[slot]) > len(KEYS) - STEP:
+        simulation.run_for(0.001)
+    syncs.copy_again(peers[older.node.name], [slot])
+    simulation.run_for(2.0)
+
+    assert set(here.store.records[slot]) == set(KEYS[1::2])
 
 
 @pytest.mark.usefixtures("simulation")

@@ -346,6 +346,10 @@ class Store(Listing):
         absent_at = self.absent_at[slot]
         return (absent_at, None, 0, 0, None) if absent_at else ABSENT
 
+    def cutoff_of(self, slot: int, key: bytes) -> int:
+        """Return the cutoff that a key has got: that of its slot, or an early one."""
+        return max([self.cutoffs[slot], *[of(slot, key) for of in self.early_cutoffs.values()]])
+
     def merge(self, slot: int, key: bytes, record: Record, cutoff_there: int = 0) -> bool:
         """Merge another replica's record of `key`. Return whether it had anything new.
 
@@ -354,7 +358,7 @@ class Store(Listing):
         stamp, value, expiry, _, extra = record
         cutoff, absent_at = self.cutoffs[slot], self.absent_at[slot]
         if self.early_cutoffs:
-            cutoff = max(cutoff, *[of(slot, key) for of in self.early_cutoffs.values()])
+            cutoff = self.cutoff_of(slot, key)
             absent_at = max(absent_at, cutoff)
         old = self.records[slot].get(key)
         if old is not None:

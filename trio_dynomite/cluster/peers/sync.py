@@ -250,6 +250,10 @@ class Sync:
     ) -> None:
         """Remove what may have been deleted before the cutoff, in a slot or of these keys."""
         store = self.roster.store
+        # Another sync may have given some keys a higher cutoff. Then this peer could not bring them back.
+        if store.early_cutoffs:
+            keys = [*(store.records[slot] if keys is None else keys)]
+            keys = [key for key in keys if store.cutoff_of(slot, key) < cutoff]
         if is_partial(cutoff) and (len(store.records[slot]) or store.cutoffs[slot]):
             self.roster.keyspace.clock.hear(cutoff)
             theirs = {key: unpack_record(record) for key, record in packed}
