@@ -529,3 +529,15 @@ def test_transaction_of_a_minority_of_five_racks_is_whole_or_absent() -> None:
     cluster.simulation.network.heal()
     cluster.simulation.run_for(2.5)
     assert first("MGET {t}a {t}b {t}c") == [b"95", b"100", b"105"]
+
+
+@pytest.mark.parametrize("level", [ONE, QUORUM])
+def test_script_without_declared_keys_lists_a_hash_tag_that_it_has_used(level: Level) -> None:
+    cluster = started()
+    counts = ["EVAL", "return {redis.call('INCR', '{t}:n'), #redis.call('KEYS', '{t}:*')}", "0"]
+    strays = ["EVAL", "redis.call('INCR', '{t}:n') return redis.call('INCR', ARGV[1])", "0", "$a"]
+    for database, name in enumerate(cluster.names):
+        client = cluster.client(name, level)
+        assert client.all(f"SELECT {database}", counts, counts)[1:] == [[1, 1], [2, 1]]
+        assert client("MULTI", counts, "EXEC") == [[3, 1]]
+        assert client.all(strays, strays, counts) == [1, 2, [6, 1]]

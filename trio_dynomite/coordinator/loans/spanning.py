@@ -80,7 +80,7 @@ class Joint(Request):
     """Whether its attempt lets no other request of its client follow."""
     reading: Route | None = None
     tag: bytes = b""
-    """The hash tag that it lists, if it has declared no key."""
+    """A key with the hash tag that it uses, if it has declared no key."""
 
     def wait(self, reading: Route | None = None) -> Waiter:
         """Take the reply of the attempt."""

@@ -17,6 +17,7 @@ from trio_dynomite.coordinator.multi_key import scatter
 from trio_dynomite.coordinator.multi_key.gather import Gather
 from trio_dynomite.coordinator.requests.internal_commands import (
     BLOCKED_BY_LOAN,
+    LISTS,
     STRAYED,
     TRANSACTION,
     TRY,
@@ -26,6 +27,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     pack_transaction,
     script_of,
 )
+from trio_dynomite.data.databases import key_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, error
 
@@ -86,7 +88,9 @@ def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
     if refusal is None and keys and not router.are_free(keys):
         refusal, failure = _NOT_LOCAL, BLOCKED_BY_LOAN
     if refusal is not None and reach is not None:
-        reach.failure = failure
+        # It may go on to list the keys of that tag, which the borrower cannot.
+        has_found_tag = not is_local and not reach.keys and b"{" in key_of(keys[0])
+        reach.failure = LISTS + keys[0] if has_found_tag else failure
     return refusal
 
 

@@ -34,7 +34,7 @@ listed a slot with loans."""
 BEHIND = b"!behind\r\n"
 """The reply to TRY or SPAN if the attempt that it follows has not succeeded on this node."""
 LISTS = b"!lists "
-"""Begins the reply to TRY for a script without declared keys that lists a hash tag. The tag follows."""
+"""Begins the reply to TRY for a script without declared keys that uses a hash tag. A key with it follows."""
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
 _PASSED_MAX = 10_000
 
