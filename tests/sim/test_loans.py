@@ -541,3 +541,15 @@ def test_script_without_declared_keys_lists_a_hash_tag_that_it_has_used(level: L
         assert client.all(f"SELECT {database}", counts, counts)[1:] == [[1, 1], [2, 1]]
         assert client("MULTI", counts, "EXEC") == [[3, 1]]
         assert client.all(strays, strays, counts) == [1, 2, [6, 1]]
+
+
+def test_script_lists_its_hash_tag_after_a_loan_and_after_it_has_strayed() -> None:
+    cluster = started()
+    client = cluster.client()
+    counts = ["EVAL", "return {redis.call('INCR', ARGV[1]), #redis.call('KEYS', '{t}:*')}", "1", "{t}"]
+    assert cluster.client()("MULTI", "INCR {t}:n", "INCR $a", "INCR $b", "EXEC") == [1, 1, 1]
+    assert client.all(*[[*counts, "{t}:n"]] * 2) == [[2, 1], [3, 1]]
+    refused, listed, value = client.all([*counts, "$a"], [*counts, "{t}:n"], "GET $a")
+    assert (refused[:30], listed, value) == ("ERR a script that borrows keys", [4, 1], b"1")
+    assert client("MULTI", "INCR {t}:m", [*counts, "{t}:n"], "EXEC") == [1, [5, 2]]
+    cluster.run_until(lambda: not cluster.has_loans)

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.patterns import compile_glob, pattern_argument
 from trio_dynomite.coordinator.all_keys import keyspace_commands, survey
 from trio_dynomite.coordinator.all_keys.places import FINE_BITS
-from trio_dynomite.coordinator.requests.internal_commands import PROBE, STRAYED, TOO_EARLY
+from trio_dynomite.coordinator.requests.internal_commands import LISTS, ON_BORROWER, PROBE, STRAYED, TOO_EARLY
 from trio_dynomite.data.databases import key_of, split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
@@ -29,10 +29,6 @@ _ON_SERVER = "ERR scripts cannot list keys that are stored in a Redis or memcach
 _SPREAD = (
     "ERR scripts can list keys only if the pattern has a hash tag before any wildcard, or if one node is"
     " primary for all keys (cluster.primaries)"
-)
-_ON_BORROWER = (
-    "ERR a script that borrows keys can list keys only if one node is primary for all keys: use only keys"
-    " with the pattern's hash tag, or call KEYS or SCAN outside"
 )
 
 
@@ -89,7 +85,9 @@ def list_borrowed(
     if store.capabilities.is_remote:
         raise CommandError(_ON_SERVER)
     if not all([route.is_ready for route in surveyor.table.routes]):
-        raise CommandError(_ON_BORROWER)
+        if (tagged := tagged_key(surveyor.table.view.partitioner, row, args)) is not None:
+            copies.reach.failure = LISTS + tagged
+        raise CommandError(ON_BORROWER)
     pattern: bytes | None
     if row.name == "keys":
         pattern, wanted = pattern_argument(args[1]), None

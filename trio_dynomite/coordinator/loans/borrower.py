@@ -267,6 +267,9 @@ class Borrower:
         if run is None:
             self._tried(job)
             return False
+        if isinstance(run, bytes):
+            job.done(run)
+            return True
         ledger.add(run)
         note_passed(self.router.keyspace, job.name)
         done.append((job.wait(), job.write_level, run))

@@ -15,6 +15,7 @@ import xxhash
 from attrs import define, field
 
 from trio_dynomite.coordinator.execute import Executor
+from trio_dynomite.coordinator.requests.internal_commands import Reach
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, PATCH, Flat, record_effect, unpack_record
 from trio_dynomite.data.record import ABSENT
@@ -222,10 +223,10 @@ class Copies:
         draw: Draw | None,
         are_lent: Callable[[Iterable[bytes]], bool],
         on_trial: Callable[[], None],
-    ) -> Run | None:
+    ) -> Run | bytes | None:
         """Run a request. If it has lacked keys, call `on_trial`, undo it and return None.
 
-        `on_trial` may call `foresee`."""
+        `on_trial` may call `foresee`. If it has listed a hash tag, undo it and return LISTS."""
         row, args = request
         keyspace, own = self._executor.keyspace, self.own.keyspace
         keyspace.scripts, keyspace.string_max, keyspace.on_event = own.scripts, own.string_max, own.on_event
@@ -238,6 +239,7 @@ class Copies:
         if draw is not None:
             keyspace.rng, keyspace.clock.now_ms, draw.drawn = draw, draw.now_ms, 0
             own.scripts.start_random(draw.seed)
+        keyspace.reach = reach = Reach(set())
         run.reply = self._execute(row, args, resp, Watch(run, are_lent).is_futile)
         keyspace.rng, keyspace.clock.now_ms = own.rng, now_ms
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
@@ -245,6 +247,9 @@ class Copies:
             on_trial()
             undo.roll_back()
             return None
+        if reach.failure:
+            undo.roll_back()
+            return reach.failure
         own.hits, own.misses = own.hits + hits, own.misses + misses
         run.events = undo.close()
         run.effects = [effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS)]

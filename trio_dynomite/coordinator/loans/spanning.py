@@ -5,7 +5,7 @@ wait for it.
 
 A script may use keys that it has not declared. It is first tried at the primary of its declared keys. If it
 **strays** to another slot or to a lent key, it is undone there and sent to the borrower. This node remembers
-which scripts do: they go there directly.
+which scripts do: they go there directly. The borrower sends back one that lists a hash tag.
 
 Only scripts are pipelined: behind a script that goes to the same primary, or to the borrower as they do. Each
 names the attempt before it, and runs only if that one has succeeded there. Otherwise it is repeated in turn.
@@ -25,6 +25,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     BEHIND,
     BLOCKED_BY_LOAN,
     LISTS,
+    ON_BORROWER,
     RUNS_SCRIPTS,
     SPAN,
     STRAYED,
@@ -56,6 +57,7 @@ _GUARDED_RACKS = 3
 _STRAYING_S = 10.0
 """After a script has strayed, it goes directly to the borrower for this long."""
 _SCRIPTS_MAX = 10_000
+_CANNOT_LIST = error(ON_BORROWER)
 _LOST_READ = error("TIMEOUT the node that reads keys of several primaries did not answer")
 
 
@@ -68,6 +70,10 @@ class Joint(Request):
     """Has it among its `joints` until the reply."""
     script: int = 0
     """Identifies its scripts while it is tried at a primary; 0: it is not."""
+    name: int = 0
+    """The same, also while it is with the borrower; 0 if its declared keys belong there."""
+    is_sent_back: bool = False
+    """Whether it has listed a hash tag at the borrower, so that only a primary can run it."""
     attempt: bytes = b""
     """The name of its attempt, while that is under way."""
     reply: bytes | None = None
@@ -125,9 +131,14 @@ class Joint(Request):
         """Pass on the reply, unless it says that the request must be repeated."""
         spanning, self.attempt = self.spanning, b""
         now_s, deadlines = spanning.router.turn.mono_s, spanning.borrower.post.deadlines
+        if self.is_sent_back:
+            reply = {STRAYED: _CANNOT_LIST, BLOCKED_BY_LOAN: TOO_EARLY}.get(reply, reply)
+        elif reply.startswith(LISTS) and not self.script:
+            self.is_sent_back, self.script = True, self.name
+            reply = reply if self.name else _CANNOT_LIST
         if reply.startswith((LISTS, BEHIND, STRAYED, BLOCKED_BY_LOAN)):
             if reply.startswith(LISTS):
-                self.tag = reply.removeprefix(LISTS)
+                self.tag = b"" if self.row.keys(self.args) else reply.removeprefix(LISTS)
             elif reply != BEHIND:
                 if reply == STRAYED:
                     spanning.note_straying(self.script)
@@ -215,9 +226,10 @@ class Spanning:
             return atomic.submit(self.router, row, args, caller)
         joint, keys = Joint.of(caller, row, args, NOBODY, spanning=self, client=client), row.keys(args)
         # With and without hash tags, one script can behave differently.
-        name = hash((script, b"{" in key_of(next(iter(keys), b"")))) or 1
+        name = joint.name = hash((script, b"{" in key_of(next(iter(keys), b"")))) or 1
+        joint.route = self.router.table.of_key(keys[0]) if keys else None
         if self._scripts.get(name, 0) <= self.router.turn.mono_s:
-            joint.script, joint.route = name, self.router.table.of_key(keys[0]) if keys else None
+            joint.script = name
         return self._start(joint, caller, is_script=True)
 
     def may_follow(self, row: Row | None) -> bool:

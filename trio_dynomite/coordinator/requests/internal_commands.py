@@ -34,7 +34,12 @@ listed a slot with loans."""
 BEHIND = b"!behind\r\n"
 """The reply to TRY or SPAN if the attempt that it follows has not succeeded on this node."""
 LISTS = b"!lists "
-"""Begins the reply to TRY for a script without declared keys that uses a hash tag. A key with it follows."""
+"""Begins the reply to TRY for a script without declared keys that uses a hash tag, and to SPAN for a
+script that lists one. Nothing was written. A key with the tag follows."""
+ON_BORROWER = (
+    "ERR a script that borrows keys can list keys only if one node is primary for all keys: use only keys"
+    " with the pattern's hash tag, or call KEYS or SCAN outside"
+)
 RUNS_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
 _PASSED_MAX = 10_000
 
