@@ -143,7 +143,7 @@ def read_authority(path: Path, key_path: Path) -> Pair:
     for certificate in known:
         if isinstance(key, _Key) and certificate.public_key() == key.public_key():
             if certificate.not_valid_after_utc <= datetime.now(UTC):
-                raise RefusedError(f"The authority in {path} has expired: run `certs init --renew` first")
+                raise RefusedError(f"The CA in {path} has expired: run `certs init --renew` first")
             return Pair(certificate, key)
     raise RefusedError(f"{key_path} is not the key of a certificate in {path}", FAILED)
 

@@ -75,7 +75,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
             raise RefusedError(f"{place}: {why}", answer.code)
         failures[place] = why
     if any(_UNTRUSTED in why for why in failures.values()):
-        asked = asked._replace(advice="Give the file of their authority with --ca or tls.ca.", command="")
+        asked = asked._replace(advice="Give the file of their CA with --ca or tls.ca.", command="")
     silent = f"no answer in {_TIMEOUT_S:g} s"
     raise NoAnswerError(asked, [(place, failures.get(place, silent)) for place in asked.places])
 

@@ -42,7 +42,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         nargs="?",
         choices=(SHOW, INIT, NODE, CLIENT),
         default=SHOW,
-        help="init makes an authority, which signs; node and client make certificates; default: show them",
+        help="init makes a certificate authority (CA); node and client make certificates; default: show them",
     )
     parser.add_argument(
         "names",
@@ -58,7 +58,7 @@ def add_arguments(parser: ArgumentParser) -> None:
         "--days",
         metavar="N",
         type=_days,
-        help=f"valid for N days; default: {DAYS}, an authority {AUTHORITY_DAYS}",
+        help=f"valid for N days; default: {DAYS}, a CA {AUTHORITY_DAYS}",
     )
     parser.add_argument(
         "--host",
@@ -150,7 +150,7 @@ class Paths(NamedTuple):
 
     def _checked(self, name: str, found: tuple[Path, Path]) -> tuple[Path, Path]:
         if {*found} & {self.ca, self.ca_key}:
-            raise RefusedError(f"{name}: {found[0]} belongs to the authority; choose another name", MISUSE)
+            raise RefusedError(f"{name}: {found[0]} belongs to the CA; choose another name", MISUSE)
         return found
 
 
@@ -173,11 +173,11 @@ def _init(options: Namespace, places: Paths, found: Settings | None) -> Made:
     pair = authority.new_authority(name, options.days or AUTHORITY_DAYS)
     valid = [each for each in old if each.not_valid_after_utc.timestamp() > time.time()]
     authority.write(pair, places.ca, places.ca_key, valid)
-    messages = [f"Made an authority: {places.ca}. Keep {places.ca_key} secret: it signs certificates."]
+    messages = [f"Made a CA: {places.ca}. Keep {places.ca_key} secret: it signs certificates."]
     if valid:
         messages.append(
-            f"{places.ca} still has the old authority. Copy the file to all nodes and clients first. Then"
-            " renew their certificates. Then remove the old authority from the end of the file."
+            f"{places.ca} still has the old CA. Copy the file to all nodes and clients first. Then"
+            " renew their certificates. Then remove the old CA from the end of the file."
         )
     renew = " --renew" if valid else ""
     return Made([places.ca, places.ca_key], [], [*messages, "Next:", f"  {_again(options, NODE)}{renew}"])

@@ -37,7 +37,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("--file", metavar="FILE", default=FILE, help=f"default: {FILE}")
     parser.add_argument("--user", metavar="NAME", help="log in as NAME; the password is asked for")
     parser.add_argument("--askpass", action="store_true", help="ask for the password; default: REDISCLI_AUTH")
-    parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this authority; default: tls.ca")
+    parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this CA; default: tls.ca")
     parser.add_argument("--cert", metavar="PATH", help="a client certificate, with its key beside it")
     parser.add_argument("--json", action="store_true", help="print replies as JSON, one per line")
     parser.add_argument(

@@ -13,7 +13,7 @@ _REPORT = "this is a bug: please report this line"
 WARNINGS = {
     "peer.refused": f"if the caller is a node of yours, {_COMPARE}",
     "peer.refuses": _COMPARE,
-    "peer.unproven": "give both nodes the same peers.secret, and certificates of the same authority",
+    "peer.unproven": "give both nodes the same peers.secret, and certificates of the same CA",
     "peer.protocol_error": f"if the caller is a node of yours, {_REPORT}",
     "gossip.conflict": "two nodes have this name: rename one",
     "gossip.refused": "another node has this node's name: rename one",

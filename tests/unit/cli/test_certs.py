@@ -145,7 +145,7 @@ def test_the_list_says_when_each_expires(typed: Typed, monkeypatch: pytest.Monke
         (["client", "n0"], 2, "n0 is a node"),
         (["client", "10.0.0.5"], 2, "`certs node n1`"),
         (["client", "../up"], 2, "must be letters"),
-        (["client", "ca"], 2, "belongs to the authority"),
+        (["client", "ca"], 2, "belongs to the CA"),
         (["client", "shop", "--host", "x"], 2, "only nodes have hosts"),
         (["show", "n0"], 2, "takes no names"),
         (["--file", "none.toml"], 2, "none.toml"),

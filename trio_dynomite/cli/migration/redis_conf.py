@@ -44,7 +44,7 @@ _REASONS: Mapping[str, str] = {
     "daemonize": _SERVICE,
     "supervised": _SERVICE,
     "logfile": _SERVICE,
-    "tls-ca-cert-dir": "put the authorities into one file, tls.ca",
+    "tls-ca-cert-dir": "put the CAs into one file, tls.ca",
     "tls-key-file-pass": "nodes need a key without a password: openssl pkey -in OLD -out NEW",
     "tls-auth-clients-user": "a certificate does not log a client in; clients use AUTH",
     "port": "nodes need a TCP port: 8102 is used instead",
