@@ -6,6 +6,7 @@ fault, in simulated seconds.
 """
 
 import sys
+from argparse import ArgumentParser, RawDescriptionHelpFormatter
 from contextlib import nullcontext
 
 from trio_dynomite.testing.storms.forms import LONG, SHORT, Form
@@ -15,11 +16,20 @@ from trio_dynomite.testing.storms.storm import Storm
 
 
 def main(arguments: list[str]) -> int:
-    """Run `COUNT` storms of a kind, starting with `SEED`. Returns 1 if a guarantee was broken."""
-    first, count, kind, form = [*arguments, *["1", "storm", "long"][len(arguments) - 1 :]]
-    seeds = range(int(first), int(first) + int(count))
-    with nullcontext() if form == "full" else small_ring():
-        return run(seeds, STORMS[kind], SHORT if form == "short" else LONG)
+    """Run some storms of a kind. Returns 1 if a guarantee was broken."""
+    parser = ArgumentParser(
+        "python -m trio_dynomite.testing", description=__doc__, formatter_class=RawDescriptionHelpFormatter
+    )
+    parser.add_argument("seed", type=int, help="of the first storm")
+    parser.add_argument("count", type=int, nargs="?", default=1)
+    parser.add_argument("kind", choices=STORMS, nargs="?", default="storm")
+    parser.add_argument("form", choices=["long", "short", "full"], nargs="?", default="long")
+    asked = parser.parse_args(arguments)
+    if asked.count < 1:
+        parser.error("count must be at least 1")
+    seeds = range(asked.seed, asked.seed + asked.count)
+    with nullcontext() if asked.form == "full" else small_ring():
+        return run(seeds, STORMS[asked.kind], SHORT if asked.form == "short" else LONG)
 
 
 def run(seeds: range, kind: type[Storm], form: Form) -> int:
