@@ -7,7 +7,7 @@ Valkey has.
 
 import re
 import socket
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from random import Random
 
@@ -124,28 +124,25 @@ def run_both(subject: ClusterSubject, valkey: Connection, request: Request) -> N
 
 def assert_same_copies(subject: ClusterSubject, valkey: Connection, keys: list[bytes]) -> None:
     """Every node's own copy of some keys is soon the same, and what Valkey has."""
-    wait_until(lambda: _agree(subject, keys), f"all copies of {keys} agree", timeout_s=5)
-    for key in keys:
-        for request in (*readings(subject.copies[0], key), (b"PEXPIRETIME", key)):
-            assert_same(request, subject.copies[0](*request), valkey(*request))
+    requests = readings(valkey, keys)
+    copies = list[list[bytes]]()
+
+    def agree() -> bool:
+        copies[:] = [copy.pipeline(requests) for copy in subject.copies]
+        states = [[*map(comparable, requests, replies)] for replies in copies]
+        return all(one == states[0] for one in states)
+
+    wait_until(agree, f"all copies of {keys} agree", timeout_s=5)
+    for request, ours, theirs in zip(requests, copies[0], valkey.pipeline(requests), strict=True):
+        assert_same(request, ours, theirs)
     subject.is_compared = True
 
 
-def _agree(subject: ClusterSubject, keys: list[bytes]) -> bool:
-    states = [[state(copy, key) for key in keys] for copy in subject.copies]
-    return all(one == states[0] for one in states)
-
-
-def state(copy: Callable[..., bytes], key: bytes) -> list[object]:
-    """All that a server holds at a key."""
-    requests = [*readings(copy, key), (b"PEXPIRETIME", key)]
-    return [comparable(request, copy(*request)) for request in requests]
-
-
-def readings(copy: Callable[..., bytes], key: bytes) -> list[Request]:
-    """The requests that show all of a key, by its type."""
-    kind = copy(b"TYPE", key)
-    found: list[Request] = [(b"TYPE", key)]
-    for name, *rest in READINGS[kind[:-2]]:
-        found.append((name, rest[0], key, *rest[1:]) if name == b"XINFO" else (name, key, *rest))
+def readings(server: Connection, keys: list[bytes]) -> list[Request]:
+    """The requests that show all of some keys, by their types."""
+    found: list[Request] = []
+    for key, kind in zip(keys, server.pipeline([(b"TYPE", key) for key in keys]), strict=True):
+        found += [(b"TYPE", key), (b"PEXPIRETIME", key)]
+        for name, *rest in READINGS[kind[:-2]]:
+            found.append((name, rest[0], key, *rest[1:]) if name == b"XINFO" else (name, key, *rest))
     return found
