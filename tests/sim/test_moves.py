@@ -302,6 +302,21 @@ def test_nodes_without_tokens_keep_their_ring_when_seeds_are_turned_on(
         assert {one.engine.table.view.ring for one in simulation.nodes.values()} == {ring}
 
 
+@pytest.mark.parametrize("down", [A, "d1r1n2"])
+def test_a_node_learns_the_tokens_of_one_that_is_down_when_seeds_are_turned_on(down: str) -> None:
+    simulation = Simulation(layout([2, 1, 1], repair=QUICKLY), 1)
+    simulation.start()
+    node, ring = simulation.nodes[C], simulation.nodes[B].engine.table.view.ring
+    simulation.crash(down)
+    simulation.crash(C)
+
+    node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, seeds=ListedSeeds(())))
+    simulation.restart(C)
+    simulation.run_for(1.0)
+
+    assert (node.is_serving, node.engine.table.view.ring) == (True, ring)
+
+
 def test_data_of_an_older_version_is_not_taken_for_a_whole_rack_when_seeds_are_turned_on() -> None:
     simulation = Simulation(layout([2], repair=QUICKLY), 1)
     simulation.give_disks()

@@ -92,6 +92,8 @@ class Members:
     _digest: int | None = None
     _incarnation: int = 0
     """The lowest with which this run announces itself."""
+    _suggested: dict[str, tuple[int, ...]] = field(factory=dict)
+    """The tokens that its file gives to each node."""
 
     def __attrs_post_init__(self) -> None:
         self.plans = KnownPlan(self.roster.node.name)
@@ -107,6 +109,7 @@ class Members:
         know of it stays valid."""
         self.is_open, self.is_introduced, self.wait_s = True, False, wait_s
         self._incarnation = self.own.incarnation
+        self._suggested = {name: member.tokens for name, member in self.known.items()}
         if self.roster.settings.without_seeds:
             self._put(evolve(self.own, incarnation=0))
 
@@ -178,8 +181,8 @@ class Members:
         if not is_here or before.status is Status.FORGOTTEN or not before.tokens:
             return False
         # What only this node's file suggests does not count.
-        suggested = {member.name for member in told if member.tokens}
-        others = [member for member in self.known.values() if member.incarnation or member.name in suggested]
+        owners = {member.name for member in told if member.tokens}
+        others = [member for member in self.known.values() if member.incarnation or member.name in owners]
         return why_not_beside(before, others, self._ring_size) is None
 
     def keep(self) -> None:
@@ -309,8 +312,8 @@ class Members:
             self.keep()
             self._update_ring()
             self._note_newcomers(newcomers)
-        if news:
-            self._spread(news)
+        if news:  # as they are now, or two nodes would keep sending each other a dropped guess
+            self._spread([self.known[member.name] for member in news])
         if is_new_plan:
             self.roster.log("plan.adopted", **self.plans.facts())
             self._spread_plan()
@@ -325,14 +328,18 @@ class Members:
 
     def _is_news(self, member: Member) -> bool:
         known = self.known.get(member.name)
-        if known is not None and member.precedence <= known.precedence:
-            # Neither entry is announced, and this node's is only what its file suggests.
-            is_guess = not (self.own.incarnation or known.incarnation) and member.status is known.status
-            if not is_guess or member.tokens in ((), known.tokens):
-                return False
+        if known is not None and member.precedence <= known.precedence and not self._corrects(member, known):
+            return False
         if member.status is Status.FORGOTTEN and self._will_refute(member):
             return False
         return is_on_ring(member, self._ring_size)
+
+    def _corrects(self, member: Member, known: Member) -> bool:
+        """Whether another node knows better than this one's file which tokens a silent member has."""
+        if self.roster.has_served or self.roster.settings.has_tokens:
+            return False
+        is_guess = not known.incarnation and member.status is known.status
+        return is_guess and member.tokens not in ((), known.tokens, self._suggested.get(member.name))
 
     @property
     def _ring_size(self) -> int:
