@@ -6,6 +6,7 @@ from trio_dynomite.cluster.peers import sync_pages
 from trio_dynomite.cluster.peers.acceptor import Acceptor
 from trio_dynomite.config.settings import Timeouts
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol import frames
 from trio_dynomite.protocol.messages import Slots
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.network import SimPipe
@@ -51,6 +52,17 @@ def test_a_slot_with_many_bytes_is_sent_in_parts(monkeypatch: pytest.MonkeyPatch
 
     assert_copied(simulation)
     assert max(sizes) < 2 * PAGE
+
+
+def test_a_collection_may_outgrow_the_short_length_of_a_frame(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(frames, "SHORT_MAX", PAGE)
+    simulation = written_without_b(*[[b"RPUSH", b"k", VALUE]] * 20)
+
+    simulation.restart(B)
+    simulation.run_for(3)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"COPY", b"k", b"{k}copy") == b":1\r\n"
+    assert_copied(simulation)
 
 
 def test_a_sync_ends_although_a_value_silences_its_sender(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -2,6 +2,8 @@
 
     4 bytes length (of everything after it) | 1 byte kind | MessagePack body
 
+A length above `SHORT_MAX` is written as `SHORT_MAX + 1`, and then in 8 bytes.
+
 A connection carries the requests and effects of the node that opened it, and the answers of the other node.
 `messages.py` has the bodies. The first frame of the opener must be HELLO.
 """
@@ -17,8 +19,11 @@ from trio_dynomite.data.built import Built
 from trio_dynomite.errors import ProtocolError
 
 PROTOCOL = 2
-FRAME_MAX = 1 << 30
-"""The maximum size of a frame: room for two values of 512 MB, the largest that Redis allows."""
+SHORT_MAX = 1 << 30
+"""The maximum size of a frame with a short length. Versions before 0.3.0 refuse any longer one."""
+FRAME_MAX = 1 << 40
+"""The maximum size of a frame. It is beyond any memory, since a collection has no limit and moves as a whole.
+A frame that is refused would be sent again and again, and break the link for all keys."""
 PAGE_BYTES = 8 << 20
 """The approximate size up to which records are added to a frame. Larger frames would delay all frames
 after them."""
@@ -43,7 +48,7 @@ a command on several keys."""
 UNREAD = -1
 """In place of the kind of a frame that is decoded in steps. Its one field is these `FrameSteps`."""
 _LONG_BYTES = 1 << 17
-_HEAD = 4
+_HEAD, _LONG_HEAD = 4, 12
 _TOKEN = 4
 
 
@@ -127,9 +132,15 @@ encode_body = _encoder.encode
 decode_body = _decoder.decode
 
 
+def _head(length: int) -> bytes:
+    if length <= SHORT_MAX:
+        return length.to_bytes(_HEAD, "big")
+    return (SHORT_MAX + 1).to_bytes(_HEAD, "big") + length.to_bytes(_LONG_HEAD - _HEAD, "big")
+
+
 def frame(kind: int, body: bytes) -> bytes:
     """Encode a frame with an encoded body."""
-    return b"%b%c%b" % ((len(body) + 1).to_bytes(_HEAD, "big"), kind, body)
+    return b"%b%c%b" % (_head(len(body) + 1), kind, body)
 
 
 def effects_head(kind: int, token: int, size: int) -> bytes:
@@ -139,7 +150,7 @@ def effects_head(kind: int, token: int, size: int) -> bytes:
     It is 0 for effects that need no primary. A receiver whose view has another primary since then still
     merges the effects, unless they are guarded. Its ACK rejects the frame, so that it does not count towards
     a consistency level."""
-    return b"%b%c%b" % ((size + 1 + _TOKEN).to_bytes(_HEAD, "big"), kind, token.to_bytes(_TOKEN, "big"))
+    return b"%b%c%b" % (_head(size + 1 + _TOKEN), kind, token.to_bytes(_TOKEN, "big"))
 
 
 def encode(kind: int, *fields: Any) -> bytes:
@@ -204,14 +215,20 @@ class FrameReader:
         start, size = 0, len(data)
         view = memoryview(data)
         while size - start > _HEAD:
-            length = int.from_bytes(data[start : start + _HEAD], "big")
-            if not 1 <= length <= self.frame_max:
-                raise ProtocolError(f"peer frame of {length} bytes; the maximum is {self.frame_max}")
-            end = start + _HEAD + length
+            length, head, most = int.from_bytes(data[start : start + _HEAD], "big"), _HEAD, SHORT_MAX
+            if length == SHORT_MAX + 1 <= self.frame_max:
+                if size - start < _LONG_HEAD:
+                    self._wanted = _LONG_HEAD
+                    break
+                head, most = _LONG_HEAD, self.frame_max
+                length = int.from_bytes(data[start + _HEAD : start + head], "big")
+            if not 1 <= length <= most or length > self.frame_max:
+                raise ProtocolError(f"peer frame of {length} bytes; the maximum is {min(most, self.frame_max)}")
+            end = start + head + length
             if end > size:
                 self._wanted = end - start
                 break
-            whole = view[start + _HEAD : end]
+            whole = view[start + head : end]
             frames.append(self._read(whole) if length < _LONG_BYTES else self._read_long(whole))
             start = end
         if start < size:

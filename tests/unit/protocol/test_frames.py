@@ -6,7 +6,7 @@ from hypothesis import strategies as st
 
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol import frames
-from trio_dynomite.protocol.frames import FRAME_MAX, FrameReader, Kind, effects_head, encode, encode_body
+from trio_dynomite.protocol.frames import SHORT_MAX, FrameReader, Kind, effects_head, encode, encode_body
 
 
 def effects_frame(kind: Kind, token: int, body: bytes) -> bytes:
@@ -49,13 +49,33 @@ def test_in_small_pieces(step: int) -> None:
     assert said == REQUEST
 
 
+def test_long_lengths_may_be_cut_anywhere(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(frames, "SHORT_MAX", 8)
+    stream = (
+        encode(Kind.GOODBYE, "because")
+        + encode(Kind.ACK, 1, [])
+        + effects_frame(Kind.RELAY, 0, encode_body([1, [2, 3]]))
+    )
+    for at in range(1, len(stream)):
+        reader = FrameReader()
+        said = reader.feed(stream[:at]) + reader.feed(stream[at:])
+
+        assert said == [(Kind.GOODBYE, ["because"]), (Kind.ACK, [1, []]), (Kind.RELAY, [1, [2, 3], 0])]
+
+
+@pytest.mark.parametrize(("most", "size"), [(frames.HELLO_MAX, SHORT_MAX), (frames.FRAME_MAX, 1 << 60)])
+def test_a_long_length_has_a_limit_too(most: int, size: int) -> None:
+    with pytest.raises(ProtocolError, match=f"the maximum is {most}"):
+        FrameReader(most).feed(effects_head(Kind.EFFECTS, 0, size))
+
+
 def test_a_frame_is_given_with_its_last_byte() -> None:
     reader, frame = FrameReader(), encode(Kind.ACK, 1, [])
 
     assert [reader.feed(frame[at : at + 1]) for at in range(len(frame))][-2:] == [[], [(Kind.ACK, [1, []])]]
 
 
-@pytest.mark.parametrize("length", [0, FRAME_MAX + 1, 0xFFFF_FFFF])
+@pytest.mark.parametrize("length", [0, SHORT_MAX + 2, 0xFFFF_FFFF])
 def test_a_length_that_cannot_be_is_refused_before_the_bytes_come(length: int) -> None:
     with pytest.raises(ProtocolError, match=f"peer frame of {length} bytes"):
         FrameReader().feed(length.to_bytes(4, "big") + b"\x01")
