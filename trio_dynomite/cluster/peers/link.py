@@ -210,9 +210,9 @@ class Link:
         return self.is_open and not (self._asked or self._unacked or self._questions or self._digests)
 
     @property
-    def oldest_bytes(self) -> int:
-        """Bytes of the oldest unacknowledged frame, which may be long."""
-        return self._unacked[0][3] if self._unacked else 0
+    def longest_bytes(self) -> int:
+        """Bytes of the longest unacknowledged frame. Earlier frames may wait for it, if it fills their gap."""
+        return max([frame[3] for frame in self._unacked], default=0)
 
     @property
     def awaits_page(self) -> bool:

@@ -48,7 +48,7 @@ class Rhythm:
         The same holds while it encodes a large value. Its size is unknown here, so each attempt gets twice
         the time of the last. Otherwise, no sync would ever get past that value."""
         factor = 1 << min(link.peer.silent_pages, _DOUBLINGS_MAX) if link.awaits_page else 1
-        return factor * self.roster.settings.down_after_s + link.oldest_bytes / MERGED_A_SECOND
+        return factor * self.roster.settings.down_after_s + link.longest_bytes / MERGED_A_SECOND
 
     def ticked(self, now_s: float) -> None:
         """Note the time of a tick."""

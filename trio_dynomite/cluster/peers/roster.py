@@ -416,7 +416,7 @@ class Roster:
             link.close(f"silent for {now - link.heard_s:.1f} s")
             if not self.gossip_view.is_alive(peer):
                 self._declare_down(peer, "silent")
-        elif link is not None and link.unacked_bytes - link.oldest_bytes > self.settings.peer_output_max:
+        elif link is not None and link.unacked_bytes - link.longest_bytes > self.settings.peer_output_max:
             link.close(f"{link.unacked_bytes} bytes are not acknowledged, over limits.peer_output")
         elif link is not None and link.is_quiet and self._may_sleep(peer):
             self._sleep(peer, link)

@@ -23,7 +23,7 @@ class RosterSettings:
     """The first initial sync ends after `warm_up_s`, whatever is missing."""
     clock_drift_max_ms: int
     peer_output_max: int
-    """With more unacknowledged bytes behind the oldest frame, the link is closed."""
+    """With more unacknowledged bytes besides the longest frame, the link is closed."""
     spreads: bool
     """Whether primaries are spread over all racks."""
     has_tokens: bool = True

@@ -26,8 +26,13 @@ def ticks(pair: Pair, count: int) -> None:
         pair.turn(A, pair.engines[A].tick)
 
 
-def test_one_frame_may_be_longer_than_the_limit() -> None:
+@pytest.mark.parametrize("short_frames", [0, 1])
+def test_one_frame_may_be_longer_than_the_limit(short_frames: int) -> None:
+    """A record that fills a gap always follows a frame that is not acknowledged."""
     pair, link, key = impatient()
+    for _ in range(short_frames):
+        pair.call(A, Level.DC_ONE, b"SET", key, b"v")
+        pair.turn(A, pair.engines[A].send_batches)
     pair.call(A, Level.DC_ONE, b"SET", key, b"v" * 5 * LIMIT)
     ticks(pair, 2)
     assert not link.is_closed
