@@ -223,7 +223,9 @@ class FrameReader:
                 head, most = _LONG_HEAD, self.frame_max
                 length = int.from_bytes(data[start + _HEAD : start + head], "big")
             if not 1 <= length <= most or length > self.frame_max:
-                raise ProtocolError(f"peer frame of {length} bytes; the maximum is {min(most, self.frame_max)}")
+                raise ProtocolError(
+                    f"peer frame of {length} bytes; the maximum is {min(most, self.frame_max)}"
+                )
             end = start + head + length
             if end > size:
                 self._wanted = end - start

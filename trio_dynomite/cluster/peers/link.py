@@ -211,7 +211,7 @@ class Link:
 
     @property
     def longest_bytes(self) -> int:
-        """Bytes of the longest unacknowledged frame. Earlier frames may wait for it, if it fills their gap."""
+        """Bytes of the longest unacknowledged frame. Earlier frames wait for it if it fills their gap."""
         return max([frame[3] for frame in self._unacked], default=0)
 
     @property
