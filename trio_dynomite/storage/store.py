@@ -60,7 +60,7 @@ from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.listing import Listing
 from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.usage import Usage
-from trio_dynomite.storage.watched import Watched
+from trio_dynomite.storage.watched import Recounting, Watched
 
 
 @define(repr=False)
@@ -249,6 +249,17 @@ class Store(Listing):
     def keys(self, slot: int) -> Iterator[bytes]:
         """Iterate over a slot's keys, in any number of turns. New and removed ones may be included or not."""
         return iter(self.records[slot] if self.capabilities.is_on_disk else [*self.records[slot]])
+
+    def follow(self, recount: Recounting | None) -> None:
+        """Tell a recount from now on which keys of its slot are written, and maybe others. None: stop."""
+        self.watched.recount = recount
+        if recount is not None and self.written is None:
+            self.written = []
+
+    def catch_up(self, recount: Recounting) -> bool:
+        """Tell a recount of this turn's writes so far. Return False if another one has replaced it."""
+        recount.written(self.written or ())
+        return self.watched.recount is recount
 
     def pin(self, keys: Iterable[bytes]) -> None:
         """Keep these records in memory until `unpin`."""

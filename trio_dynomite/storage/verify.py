@@ -4,7 +4,7 @@ One slot at a time is recomputed, and corrected if it differs. Otherwise replica
 by key forever. A difference means a bug or faulty memory.
 """
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import islice
 
 from attrs import define, field
@@ -21,6 +21,8 @@ _RECORDS_A_SEEK = 10
 """Finding a slot on disk costs as much as reading this many records."""
 _RECORDS_A_SECOND = 1000
 """The records and elements that are read from a disk, on average."""
+_WRITES_A_SECOND = 5000
+"""The writes that recounts follow, on average. Each costs several times as much as otherwise."""
 _GROUPS, _SHARE_BYTES = 1 << 15, 25
 
 
@@ -33,6 +35,8 @@ class Recount:
     slot: int
     total: int = 0
     dead: int = 0
+    followed: int = 0
+    """The number of writes that it was told of."""
     _shares: dict[int, bytearray] = field(factory=dict)
     """For each counted key: its hash, its part of the sum, and whether it is dead. Packed, to save memory."""
 
@@ -49,9 +53,10 @@ class Recount:
             self.total, self.dead = self.total + term, self.dead + is_dead
             shares += name + (term << 1 | is_dead).to_bytes(_SHARE_BYTES)
 
-    def written(self, keys: Iterable[bytes]) -> None:
+    def written(self, keys: Sequence[bytes]) -> None:
         """Count those of some keys again that are in the slot."""
         store, slot = self.store, self.slot
+        self.followed += len(keys)
         with store.beside_damage():
             for key in set(keys):
                 if store.slot_of(key) == slot:
@@ -73,6 +78,11 @@ class Check:
     _drift: tuple[int, int] | None = None
     """What a first recount has found. A second one must confirm it, or a missed write would cause a drift."""
 
+    @property
+    def followed(self) -> int:
+        """The number of writes that its recount was told of."""
+        return 0 if self._sums is None else self._sums.followed
+
     def step(self) -> bool:
         """Check some records, and correct what is wrong. Return whether the check is over."""
         store, slot, self.read = self.store, self.slot, 0
@@ -88,23 +98,21 @@ class Check:
             is_over = self._recount()
         finally:
             if is_over:
-                store.watched.recount = None
+                store.follow(None)
         return is_over
 
     def _recount(self) -> bool:
         store, slot, recount = self.store, self.slot, self._sums
-        if self._keys is None or recount is None or store.watched.recount is not recount:
+        if self._keys is None or recount is None or not store.catch_up(recount):
             self._keys, self._floor = store.keys(slot), store.floors[slot]
-            store.watched.recount = self._sums = recount = Recount(store, slot)
-            if store.written is None:
-                store.written = []
+            self._sums = recount = Recount(store, slot)
+            store.follow(recount)
         if store.floors[slot] != self._floor:
             return True  # the flush has counted the slot
         if keys := list(islice(self._keys, KEYS_A_STEP // 4)):
             for key, record in self._verified(store.found(slot, keys)):
                 recount.count(key, record)
             return False
-        recount.written(store.written or ())
         drift = self._drift_from(recount.total, recount.dead)
         if any(drift) and self._drift is None:
             self._keys, self._drift = None, drift
@@ -167,6 +175,8 @@ class Verifier:
         if store.capabilities.is_on_disk:
             self._checked[check.slot] = store.sums[check.slot]
             self._next_s = now_s + check.read / _RECORDS_A_SECOND
+        if self._check is None and check.followed:
+            self._next_s = max(now_s, self._next_s) + check.followed / _WRITES_A_SECOND
         return None if self._check or check.is_right else check.slot
 
 

@@ -1,6 +1,6 @@
 """The keys whose writes somebody wants to know."""
 
-from collections.abc import Iterable, Set
+from collections.abc import Iterable, Sequence, Set
 from typing import Any, Protocol
 
 from attrs import define, field
@@ -11,7 +11,7 @@ class Recounting(Protocol):
 
     slot: int
 
-    def written(self, keys: Iterable[bytes]) -> None:
+    def written(self, keys: Sequence[bytes]) -> None:
         """Note keys that were written or removed."""
 
 
@@ -38,7 +38,7 @@ class Watched:
     unsaved: set[bytes] | None = None
     """Gets all written keys at the end of each turn, while a snapshot is being made."""
     recount: Recounting | None = None
-    """Gets them, too."""
+    """Gets them, too. A store on disk does not need this."""
 
     @property
     def wants_all(self) -> bool:

@@ -8,6 +8,8 @@ import pytest
 from tests.engines import rocks_store
 from tests.rocks import counted
 from trio_dynomite.data.stamp import TICK
+from trio_dynomite.storage import store as stores
+from trio_dynomite.storage import verify
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.tombstones import raise_cutoff, slots_with_garbage, worth_reading
@@ -38,6 +40,34 @@ def test_the_verifier_reads_a_thousand_records_a_second_and_again_only_after_a_w
     assert slots_read([1.0 + second for second in range(2 * SLOTS)]) == 2
     store.put(3, b"3", 2 * TICK, b"v", 0)
     assert slots_read([10.0**5 + second for second in range(2 * SLOTS)]) == 1
+
+
+@pytest.mark.parametrize("drift", [0, 1])
+def test_a_recount_follows_only_its_slot_and_spares_the_cache(
+    monkeypatch: pytest.MonkeyPatch, drift: int
+) -> None:
+    for module in (stores, verify):
+        monkeypatch.setattr(module, "KEYS_A_STEP", 40)
+    store = filled(2, 200)
+    store._book.forget()
+    store.sums[0] += drift
+    check, steps = verify.Check(store, 0), 0
+    assert not check.step()
+    assert store._book.cache.missing([b"R\0\0" + b"0"])
+
+    while not check.step():
+        store.commit()
+        assert (store.written, store.watched.wants_all) == (None, False)
+        steps += 1
+        for number in range(steps * 74, steps * 74 + 4):
+            store.put(number % 2, b"%d" % (number % 440), (1 + steps) * TICK, None if steps % 3 else b"w", 0)
+        if steps % 4 == 0:
+            store.forget(0, b"%d" % (steps * 74 % 440))
+
+    assert check.is_right == (not drift)
+    assert 0 < check.followed <= 2 * steps
+    assert steps < 25 * (1 + drift)  # a second recount only confirms a drift
+    assert verify.verify(store, 0)
 
 
 def test_slots_with_few_tombstones_take_turns() -> None:

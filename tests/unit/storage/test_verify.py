@@ -6,9 +6,11 @@ import pytest
 
 from tests.engines import MakeStore
 from trio_dynomite.data.record import COUNTS
-from trio_dynomite.data.stamp import HybridClock
+from trio_dynomite.data.stamp import TICK, HybridClock
+from trio_dynomite.storage.contract import KEYS_A_STEP
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.verify import verify
+from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.verify import Verifier, verify
 from trio_dynomite.topology.partitioner import redis_slot
 
 SLOT = redis_slot(b"k")
@@ -36,3 +38,21 @@ def test_what_has_drifted_is_found_once(make_store: MakeStore, what: str) -> Non
     assert not verify(store, SLOT)
     assert verify(store, SLOT)
     assert (store.slot_digests([SLOT])[0], store.dead[SLOT]) == right
+
+
+@pytest.mark.parametrize("writes", [0, 10_000])
+def test_the_verifier_rests_after_following_many_writes(writes: int) -> None:
+    store = MemoryStore(lambda key: 0)
+    for number in range(KEYS_A_STEP + 1):
+        store.put(0, b"%d" % number, TICK, b"v", 0)
+    verifier = Verifier(store)
+    verifier.step(0.0)
+    assert store.watched.recount is not None
+    store.watched.recount.written([b"0"] * writes)
+    while store.watched.wants_all:
+        verifier.step(0.0)
+
+    verifier.step(1.9)
+    assert verifier.slot == (1 if writes else 2)
+    verifier.step(2.0)
+    assert verifier.slot > 1

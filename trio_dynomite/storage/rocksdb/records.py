@@ -33,6 +33,7 @@ from trio_dynomite.storage.rocksdb.packing import ELEMENTS_MAX, PACKED, Packing,
 from trio_dynomite.storage.rocksdb.shelf import DiskShelf
 from trio_dynomite.storage.rocksdb.tallies import Tallies
 from trio_dynomite.storage.sizes import weight_of_any
+from trio_dynomite.storage.watched import Recounting
 
 RECORDS, NUMBERS = b"R", b"N"
 _SLOT_BYTES = 2
@@ -83,6 +84,8 @@ class Book:
         self.fetcher = Fetcher(disk, self.headers, self.cache, {})
         self.replaced: dict[int, Any] | None = None
         """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
+        self.recount: Recounting | None = None
+        """Gets the written keys of its slot."""
         reserved = self._numbers.get(NUMBERS)
         self.next_number = self._reserved = 1 if reserved is None else int.from_bytes(reserved)
 
@@ -222,6 +225,9 @@ class Book:
             self._note(name, record)
             self._summarize(key_in(name)[0], record)
             self.headers.put(name, data)
+        if self.recount is not None and self.recount.slot in self.journal.touched:
+            head = HEADS[self.recount.slot]
+            self.recount.written([name[_HEAD:] for name in (*encoded, *others) if name.startswith(head)])
 
     def _summarize(self, slot: int, record: Record | None) -> None:
         """Update the journal for a record that is written."""

@@ -45,6 +45,7 @@ from trio_dynomite.storage.rocksdb.records import CACHE_BYTES, HEADS, Book, Slot
 from trio_dynomite.storage.rocksdb.shelf import bodies_of
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.watched import Recounting
 from trio_dynomite.wording import quoted_text, reason_of
 
 _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
@@ -172,6 +173,19 @@ class RocksStore(Store):
     def peek(self, slot: int, name: bytes) -> Record | None:
         """As in `Store`."""
         return self._book.peek(HEADS[slot] + name)
+
+    def found(self, slot: int, keys: Iterable[bytes]) -> list[tuple[bytes, Record]]:
+        """As in `Store`. They do not displace the records of clients from the cache."""
+        return [(key, record) for key in keys if (record := self.peek(slot, key)) is not None]
+
+    def follow(self, recount: Recounting | None) -> None:
+        """As in `Store`. The book knows the written slots, so writes to others cost nothing."""
+        self._book.recount = recount
+
+    def catch_up(self, recount: Recounting) -> bool:
+        """As in `Store`."""
+        self._book.write()
+        return self._book.recount is recount
 
     def set_cutoff(self, slot: int, cutoff: int) -> None:
         """As in `Store`. The turn's commit writes it."""
