@@ -164,10 +164,31 @@ def test_client_that_sends_no_more_gets_the_replies_that_are_due(request_: str, 
     cluster = started()
     client = cluster.client()
     client.send(request_)
+    if not is_answered:
+        cluster.simulation.run_for(0.1)
 
     assert client.connection.session.answers_first() is is_answered
     cluster.simulation.run_for(0.1)
     assert client.connection.is_open is not is_answered
+
+
+@pytest.mark.parametrize("request_", ["BLPOP $a 0", "BLPOP $b $a 0", "BLMOVE $a $b LEFT LEFT 0"])
+@pytest.mark.parametrize("has_element", [True, False])
+def test_client_that_sends_no_more_gets_an_element_that_is_there(
+    request_: str, has_element: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = started()
+    client, held = cluster.client(cluster.borrower), list[bool]()
+    if has_element:
+        client("RPUSH $a x")
+    replies = client.send(request_)
+    monkeypatch.setattr(Connection, "hold", lambda _, is_held: held.append(is_held))
+
+    assert client.connection.session.answers_first()
+    cluster.simulation.run_for(0.1)
+    assert len(replies) == has_element
+    assert held == [True, False]  # so the node sees the end of the input again
+    assert not client.connection.session.answers_first()
 
 
 def test_transaction_sees_the_uses_that_the_lender_has_tracked() -> None:

@@ -100,11 +100,22 @@ def test_write_that_is_lost_with_its_primary_has_no_replicas(is_waiting: bool) -
     replies = client.send("WAIT 1 3000") if is_waiting else []
     simulation.run_for(0.01)
     simulation.crash(primary)
-    simulation.run_for(3.5)
+    simulation.run_for(3.5 if is_waiting else 11.0)
 
-    assert client("GET $a") is None
+    assert cluster.client(client.connection.node.name)("GET $a") is None
     assert (replies or client.all("WAIT 1 3000")) == [0]
+    assert client("WAIT 1 3000") == 0
     assert client("SET $a 2", "WAIT 1 3000") == 1
+
+
+def test_failure_after_confirmed_writes_does_not_concern_later_ones() -> None:
+    cluster = started()
+    primary = cluster.primary(cluster.keys["$b"])
+    client = cluster.client(next(name for name in cluster.names if name != primary))
+    assert client("SET $b 1", "WAIT 2 1000") == 2
+    cluster.simulation.crash(primary)
+    cluster.simulation.run_for(1.0)
+    assert client("SET $b 2", "WAIT 1 1000") == 1
 
 
 def test_quorum_write_keeps_its_majority_when_its_primary_fails() -> None:

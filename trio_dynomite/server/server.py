@@ -154,7 +154,13 @@ class Server:
         self.monitors = Monitors(self)
         tallies = self.statistics.tallies
         self.engine.executor.on_failed = lambda row, text: tallies.failed(shown_as(row.name), text)
+        self.engine.acknowledgements.on_primary_failed = self._doubt_writes
         self.set_slow()
+
+    def _doubt_writes(self) -> None:
+        self.catch_up()
+        for session in self.sessions.values():
+            session.unconfirmed.primary_failed(session.commands)
 
     def set_slow(
         self,

@@ -17,6 +17,7 @@ from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
+from trio_dynomite.coordinator.replication.wait import Unconfirmed
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
@@ -39,6 +40,8 @@ if TYPE_CHECKING:
 
 _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
 """Commands that other nodes are given in another form, in whatever database."""
+_HALF_CLOSE_S = 0.25
+"""A client that closes later than this after a blocking command has given up, and must take nothing."""
 _LONG = 256
 """Shorter replies are not counted: a turn reads 64 KB of commands, which cannot make too many of them."""
 
@@ -76,8 +79,7 @@ class Session(Paced):
     """CLIENT REPLY SKIP: this many replies are not sent."""
     last_command: str = "NULL"
     last_active_s: float = 0.0
-    waited_s: float = 0.0
-    """When its last WAIT was answered."""
+    unconfirmed: Unconfirmed = field(factory=Unconfirmed)
     commands: int = 0
     subscriptions: Subscriptions = NONE
     tracking: Tracking | None = None
@@ -427,6 +429,23 @@ class Session(Paced):
         """Whether its command blocks, or CLIENT PAUSE holds it back."""
         blocked = bool(self._queue) and self._queue[-1].is_blocked and self._is_put_off
         return blocked or self in self.server.pause.held
+
+    @property
+    def commands_begun(self) -> int:
+        """How many of its commands were read and are not delayed."""
+        return self.commands - len(self._backlog)
+
+    def answers_first(self) -> bool:
+        """Called when the client sends no more. Return whether the session ends after replies that are due.
+
+        A blocking command finishes its first attempts, which Redis makes at once. When reading resumes, the
+        end of the input is seen again."""
+        engine = self.server.engine
+        is_prompt = engine.turn.mono_s - self.last_active_s < _HALF_CLOSE_S
+        if is_prompt and engine.blocking.is_new(self, lambda: self.pipe.hold(False)):
+            self.pipe.hold(True)
+            return True
+        return super().answers_first()
 
     def _forget(self) -> None:
         self.server.forget(self)

@@ -111,6 +111,10 @@ class Blocked(Request):
     """False for XREADGROUP without BLOCK."""
     is_expired: bool = False
     """Whether its timeout has passed. Keys that were never tried still are."""
+    has_waited: bool = False
+    """Whether its first attempts have found nothing, so that Redis would have blocked it."""
+    on_waiting: Callable[[], None] | None = None
+    """Called at that moment."""
     move: Move | None = None
     """Its command, if the borrower must run that. This one is AWAIT then."""
     _running: Stake = field(init=False)
@@ -185,6 +189,10 @@ class Blocked(Request):
             elif self.is_expired or (stake is None and len(left) < len(self.stakes)):
                 self.finish(self.null)
             else:
+                if stake is None and not self.has_waited:
+                    self.has_waited = True
+                    if self.on_waiting is not None:
+                        self.on_waiting()
                 return
 
     def _is_awaited(self, stake: Stake) -> bool:
@@ -516,6 +524,14 @@ class Blocking:
     def has(self, owner: object) -> bool:
         """Whether a client's command is blocked."""
         return owner in self.blocked
+
+    def is_new(self, owner: Caller, on_waiting: Callable[[], None]) -> bool:
+        """Whether a client's command is in its first attempts. If they find nothing, call `on_waiting`."""
+        blocked = self.blocked.get(owner)
+        if blocked is None or blocked.has_waited:
+            return False
+        blocked.on_waiting = on_waiting
+        return True
 
     def forget(self, blocked: Blocked) -> None:
         """Remove a command that has its reply."""

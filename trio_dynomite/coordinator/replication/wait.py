@@ -8,7 +8,6 @@ client that has left.
 from __future__ import annotations
 
 from collections.abc import Callable
-from math import inf
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -31,8 +30,40 @@ _ANY = 1 << 31
 """Reported by a node that is primary for no replicated key."""
 _FIRST_ROUND_S = 0.25
 """Each further round is twice as long, so that replicas with any lag can catch up within one."""
-_RECENT_S = 10.0
-"""For so long after a primary has failed, WAIT may be meant for a write that was lost with it."""
+
+
+@define(eq=False)
+class Unconfirmed:
+    """Whether a client may have lost writes with a primary.
+
+    Any command counts as a write, so that writes cost nothing. `commands` is how many the client has sent."""
+
+    may_be_lost: bool = False
+    _confirmed: int = 0
+    """So many commands need no confirmation any more."""
+    _told: int | None = None
+    """The number of commands when WAIT last reported the loss."""
+
+    def primary_failed(self, commands: int) -> None:
+        """Note that writes which were not confirmed may be lost."""
+        if commands > self._confirmed:
+            self.may_be_lost, self._told = True, None
+
+    def asked(self, commands: int) -> None:
+        """Note a WAIT. One that is merely repeated asks for the same writes."""
+        if commands == self._confirmed + 1:
+            self._confirmed = commands
+        if self._told is not None and commands != self._told + 1:
+            self.may_be_lost, self._told = False, None
+
+    def answered(self, commands: int, *, is_enough: bool, has_majority: bool) -> None:
+        """Note the reply to a WAIT."""
+        if self.may_be_lost and not has_majority:
+            self._told = commands
+            return
+        self.may_be_lost, self._told = False, None
+        if is_enough:
+            self._confirmed = commands
 
 
 @define(eq=False)
@@ -41,8 +72,7 @@ class Waiting:
 
     need: int
     until_s: float
-    since_s: float
-    """When the first of the writes that it is meant for can have been sent."""
+    unconfirmed: Unconfirmed
     has_majority: bool
     """Whether the client writes at a quorum level."""
     answer: Callable[[bytes], None]
@@ -61,15 +91,14 @@ class Acknowledgements:
     parking: Parking
     waiting: dict[object, Waiting] = field(factory=dict)
     """By client. One that is removed gets no answer."""
-    _failed_s: float = -inf
-    """When the link to a primary was last lost."""
+    on_primary_failed: Callable[[], None] = lambda: None
+    """Called when the link to a primary is lost."""
 
     def __attrs_post_init__(self) -> None:
         self.broadcasts.listen_late(WaitForReplicas, self._asked)
 
     def wait(self, client: object, waiting: Waiting) -> None:
         """Wait until enough replicas have all writes of this datacenter."""
-        waiting.since_s = max(waiting.since_s, self.turn.mono_s - _RECENT_S)
         self.waiting[client] = waiting
         self._begin_round(client, waiting, _FIRST_ROUND_S)
 
@@ -77,7 +106,7 @@ class Acknowledgements:
         """Answer a client with what is known now, or with an error. Return whether it waited."""
         if (waiting := self.waiting.pop(client, None)) is None:
             return False
-        if self._failed_s > waiting.since_s:
+        if waiting.unconfirmed.may_be_lost:
             # The failed primary cannot report its last writes. They have only what their level has required.
             sure = min([route.others_needed for route in self.table.routes]) if waiting.has_majority else 0
             waiting.number = min(waiting.number, sure)
@@ -87,7 +116,7 @@ class Acknowledgements:
     def peer_gone(self, peer: Peer) -> None:
         """Note that a link has ended."""
         if any([route.primary is peer for route in self.table.routes]):
-            self._failed_s = self.turn.mono_s
+            self.on_primary_failed()
 
     def _begin_round(self, client: object, waiting: Waiting, round_s: float) -> None:
         def counted(number: int) -> None:

@@ -40,11 +40,14 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
 
     def ask(done: Callable[[bytes], None]) -> None:
         def answer(reply: bytes) -> None:
-            session.waited_s = engine.turn.mono_s
+            # In a transaction, writes may follow.
+            is_enough = waiting.number >= need > 0 and timeout_s > 0
+            unconfirmed.answered(session.commands_begun, is_enough=is_enough, has_majority=has_majority)
             done(reply)
 
-        since_s, has_majority = max(session.created_s, session.waited_s), session.write_level != Level.DC_ONE
-        waiting = Waiting(need, engine.turn.mono_s + timeout_s, since_s, has_majority, answer)
+        unconfirmed, has_majority = session.unconfirmed, session.write_level != Level.DC_ONE
+        unconfirmed.asked(session.commands)
+        waiting = Waiting(need, engine.turn.mono_s + timeout_s, unconfirmed, has_majority, answer)
         engine.acknowledgements.wait(session, waiting)
 
     reply = reply_of(session, ask, stalls=True)
