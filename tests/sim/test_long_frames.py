@@ -133,9 +133,8 @@ def test_long_writes_of_elements_are_merged_with_the_others() -> None:
     assert_equal(simulation, b"k")
 
 
-def test_later_writes_wait_but_heartbeats_do_not(taken: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
-    simulation = started([1, 1], repair_s=0.3)
-    primary, replica = roles(simulation)
+def slow_building(monkeypatch: pytest.MonkeyPatch) -> list[bool]:
+    """Let no collection be finished until the returned list is cleared."""
     blocks, fields = [True], long_frames._Reader.fields
 
     def slowly(reader: Any) -> Iterator[None]:
@@ -143,8 +142,15 @@ def test_later_writes_wait_but_heartbeats_do_not(taken: list[str], monkeypatch: 
             yield
         return (yield from fields(reader))
 
-    sent(simulation, primary, [b"SET", b"k", b"old"])
     monkeypatch.setattr(long_frames._Reader, "fields", slowly)
+    return blocks
+
+
+def test_later_writes_wait_but_heartbeats_do_not(taken: list[str], monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = started([1, 1], repair_s=0.3)
+    primary, replica = roles(simulation)
+    sent(simulation, primary, [b"SET", b"k", b"old"])
+    blocks = slow_building(monkeypatch)
     replies = sent(simulation, primary, restore(b"k", "list"), [b"RPOP", b"k", b"0"], [b"SET", b"{k}2", b"v"])
     simulation.run_for(1.5 * Timeouts().down_after)
 
@@ -156,3 +162,41 @@ def test_later_writes_wait_but_heartbeats_do_not(taken: list[str], monkeypatch: 
     assert replies == [b"OK", [], b"OK"]
     assert taken == ["list"], "anti-entropy has not fetched it, too"
     assert_equal(simulation, b"k", "list")
+
+
+def test_acknowledged_writes_that_have_arrived_outlast_their_connection(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    simulation = started([1, 1, 1])
+    primary, *replicas = roles(simulation)
+    blocks = slow_building(monkeypatch)
+    replies = [
+        simulation.ask(primary, Level.DC_ONE, *request)
+        for request in (restore(b"k", "list"), [b"SET", b"{k}2", b"v"])
+    ]
+    simulation.run_for(0.5)
+    simulation.crash(primary)
+    simulation.run_for(0.5)
+    blocks.clear()
+    simulation.run_for(0.5)
+
+    assert replies == [b"+OK\r\n"] * 2
+    for name in replicas:
+        keyspace = simulation.nodes[name].engine.keyspace
+        assert in_order(decode(payload_of(keyspace, b"k") or b"")) == in_order(value("list"))
+        assert keyspace.get(b"{k}2") == b"v"
+
+
+def test_a_quorum_write_that_no_replica_has_acknowledged_ends_with_its_connection(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    simulation = started([1, 1, 1])
+    primary, *replicas = roles(simulation)
+    blocks = slow_building(monkeypatch)
+    assert sent(simulation, primary, restore(b"k", "list")) == []
+    simulation.crash(primary)
+    simulation.run_for(0.5)
+    blocks.clear()
+    simulation.run_for(0.5)
+
+    assert [payload_of(simulation.nodes[name].engine.keyspace, b"k") for name in replicas] == [None, None]

@@ -167,6 +167,10 @@ class Acceptor:
         try:
             if not self.is_closed:
                 _HANDLERS[type(message)](self, message)
+            elif isinstance(message, Effects) and not GUARDED <= message.token < NOT_AGREED:
+                # Clients have their replies, and a peer that has stopped sends no hints.
+                self.roster.replica.merge_effects(message.origin, message.effects)
+                self.roster.coordinator.merged(message.origin, message.effects, 0, relay=message.relay)
         except MISTAKES as mistake:
             self._broke(mistake)
 
@@ -483,9 +487,8 @@ class Acceptor:
         """Do nothing: output is not limited here."""
 
     def closed(self, reason: str) -> None:
-        """Forget the connection."""
+        """Forget the connection. Of the frames that still wait, only unguarded effects are merged."""
         self.is_closed = True
-        self._line.stop()
         self._joint.clear()
         self.roster.acceptor_closed(self)
         self.roster.coordinator.caller_gone(self)
