@@ -1,4 +1,4 @@
-"""Draining: other nodes become primary, and running requests finish."""
+"""Draining: other nodes become primary, running requests finish, and peers get the last writes."""
 
 from __future__ import annotations
 
@@ -18,20 +18,26 @@ _FAREWELL_S = 0.6
 
 
 async def drain(engine: Engine, turn: Callable[..., object]) -> None:
-    """Enter STANDBY, and wait for running requests. Requests of connected clients are then forwarded."""
+    """Enter STANDBY, and wait until `is_drained`. Requests of connected clients are then forwarded."""
     turn(lambda: engine.set_state(NodeState.STANDBY))
     start_s = engine.turn.mono_s
     with trio.move_on_after(_FAREWELL_S):
         while not engine.roster.have_heard_since(start_s):
             await trio.sleep(_POLL_S)  # the hub has no event for it
-    while engine.load.in_flight or unacknowledged(engine):
+    while not is_drained(engine):
         await trio.sleep(_POLL_S)
     turn()
 
 
-def unacknowledged(engine: Engine) -> int:
-    """Bytes that peers have not acknowledged, and replies that the storage has not confirmed."""
-    links = [peer.link for peer in engine.roster.peers.values() if peer.link is not None]
+def is_drained(engine: Engine) -> bool:
+    """Whether all requests have ended, the storage has confirmed them, and connected peers have all writes.
+
+    Hints in files need not be delivered: they outlast a stop."""
     gate = engine.store.gate
-    waiting = 0 if gate is None else gate.made - gate.safe
-    return waiting + sum(link.unacked_bytes for link in links if link.is_open)
+    if engine.load.in_flight or (gate is not None and gate.made != gate.safe):
+        return False
+    return not any(
+        peer.link.unacked_bytes or (peer.hints and not peer.hints.is_logged)
+        for peer in engine.roster.peers.values()
+        if peer.link is not None and peer.link.is_open
+    )
