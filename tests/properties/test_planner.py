@@ -138,15 +138,39 @@ def test_a_learner_keeps_its_slots_when_another_node_joins() -> None:
 
 
 def test_a_new_rack_waits_until_it_is_as_large_as_the_others() -> None:
-    plan = first(SLOT_COUNT)
-    for at, place in enumerate(PLACES):
-        plan = changes.join(plan, f"second{at}", place)
-    plan = changes.join(plan, "a", ("dc2", "rack1"))
+    plan = changes.join(with_pairs(), "a", ("dc2", "rack1"))
 
     assert "a" not in [move.learner for move in plan.moves()]
     complete = changes.join(plan, "b", ("dc2", "rack1"))
     assert sorted([len(move.slots) for move in complete.moves() if move.source is None]) == [8192, 8192]
     assert replace(changes.rebalance(plan, {}), incomplete=plan.incomplete) == plan
+
+
+def with_pairs() -> Plan:
+    plan = first(SLOT_COUNT)
+    for at, place in enumerate(PLACES):
+        plan = changes.join(plan, f"second{at}", place, 3)
+    return finished(plan)
+
+
+def test_a_new_rack_stops_waiting_when_another_rack_shrinks_to_its_size() -> None:
+    plan = changes.join(with_pairs(), "a", ("dc2", "rack1"))
+
+    assert plan.incomplete
+    assert not changes.remove(plan, ["second0"]).incomplete
+    assert not changes.forget(plan, ["second0"]).incomplete
+
+
+def test_a_new_rack_waits_also_after_a_cancelled_attempt() -> None:
+    cancelled = changes.cancel(changes.join(with_pairs(), "a", ("dc2", "rack1")))
+
+    assert changes.join(cancelled, "b", ("dc2", "rack1")).moves() == []
+
+
+def test_a_node_that_replaces_a_leaving_one_gets_its_weight() -> None:
+    plan = changes.take_place(changes.remove(with_pairs(), ["second0"]), "a", PLACES[0], "second0")
+
+    assert slot_counts(plan.racks()[PLACES[0]], TARGET) == {"a": 12288, "rack1": 4096, "second0": 0}
 
 
 def test_the_last_node_of_a_rack_leaves_only_if_that_is_meant() -> None:

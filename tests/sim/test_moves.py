@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterator
 from functools import partial
 from itertools import cycle
+from typing import Any
 
 import pytest
 from attrs import evolve
@@ -139,11 +140,16 @@ def test_racks_that_start_late_are_ready_as_replicas_and_keep_the_keys_of_a_cras
     assert replies(simulation) == FOUND
 
 
-@pytest.mark.parametrize(("joins", "listed", "waits"), [(False, 1, False), (False, 2, True), (True, 1, True)])
-def test_a_new_rack_waits_only_for_nodes_that_may_come(joins: bool, listed: int, waits: bool) -> None:
+@pytest.mark.parametrize(
+    ("given", "listed", "waits"),
+    [({}, 1, False), ({}, 2, True), ({"joins": True}, 1, True), ({"tokens": (50,)}, 1, True)],
+)
+def test_a_new_rack_waits_only_for_nodes_that_may_come(
+    given: dict[str, Any], listed: int, waits: bool
+) -> None:
     simulation = cluster(2, 2)
     first, *others = layout([2, 2, listed]).nodes[4:]
-    made = simulation.add(evolve(first, joins=joins), [A])
+    made = simulation.add(evolve(first, **given), [A])
     made.settings = evolve(made.settings, nodes=(*made.settings.nodes, *others))
     made.start()
     until(simulation, lambda: plan_of(simulation, A).share(C))

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
     from trio_dynomite.admin.site import Site
     from trio_dynomite.model import Node
+    from trio_dynomite.protocol.calls import Progress
 
 _CONFLICT = 409
 
@@ -39,9 +40,10 @@ async def change(site: Site, request: Request) -> Response:
     known = site.engine.roster.members.known
     if not asked.get("ignore_unknown") and (unknown := [name for name in leavers if name not in known]):
         raise RefusedError(404, f"there is no node {unknown[0][:60]!r}")
-    edit = partial(_edited, asked, site.engine.table.view.nodes)
+    configured = await _configured_weights(site, [one for one in _names(asked, "add") if not base.share(one)])
+    edit = partial(_edited, asked, site.engine.table.view.nodes, configured)
     try:
-        preview = edit(proposals.updated(base))
+        preview = edit(proposals.updated(_base(site)))
     except changes.PlanError as refusal:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):
@@ -59,6 +61,20 @@ async def change(site: Site, request: Request) -> Response:
     return await show(site, request)
 
 
+async def _configured_weights(site: Site, names: list[str]) -> dict[str, int]:
+    """Ask nodes for the weights in their files. For those that do not answer, use this node's file."""
+    proposals, is_done = site.engine.moves.proposals, trio.Event()
+    weights = dict(proposals.weights)
+
+    def answered(answers: dict[str, Progress]) -> None:
+        weights.update({name: answer.weight for name, answer in answers.items()})
+        is_done.set()
+
+    site.observer.turn(lambda: proposals.ask(names, answered))
+    await is_done.wait()
+    return weights
+
+
 def _base(site: Site) -> Plan:
     try:
         return site.engine.moves.proposals.base()
@@ -66,7 +82,9 @@ def _base(site: Site) -> Plan:
         raise RefusedError(_CONFLICT, str(refusal)) from None
 
 
-def _edited(asked: Mapping[str, Any], members: Mapping[str, Node], plan: Plan) -> Plan:
+def _edited(
+    asked: Mapping[str, Any], members: Mapping[str, Node], configured: Mapping[str, int], plan: Plan
+) -> Plan:
     """Apply a request to a plan. Raises PlanError."""
     if asked.get("cancel"):
         plan = changes.cancel(plan)
@@ -81,7 +99,7 @@ def _edited(asked: Mapping[str, Any], members: Mapping[str, Node], plan: Plan) -
         if "replaces" in asked:
             plan = changes.take_place(plan, name, place, asked["replaces"])
         elif plan.share(name) is None:
-            plan = changes.join(plan, name, place, weights.pop(name, None))
+            plan = changes.join(plan, name, place, weights.pop(name, configured.get(name)))
         else:
             plan = changes.join(plan, name, place)
     if leavers := _names(asked, "remove"):

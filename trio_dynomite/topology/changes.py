@@ -28,21 +28,19 @@ def join(
     if share is not None and not share.is_leaving:
         return plan
     share = replace(share or Share(name, place), is_leaving=False)
-    racks = plan.racks()
+    if all([one.is_leaving and not one.tokens for one in plan.racks().get(place, [])]):
+        plan = replace(plan, incomplete=tuple(sorted({*plan.incomplete, place})))
     plan = plan.with_shares([replace(share, weight=_checked(weight or share.weight))])
-    if place in plan.incomplete or place not in racks:
-        sizes = [len(_staying(rack)) for rack in racks.values() if any([one.tokens for one in rack])]
-        is_short = len(_staying(plan.racks()[place])) < min(filter(None, [*sizes, rack_size]), default=0)
-        waiting = {*plan.incomplete, place} if is_short else set(plan.incomplete) - {place}
-        plan = replace(plan, incomplete=tuple(sorted(waiting)))
-    return balanced(plan, [place])
+    if rack_size is not None and len(_staying(plan.racks()[place])) >= rack_size:
+        plan = replace(plan, incomplete=tuple([one for one in plan.incomplete if one != place]))
+    return balanced(_without_needless_waits(plan), [place])
 
 
 def take_place(plan: Plan, name: str, place: Place, old: str) -> Plan:
     """Give a new node the slots and the weight of `old`, which leaves."""
     before = plan.share(old)
     if before is None or before.is_leaving or plan.share(name) is not None:
-        return join(plan, name, place)
+        return join(plan, name, place, None if before is None else before.weight)
     if before.place != place:
         raise PlanError(
             f"{name} cannot replace {old}, which is in {'/'.join(before.place)}: give it that rack"
@@ -66,7 +64,7 @@ def remove(plan: Plan, names: Collection[str], *, whole_racks: bool = False) -> 
             f"no node would be left in {', '.join(emptied)}, so keys would have fewer replicas: replace"
             " the node instead, or add --whole-racks"
         )
-    return balanced(plan, places)
+    return balanced(_without_needless_waits(plan), places)
 
 
 def rebalance(plan: Plan, weights: Mapping[str, int]) -> Plan:
@@ -92,7 +90,15 @@ def forget(plan: Plan, names: Collection[str]) -> Plan:
     for place in {share.place for share in _staying(lost)}:
         if not _staying(rack := plan.racks().get(place, [])):
             plan = plan.with_shares([replace(share, is_leaving=not share.tokens) for share in rack])
-    return balanced(plan, sorted({share.place for share in lost}))
+    return balanced(_without_needless_waits(plan), sorted({share.place for share in lost}))
+
+
+def _without_needless_waits(plan: Plan) -> Plan:
+    """Let the new racks copy that are as large as the smallest rack."""
+    sizes = {place: len(_staying(rack)) for place, rack in plan.racks().items()}
+    copies = {share.place for share in plan.shares if share.tokens}
+    smallest = min(filter(None, [sizes[place] for place in copies]), default=0)
+    return replace(plan, incomplete=tuple([place for place in plan.incomplete if sizes[place] < smallest]))
 
 
 def _staying(shares: Iterable[Share]) -> list[Share]:

@@ -154,7 +154,9 @@ class Moves:
         place = node.datacenter, node.rack
         if settings.replaces:
             return changes.take_place(plan, node.name, place, settings.replaces)
-        return changes.join(plan, node.name, place, settings.weight, settings.rack_size)
+        # A file with tokens need not list the rest of its rack, and those of the chart do not.
+        rack_size = None if settings.has_tokens else settings.rack_size
+        return changes.join(plan, node.name, place, settings.weight, rack_size)
 
     def _joined(self, refusal: str) -> None:
         self._join_s = self.roster.turn.mono_s + _SELDOM_S
