@@ -112,10 +112,23 @@ def test_replace_runs_a_node_from_a_file_of_its_own(
 
     run(["replace", "node2", "--name", "new", "--base-port", "9000", "--file", operator.file])
 
-    *_, file, _, name = started[0]
+    *_, file, _, name, option = started[0]
+    assert option == "--ask-for-share"
     (node,) = load(Path(file), {}).nodes
     assert (name, node.replaces, node.rack, node.peer_port) == ("new", "node2", "rack1", 9001)
     assert f"127.0.0.1:{cluster['node1'].peer_port}" in Path(file).read_text(encoding="utf-8")
+
+
+def test_a_node_that_is_taken_back_has_the_weight_of_its_file(capsys: pytest.CaptureFixture[str]) -> None:
+    cluster = PatientCluster({"dc1": [2]}, SECTIONS)
+    file = cluster.directory / "cluster.toml"
+    file.write_text(file.read_text("utf-8").replace('name = "node2"', 'name = "node2"\nweight = 3'), "utf-8")
+    with cluster:
+        wait_until(lambda: "target_slots=4096" in cluster["node1"].log_text(), "node2 has a share")
+        operator = Operator(cluster, capsys)
+        assert operator.targets("remove", "node2") == {"node1": 16384}
+
+        assert operator.targets("rebalance", "--add", "node2", "--no-wait") == {"node1": 4096, "node2": 12288}
 
 
 def test_status_says_why_a_move_is_stuck_and_it_can_be_cancelled(

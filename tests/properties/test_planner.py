@@ -173,6 +173,12 @@ def test_a_node_that_replaces_a_leaving_one_gets_its_weight() -> None:
     assert slot_counts(plan.racks()[PLACES[0]], TARGET) == {"a": 12288, "rack1": 4096, "second0": 0}
 
 
+def test_a_replacement_can_be_repeated_right_after_it_was_cancelled() -> None:
+    plan = changes.take_place(with_pairs(), "a", PLACES[0], "second0")
+
+    assert changes.take_place(changes.cancel(plan), "a", PLACES[0], "second0") == plan
+
+
 def test_the_last_node_of_a_rack_leaves_only_if_that_is_meant() -> None:
     with pytest.raises(changes.PlanError, match="fewer replicas"):
         changes.remove(first(SLOT_COUNT), ["rack1"])

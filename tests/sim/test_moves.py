@@ -401,6 +401,23 @@ def test_a_cancelled_join_leaves_the_ring_as_it_was_also_after_a_restart() -> No
     assert simulation.nodes[B].engine.table.view.ring == ring
 
 
+@pytest.mark.parametrize("is_told", [False, True])
+def test_a_cancelled_replacement_begins_again_only_if_the_command_is_repeated(is_told: bool) -> None:
+    simulation = cluster(repair=SLOWLY)
+    add(simulation, "new", replaces=A)
+    until(simulation, lambda: plan_of(simulation).share("new"))
+    ask(simulation, B, changes.cancel)
+    until(simulation, lambda: not plan_of(simulation, "new").is_moving)
+    simulation.crash("new")
+
+    simulation.restart("new")
+    simulation.nodes["new"].engine.moves.must_ask = is_told
+    simulation.run_for(3.0)
+    settle(simulation)
+
+    assert {share.name for share in plan_of(simulation).shares} == {"new" if is_told else A, B, C}
+
+
 def test_of_two_removals_that_would_empty_a_rack_only_one_wins() -> None:
     simulation = cluster()
     add(simulation, "new")

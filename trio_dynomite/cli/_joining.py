@@ -52,7 +52,8 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     sys.stderr.write(f"{name} starts, and copies its share. To start it again later:  {again}\n")
     sys.stderr.flush()
     which = ["--node", name] if found.cluster.processes == 1 or "replaces" in more else ["--verbose"]
-    return os.execv(sys.executable, [sys.executable, "-m", "trio_dynomite", str(path), *which])
+    command = [sys.executable, "-m", "trio_dynomite", str(path), *which, "--ask-for-share"]
+    return os.execv(sys.executable, command)
 
 
 def _names(name: str, found: "Settings") -> list[str]:

@@ -96,6 +96,7 @@ def _main_parser(name: str) -> argparse.ArgumentParser:
         "--log-level", choices=LEVELS, help="default: warning on a terminal, info elsewhere and with --node"
     )
     parser.add_argument("--version", action="version", version=f"{PROGRAM} {__version__}")
+    parser.add_argument("--ask-for-share", action="store_true", help=argparse.SUPPRESS)
     parser.add_argument("--ready-fd", type=int, help=argparse.SUPPRESS)
     parser.add_argument("--parent-fd", type=int, help=argparse.SUPPRESS)
     return parser

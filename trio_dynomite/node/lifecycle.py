@@ -34,14 +34,18 @@ async def run(
     stop: trio.Event | None = None,
     task_status: trio.TaskStatus[None] = trio.TASK_STATUS_IGNORED,
     reload: Reload | None = None,
+    asks_for_share: bool = False,
 ) -> None:
     """Run node `name` of `settings` until `stop` is set (an orderly end) or it is cancelled.
 
-    `reload` is called for each run. Raises TakenError if another process has the node's ports or data."""
+    `reload` is called for each run. With `asks_for_share`, the node joins even if it has left before. Raises
+    TakenError if another process has the node's ports or data."""
     stop = trio.Event() if stop is None else stop
 
     def begin(managed: ManagedServer | None = None) -> NodeProcess:
+        nonlocal asks_for_share
         node = NodeProcess(settings, name, managed)
+        node.engine.moves.must_ask, asks_for_share = asks_for_share, False
         if reload is not None:
             reload.begin(node)
         return node

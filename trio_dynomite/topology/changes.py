@@ -38,15 +38,17 @@ def join(
 
 def take_place(plan: Plan, name: str, place: Place, old: str) -> Plan:
     """Give a new node the slots and the weight of `old`, which leaves."""
-    before = plan.share(old)
-    if before is None or before.is_leaving or plan.share(name) is not None:
+    before, share = plan.share(old), plan.share(name)
+    is_new = share is None or (share.is_leaving and not share.tokens)
+    if before is None or before.is_leaving or not is_new:
         return join(plan, name, place, None if before is None else before.weight)
     if before.place != place:
         raise PlanError(
             f"{name} cannot replace {old}, which is in {'/'.join(before.place)}: give it that rack"
         )
     target = [name if owner == old else owner for owner in owners_of(plan.racks()[place], TARGET)]
-    plan = plan.with_shares([replace(before, is_leaving=True), Share(name, place, before.weight)])
+    share = replace(share or Share(name, place), weight=before.weight, is_leaving=False)
+    plan = plan.with_shares([replace(before, is_leaving=True), share])
     return with_target(plan, plan.racks()[place], target)
 
 

@@ -27,6 +27,8 @@ class Child:
 
     name: str
     command: tuple[str, ...]
+    first_options: tuple[str, ...] = ()
+    """Added to the command until the node has been ready."""
     backoff: Backoff
     parent_fd: int
     """The reading end of a pipe. Only the supervisor has the writing end."""
@@ -101,6 +103,7 @@ class Child:
     async def _run_process(self) -> int:
         ready_fd, write_fd = os.pipe()
         command = [*self.command, "--ready-fd", str(write_fd), "--parent-fd", str(self.parent_fd)]
+        command += () if self._was_ready else self.first_options
         try:
             self.process = await trio.lowlevel.open_process(
                 command, stdin=subprocess.DEVNULL, pass_fds=(write_fd, self.parent_fd), process_group=0

@@ -106,7 +106,7 @@ def run_one(settings: Settings, options: argparse.Namespace) -> int:
 
     async def serve() -> int:
         return await foreground.run(
-            partial(lifecycle.run, reload=reload),
+            partial(lifecycle.run, reload=reload, asks_for_share=options.ask_for_share),
             own,
             options.node,
             ready_fd=options.ready_fd,
@@ -161,6 +161,7 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
 
     supervisor = Supervisor(
         commands={node.name: child_command(options, node.name) for node in local},
+        first_options=("--ask-for-share",) if options.ask_for_share else (),
         grace_s=settings.timeouts.stop,
         has_snapshots=lambda name: bool(settings.of_node(name).storage.snapshot_every),
         is_saving=partial(is_saving, settings.storage.path),

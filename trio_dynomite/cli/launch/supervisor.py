@@ -32,6 +32,8 @@ class Supervisor:
     """Runs `commands`: for each node's name, the command that runs it. Two options are added to each."""
 
     commands: Mapping[str, Sequence[str]]
+    first_options: tuple[str, ...] = ()
+    """Added to a node's command until it has been ready."""
     grace_s: float
     """The nodes' own deadline for stopping."""
     on_all_ready: Callable[[Mapping[str, int]], None]
@@ -75,6 +77,7 @@ class Supervisor:
         return Child(
             name=name,
             command=tuple(self.commands[name]),
+            first_options=self.first_options,
             backoff=self.new_backoff(),
             parent_fd=parent_fd,
             stop=self.stop,

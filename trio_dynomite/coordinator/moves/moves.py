@@ -54,6 +54,8 @@ class Moves:
     """Why this node has not got a share."""
     is_steering: bool = False
     """This node is a voter, and the plan has steps left."""
+    must_ask: bool = False
+    """`join` or `replace` has started this node, so it asks for a share even if it has left before."""
     _is_voter: bool = False
     _wants_share: bool = False
     _is_asking: bool = False
@@ -72,8 +74,12 @@ class Moves:
     @property
     def is_busy(self) -> bool:
         """Whether ticks have work to do."""
-        is_waiting = self._wants_share and not self.refusal
+        is_waiting = self._lacks_share and not self.refusal
         return bool(self.is_steering or self.learning.slots or self.proposals.waiting or is_waiting)
+
+    @property
+    def _lacks_share(self) -> bool:
+        return self._wants_share or self.must_ask
 
     @property
     def awaits_rack(self) -> bool:
@@ -101,7 +107,7 @@ class Moves:
         self._wants_share = plan.share(me) is None and not plans.has_left
         self._is_voter = me in self.voting.voters(plan)
         self.is_steering = self._is_voter and (plan.is_moving or bool(absent))
-        self.refusal = self.refusal if self._wants_share else ""
+        self.refusal = self.refusal if self._lacks_share else ""
         self.obstacle = self.obstacle if self.is_steering else ""
         learned = self.learning.slots
         self.learning.follow(plan.without(absent).moves())
@@ -142,14 +148,16 @@ class Moves:
         now_s = self.roster.turn.mono_s
         if self.proposals.waiting or self.voting.is_busy or self._is_asking:
             return
-        if self._wants_share and self.roster.has_served and now_s >= self._join_s:
+        if self._lacks_share and self.roster.has_served and now_s >= self._join_s:
             self.proposals.add(Proposal(self._join, self._joined, leavers=[self.roster.settings.replaces]))
         elif self._is_voter and now_s >= self._next_s:
             self._steer()
 
     def _join(self, plan: Plan) -> Plan:
         node, settings = self.roster.node, self.roster.settings
-        if not self._wants_share:  # it has joined, and may have been removed again
+        if not self._lacks_share:  # it has joined, and may have been removed again
+            return plan
+        if (share := plan.share(node.name)) is not None and share.tokens:  # a removal goes on
             return plan
         place = node.datacenter, node.rack
         if settings.replaces:
@@ -160,9 +168,10 @@ class Moves:
 
     def _joined(self, refusal: str) -> None:
         self._join_s = self.roster.turn.mono_s + _SELDOM_S
+        self.must_ask = self.must_ask and bool(refusal)
         if refusal and refusal != self.refusal:
             self.roster.log("plan.refused", reason=refusal)
-        self.refusal = refusal if self._wants_share else ""
+        self.refusal = refusal if self._lacks_share else ""
 
     # A voter's part
 
