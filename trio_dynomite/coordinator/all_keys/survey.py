@@ -9,6 +9,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -24,7 +25,7 @@ from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, Survey
 from trio_dynomite.protocol.replies import OK, error, is_error
-from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.all_keys.windows import Windows
@@ -80,6 +81,8 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
         _empty(surveyor, first, last, survey.level, survey.database, answer)
     elif isinstance(survey, Scan):
         _scan(surveyor, surveyor.scanner(survey), answer)
+    elif isinstance(survey, CountKeys) and _counts_ahead(surveyor, _slots(surveyor, first, last)):
+        surveyor.turn.soon(lambda: _perform(surveyor, survey, answer))
     elif surveyor.store.when_open(
         _to_look_at(surveyor, survey), lambda: _perform(surveyor, survey, answer), is_full=False
     ):
@@ -88,6 +91,23 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
         except UnreadableError as why:
             found = _unreadable(surveyor, why)
         answer(found)
+
+
+def _counts_ahead(surveyor: Surveyor, slots: range) -> bool:
+    """Count some slots that an older version has left on disk without tallies, if one turn is too short for
+    all. Return whether it did."""
+    store, room, some = surveyor.store, KEYS_A_STEP, list[int]()
+    if not store.is_numbered or not store.capabilities.is_on_disk or store.capabilities.is_remote:
+        return False
+    for slot in filter(store.uncounted, slots):
+        if room <= 0:
+            with suppress(UnreadableError):  # the count itself reports it
+                store.tally(some, surveyor.turn.now_ms)
+                return True
+            break
+        some.append(slot)
+        room -= store.uncounted(slot)
+    return False
 
 
 def _scan(surveyor: Surveyor, scanner: Scanner, answer: Answer) -> None:
@@ -129,11 +149,15 @@ def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) ->
 
 def _to_look_at(surveyor: Surveyor, survey: Survey) -> list[int]:
     """Return the slots whose keys are read."""
-    first, last = survey.first, survey.last
-    is_counted = surveyor.table.view.partitioner.ring_size == SLOTS and not surveyor.store.is_numbered
-    if isinstance(survey, CountKeys) and is_counted:
-        return []
-    return surveyor.store.filled(_slots(surveyor, first, last))
+    slots = _slots(surveyor, survey.first, survey.last)
+    if isinstance(survey, CountKeys) and not surveyor.store.is_numbered:
+        return surveyor.store.filled(_edges(surveyor, slots))
+    return surveyor.store.filled(slots)
+
+
+def _edges(surveyor: Surveyor, slots: range) -> list[int]:
+    """Return those slots of a stretch that may also have keys of other stretches."""
+    return [] if surveyor.table.view.partitioner.ring_size == SLOTS else sorted({slots[0], slots[-1]})
 
 
 def _is_one_stretch(surveyor: Surveyor, first: int, last: int) -> bool:
@@ -176,9 +200,10 @@ def list_keys(surveyor: Surveyor, survey: ListKeys) -> list[bytes]:
 def _count(surveyor: Surveyor, survey: CountKeys) -> int:
     first, last, database = survey.first, survey.last, survey.database
     slots = _slots(surveyor, first, last)
-    if surveyor.table.view.partitioner.ring_size == SLOTS:
-        return surveyor.store.count_in(database, slots, surveyor.turn.now_ms)
-    return sum(1 for slot in slots for _ in _live_names(surveyor, slot, first, last, database))
+    store, edges = surveyor.store, _edges(surveyor, slots)
+    count = sum(1 for slot in store.filled(edges) for _ in _live_names(surveyor, slot, first, last, database))
+    whole = slots[1:-1] if edges else slots
+    return count + (store.count_in(database, whole, surveyor.turn.now_ms) if whole else 0)
 
 
 def _random(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
