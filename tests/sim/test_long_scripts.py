@@ -6,6 +6,8 @@ from typing import Any
 import pytest
 
 from tests.sim.spanning import Cluster, started
+from trio_dynomite.coordinator.loans.messages import Post
+from trio_dynomite.coordinator.routing.routes import Route
 from trio_dynomite.data.databases import journal_of
 from trio_dynomite.model import Level
 from trio_dynomite.server.script_clock import ScriptClock
@@ -208,3 +210,32 @@ def test_a_long_script_behind_a_trial_runs_to_its_end_only_once() -> None:
 
     assert cluster.client().all(first, long) == [1, 2]
     assert 2 <= sum(looks) < 2.5
+
+
+def test_a_long_script_whose_keys_cannot_be_borrowed_in_time_ends(monkeypatch: pytest.MonkeyPatch) -> None:
+    cluster = started()
+    simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
+
+    def look() -> float:
+        node.keep_busy(LOOK_S + 1e-3)
+        simulation.run_for(LOOK_S)
+        return simulation.timeline.now_s
+
+    def call(post: Post, route: Route, call: Any, answer: Callable[[Any], None]) -> None:
+        if cluster.keys["$c"] in call.keys:
+            post.roster.turn.soon(lambda: answer(None))
+        else:
+            send_call(post, route, call, answer)
+
+    send_call = Post.call
+    monkeypatch.setattr(Post, "call", call)
+    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
+    client = cluster.client(next(name for name in cluster.names if name != node.name))
+    # A node on a busy machine waits longer, and so gets the borrower's error.
+    client.connection.node.engine.spanning.borrower.post.deadlines.request_timeout_s += 0.5
+    script = "for i = 1, 30000 do end return redis.call('INCR', ARGV[1])"
+
+    replies = client.send(["EVAL", script, "2", "$a", "$b", "$c"])
+    run_for(simulation, 10)
+
+    assert [reply.split()[0] for reply in replies] == ["NOREPLICAS"]

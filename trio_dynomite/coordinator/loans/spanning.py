@@ -80,6 +80,8 @@ class Joint(Request):
     """Its reply, if that came before it had a waiter."""
     since_s: float = 0.0
     """When it was sent to the borrower, or began to wait for loans to end."""
+    was_repeated: bool = False
+    """Whether a long script has cost it an attempt. Only one more follows: that may be its own trial."""
     is_held: bool = False
     """Whether it starts when the earlier requests of its client are answered."""
     is_blocking: bool = False
@@ -154,9 +156,9 @@ class Joint(Request):
         elif not self.script:
             counters = spanning.load.counters
             counters.spanning_s += now_s - self.since_s
-            if reply == NOT_BORROWED and deadlines.may_repeat(
-                self.since_s, self.until_ms, spanning.router.turn
-            ):
+            may_repeat = reply == NOT_BORROWED and not self.was_repeated
+            if may_repeat and deadlines.may_repeat(self.since_s, self.until_ms, spanning.router.turn):
+                self.was_repeated = True
                 spanning.parking.call(self.start_in_turn)
                 return
             counters.spanning += 1
