@@ -239,3 +239,15 @@ def test_a_long_script_whose_keys_cannot_be_borrowed_in_time_ends(monkeypatch: p
     run_for(simulation, 10)
 
     assert [reply.split()[0] for reply in replies] == ["NOREPLICAS"]
+
+
+def test_gossip_does_not_suspect_the_node_of_a_long_script() -> None:
+    cluster, primary = start(racks=(2, 2, 2))
+    run_for(cluster, 3)
+    cluster.notes.clear()
+
+    replies = send(cluster, primary, Level.DC_ONE, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+
+    run_for(cluster, 1)
+    assert replies == [1]
+    assert [note for note in cluster.notes if "gossip." in note] == []

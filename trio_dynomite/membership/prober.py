@@ -75,6 +75,8 @@ class Prober:
     """The time of the next probe."""
     is_heard: Callable[[str], bool] = lambda name: False
     """Whether a member was just heard on another connection. Then it is alive, and is probed less often."""
+    is_busy: Callable[[str], bool] = lambda name: False
+    """Whether a member has just said that it runs a long script. Then it is alive, but answers no probe."""
     _probed_s: float = NEVER_S
     """The time of the last probe."""
     _order: list[str] = field(factory=list)
@@ -135,7 +137,7 @@ class Prober:
             self._ask_others(probe)
         if probe is not None and now_s >= probe.ends_at_s:
             self.probe = None
-            if not probe.is_answered:
+            if not (probe.is_answered or self.is_busy(probe.name)):
                 failed = self._judge(probe)
         if self.probe is None and now_s >= self.next_s:
             self._start(now_s)

@@ -67,6 +67,7 @@ class GossipView(NoGossip):
 
     def __attrs_post_init__(self) -> None:
         self.gossip.prober.is_heard = self._is_heard
+        self.gossip.prober.is_busy = self._is_busy
         self.gossip.on_busy = self._on_busy
         self.gossip.outbox.cluster = lambda: self.roster.identity.cluster
 
@@ -83,8 +84,15 @@ class GossipView(NoGossip):
         peer = self.roster.peers.get(name)
         if peer is None or peer.link is None or not peer.link.is_open:
             return False
+        return self._is_recent(peer.link.heard_s)
+
+    def _is_busy(self, name: str) -> bool:
+        peer = self.roster.peers.get(name)
+        return peer is not None and self._is_recent(peer.busy_s)
+
+    def _is_recent(self, at_s: float) -> bool:
         late_s = max(self.gossip.settings.interval_s, 1.5 * self.roster.settings.heartbeat_s)
-        return self.roster.turn.mono_s - peer.link.heard_s <= late_s
+        return self.roster.turn.mono_s - at_s <= late_s
 
     def is_alive(self, peer: Peer) -> bool:
         """Whether the peer has answered a datagram recently."""
