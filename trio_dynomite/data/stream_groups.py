@@ -114,7 +114,10 @@ class Group:
 
     def pack(self) -> list[Any]:
         """Encode the group as nested lists."""
-        pending = [[encode(entry_id), *state] for entry_id, state in self.pending.items()]
+        return self.pack_with([[encode(entry_id), *state] for entry_id, state in self.pending.items()])
+
+    def pack_with(self, pending: Any) -> list[Any]:
+        """The same, with pending entries that are encoded already."""
         consumers = [[c.name, c.seen_ms, c.active_ms] for _, c in sorted(self.consumers.items())]
         return [encode(self.last_id), self.entries_read, pending, consumers]
 

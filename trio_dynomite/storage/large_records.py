@@ -1,12 +1,12 @@
 """Encode the record of a large collection in many short steps, while commands go on changing it.
 
-The bytes are those of `codec.encode_record` with `merge.pack_body`. The elements are copied first, which is
+The format is that of `codec.encode_record` with `merge.pack_body`. The elements are copied first, which is
 many times faster than encoding them. Cells need no copy if the caller gives up when they change.
 """
 
 from collections.abc import Callable, Generator, Iterator
 from itertools import islice
-from typing import Any
+from typing import Any, cast
 
 import msgspec
 from attrs import evolve
@@ -18,6 +18,7 @@ from trio_dynomite.data.record import COUNTS, Record
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stamp import pack
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.stream_groups import Pending
 from trio_dynomite.storage.codec import encode_record
 
 A_STEP = 500
@@ -27,6 +28,8 @@ _HOLE = msgspec.Raw(b"\xc1")
 _encode = msgspec.msgpack.Encoder().encode
 Steps = Generator[bytes, None, list[bytes]]
 """Yields b"" after each step, and returns the parts of the record."""
+_Section = bytes | Iterator[list[Any]]
+"""What is encoded already, or the pages of an array."""
 
 
 def length_of(record: Record) -> int:
@@ -36,39 +39,65 @@ def length_of(record: Record) -> int:
         return 0
     if isinstance(body, Cells):
         return body.live + body.dead
-    return len(body) if isinstance(body, ListBody | StreamBody) else 0
+    if isinstance(body, StreamBody):
+        return len(body) + sum([len(group.pending) for group in body.groups.values()])
+    return len(body) if isinstance(body, ListBody) else 0
 
 
 def encoded(record: Record, has_changed: Callable[[], bool] | None = None) -> Steps:
     """Begin to encode a collection as it is now. The steps end without parts as soon as it `has_changed`."""
-    body, behind = record[COUNTS], 0
+    body = record[COUNTS]
     packed: list[Any]
+    sections: list[_Section]
     if isinstance(body, ListBody):
-        packed, pages = [LIST, _HOLE], _pages(iter(body.items.copy()))
+        packed, sections = [LIST, _HOLE], [_pages(iter(body.items.copy()))]
     elif isinstance(body, StreamBody):
-        *numbers, _, groups = evolve(body, entries=StreamBody().entries).pack()
-        packed, behind = [STREAM, [*numbers, _HOLE, groups]], len(_encode(groups))
-        entries = body.entries.copy()
-        pages = _pages([encode(number), entries.get(number)] for number in entries.irange())
+        packed, sections = [STREAM, _HOLE], _of_stream(body)
     else:
         packed = [body.kind, pack(body.made), _HOLE]
-        pages = body.copied_pages(A_STEP) if has_changed is None else _cells(body)
-    data = encode_record((*record[:COUNTS], packed))
-    at = len(data) - behind - 1
-    return _steps(data[:at], pages, data[at + 1 :], has_changed)
+        sections = [body.copied_pages(A_STEP) if has_changed is None else _cells(body)]
+    return _steps([encode_record((*record[:COUNTS], packed))[:-1], *sections], has_changed)
 
 
-def _steps(
-    head: bytes, pages: Iterator[list[Any]], tail: bytes, has_changed: Callable[[], bool] | None
-) -> Steps:
-    parts, count = [], 0
-    for page in pages:
-        parts.append(_encode(page)[1 if len(page) < 16 else 3 if len(page) < 1 << 16 else 5 :])
-        count += len(page)
-        yield b""
-        if has_changed is not None and has_changed():
-            return []
-    return [head, b"\xdd" + count.to_bytes(4), *parts, tail]
+def _of_stream(body: StreamBody) -> list[_Section]:
+    *numbers, _, _ = evolve(body, groups={}).pack_with(None)
+    entries = body.entries.copy()
+    sections: list[_Section] = [
+        _encode([*numbers, _HOLE, _HOLE])[:-2],
+        _pages([encode(number), entries.get(number)] for number in entries.irange()),
+        _array(len(body.groups)),
+    ]
+    for name, group in sorted(body.groups.items()):
+        *head, _, consumers = group.pack_with(None)
+        states = cast("dict[int, Pending]", group.pending)  # its own order takes much longer
+        pending = zip(list(dict.keys(states)), list(dict.values(states)), strict=True)
+        sections += (
+            _encode([name, [*head, _HOLE, _HOLE]])[:-2],
+            _pages([encode(number), *state] for number, state in pending),
+            _encode(consumers),
+        )
+    return sections
+
+
+def _steps(sections: list[_Section], has_changed: Callable[[], bool] | None) -> Steps:
+    parts = []
+    for section in sections:
+        if isinstance(section, bytes):
+            parts.append(section)
+            continue
+        pages, count = [], 0
+        for page in section:
+            pages.append(_encode(page)[1 if len(page) < 16 else 3 if len(page) < 1 << 16 else 5 :])
+            count += len(page)
+            yield b""
+            if has_changed is not None and has_changed():
+                return []
+        parts += (_array(count), *pages)
+    return parts
+
+
+def _array(count: int) -> bytes:
+    return b"\xdd" + count.to_bytes(4)
 
 
 def _pages(values: Iterator[Any]) -> Iterator[list[Any]]:

@@ -5,6 +5,7 @@ bytes) and a body of MessagePack:
 
     the first      {format, node, time_ms, partitioner, identity, members, libraries, is_last, …}
     of a slot      [slot, {floor, cutoff, …}, [key, record, key, record, …]], several of them where it is long
+    of a part      bytes: the last record of the next frame of a slot, in parts, if no frame can hold it
     the last       {records}, and those of {identity, members, libraries, unsettled} that have changed
 
 Both maps may get more entries; who does not know one skips it.
@@ -38,6 +39,8 @@ from trio_dynomite.storage.store import Store
 MARK = b"TDSNAP1\n"
 FORMAT = 1
 _PAGE_RECORDS, _PAGE_BYTES = 500, 256 << 10
+_RECORD_MAX = 3 << 30
+"""Leaves room for the key and the rest of the page in a frame, whose length has 32 bits."""
 _FEW = 16
 """So many elements are encoded as fast as they are copied."""
 _FLUSHED = "flushed"
@@ -160,6 +163,8 @@ class _Writer:
         return slot, self.store.records[slot].get(key, ABSENT)
 
     def _page(self, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> bytes:
+        if page and len(page[-1]) > _RECORD_MAX:  # a long record ends its page
+            return b"".join([*_in_parts(page[-1:]), self._page(slot, numbers, [*page[:-1], b""])])
         self.count += len(page) // 2
         return _frame([slot, numbers, page])
 
@@ -177,8 +182,12 @@ class _Writer:
 
     def _long_frame(self, slot: int, key: bytes, parts: list[bytes]) -> Iterator[bytes]:
         """Yield a frame with one record, which has these parts."""
-        self.count += 1
         size, checksum = sum(map(len, parts)), 0
+        if size > _RECORD_MAX:
+            yield from _in_parts(parts)
+            yield self._page(slot, {}, [key, b""])
+            return
+        self.count += 1
         head = _encode([slot, {}, [key, None]])[:-1] + b"\xc6" + size.to_bytes(4)
         for part in (head, *parts):
             checksum = crc32(part, checksum)
@@ -204,6 +213,12 @@ def _unpacked(data: bytes) -> Record:
 def _frame(body: Any) -> bytes:
     data = _encode(body)
     return _HEAD.pack(len(data), crc32(data)) + data
+
+
+def _in_parts(parts: list[bytes]) -> Iterator[bytes]:
+    for part in parts:
+        for at in range(0, len(part), _PAGE_BYTES):
+            yield _frame(part[at : at + _PAGE_BYTES])
 
 
 def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[str, Any]:
@@ -233,6 +248,7 @@ def load(read: Callable[[int], bytes], store: Store, partitioner: str) -> dict[s
 
 
 def _frames(read: Callable[[int], bytes]) -> Iterator[Any]:
+    parts: list[bytes] = []
     while head := read(_HEAD.size):
         if len(head) < _HEAD.size:
             raise SnapshotError("its end is missing")
@@ -240,7 +256,13 @@ def _frames(read: Callable[[int], bytes]) -> Iterator[Any]:
         data = read(length)
         if len(data) < length or crc32(data) != checksum:
             raise SnapshotError("it is damaged: a checksum is wrong")
-        yield _decode(data)
+        body = _decode(data)
+        if isinstance(body, bytes):
+            parts.append(body)
+            continue
+        if parts:
+            body[2][-1], parts = b"".join(parts), []
+        yield body
 
 
 def _merge(store: Store, slot: int, numbers: dict[str, bytes], page: list[bytes]) -> int:

@@ -13,6 +13,7 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock
 from trio_dynomite.errors import SnapshotError
 from trio_dynomite.node.engine_factory import in_memory
+from trio_dynomite.storage import snapshot
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 from trio_dynomite.storage.snapshot import MARK, _frame, load, pieces
@@ -209,3 +210,36 @@ def test_a_large_collection_is_written_in_steps_while_it_changes(case: str, make
     assert not list(unsound(again))
     assert max(map(len, made)) < 20_000
     assert known(again) == known(store)
+
+
+@pytest.mark.parametrize("entries_left", [0, 3000])
+def test_pending_entries_are_written_in_steps(entries_left: int) -> None:
+    store = memory_store(PARTITIONER.slot)
+    run = commands_on(store)
+    for number in range(1, 3001):
+        run(f"XADD k 1-{number} f v")
+    for group in ("g", "h"):
+        run(f"XGROUP CREATE k {group} 0")
+        run(f"XREADGROUP GROUP {group} a COUNT 100 STREAMS k >")
+        run(f"XREADGROUP GROUP {group} b STREAMS k >")
+    run("XCLAIM k g b 0 1-7")
+    run(f"XTRIM k MAXLEN {entries_left}")
+    made, again = saved_while(store, lambda step: run(f"XACK k g 1-{step}"))
+    assert max(map(len, made)) < 20_000
+    assert known(again) == known(store)
+
+
+@pytest.mark.parametrize("elements", [3, 100, 2000])
+def test_a_collection_may_be_longer_than_a_frame(elements: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(snapshot, "_RECORD_MAX", 5000)
+    monkeypatch.setattr(snapshot, "_PAGE_BYTES", 1000)
+    store = memory_store(lambda key: 5)
+    run = commands_on(store)
+    run("MSET a 1 z 2")
+    for number in range(elements):
+        run(f"RPUSH k {number:0{30_000 // elements}}")
+    for data in saved(store), b"".join(saved_while(store, lambda step: run("LMOVE k k LEFT RIGHT"))[0]):
+        file = io.BytesIO(data[len(MARK) :])
+        while head := file.read(8):
+            assert len(file.read(int.from_bytes(head[:4]))) < 5000
+    assert known(loaded(data)[0]) == known(store)
