@@ -29,6 +29,7 @@ WARNINGS = {
     "quorum.refused": "start the other nodes; if they are lost, see docs/runbooks.md",
     "doubt.waiting": "start or reconnect these replicas; if they are lost, see docs/runbooks.md",
     "data.given_up": "remove storage.accept_loss before the next start",
+    "stop.unsent": "use `trio-dynomite drain` before a stop, raise timeouts.stop, or turn snapshots on",
     "members.file_failed": _CHECK_DISK,
     "digest.drifted": "check this machine's memory, and report this line",
     "write.discarded": "write each list and stream in one datacenter only, and at DC_QUORUM",

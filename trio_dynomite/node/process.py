@@ -18,7 +18,7 @@ import trio
 from attrs import define, field
 
 from trio_dynomite import __version__, logs
-from trio_dynomite.admin.draining import drain
+from trio_dynomite.admin.draining import drain, left_behind
 from trio_dynomite.admin.observer import Observer
 from trio_dynomite.admin.task import AdminTask
 from trio_dynomite.cluster.hints.keeper import HintKeeper
@@ -320,8 +320,13 @@ class NodeProcess:
         self.admin.is_stopping = True
         await self.services.stop("client listener")
         await self.services.stop("read repair")
-        with trio.move_on_after(self.settings.timeouts.stop) as limit:  # the last snapshot follows anyway
-            await drain(self.engine, self.hub.turn)
+        stop_s = self.settings.timeouts.stop
+        try:
+            with trio.move_on_after(stop_s) as limit:  # the last snapshot follows anyway
+                await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3)
+        finally:  # the launcher has the same limit, and may cancel first
+            if peers := left_behind(self.engine):
+                log_event("stop.unsent", peers=peers, told="writes that only this node has are lost")
         if limit.cancelled_caught:
             log.warning("stopped before it had finished")
         self.hub.turn(self.raw.gossip.leave)

@@ -104,6 +104,10 @@ class Delivery:
                 peer.hints.add_whole(key)
                 self.deliver(peer)
 
+    def outlasts_stop(self, peer: Peer) -> bool:
+        """Whether a peer's hints can be delivered after a restart. Their files have only the keys."""
+        return peer.hints.is_logged and self.roster.identity.is_durable
+
     def _may_send(self, peer: Peer) -> bool:
         assert peer.link is not None
         state = self.roster.own.state
@@ -111,8 +115,8 @@ class Delivery:
             return False
         if state.is_warming or self.roster.turn.mono_s < self._next_s:
             return False  # this node may lack the records itself
-        if state is NodeState.STANDBY and peer.hints.is_logged:
-            return False  # hints in files are delivered after the restart
+        if state is NodeState.STANDBY and self.outlasts_stop(peer):
+            return False  # they are delivered after the restart
         if peer.link.unacked_bytes > self.roster.settings.peer_output_max // _LIVE_SHARE:
             self.yielded += 1
             return False

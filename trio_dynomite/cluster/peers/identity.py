@@ -103,9 +103,14 @@ class Identity:
         """The id of this node's cluster; 0 before it has founders."""
         return min(self.founders, default=0)
 
+    @property
+    def is_durable(self) -> bool:
+        """Whether this node's records are there when it starts again."""
+        return self.roster.node.name in self.durable_nodes
+
     def keeps_data(self, peer: Peer) -> bool:
         """Whether a peer's data outlives it. Nodes that the configuration does not list are like this one."""
-        is_like_us = self.roster.members.is_open and self.roster.node.name in self.durable_nodes
+        is_like_us = self.roster.members.is_open and self.is_durable
         return peer.name in self.durable_nodes or is_like_us
 
     def claim(self, caller: Node | None = None) -> list[Any] | None:

@@ -84,6 +84,8 @@ class AntiEntropy:
     """For each peer, when the last complete comparison began: this node has all that the peer had then."""
     _next_s: float = 0.0
     _asked_s: dict[str, float] = field(factory=dict)
+    _refused: int = 0
+    """How many hints for its peer had been dropped when the comparison began."""
     urgent: dict[str, Wanted] = field(factory=dict)
     """For each peer, the comparison that goes before all others."""
     _parts: dict[tuple[Acceptor, int, int], Parts] = field(factory=dict)
@@ -174,7 +176,7 @@ class AntiEntropy:
         assert peer.link is not None
         slots, now_s = self.roster.replica.slots_shared_with(peer), self.roster.turn.mono_s
         if some is None:
-            self._asked_s[peer.name] = now_s
+            self._asked_s[peer.name], self._refused = now_s, peer.hints.refused
             self.comparison = Comparison(self, peer, peer.link, slots, now_s)
             self.comparison.start(self.branches)
         else:
@@ -195,7 +197,8 @@ class AntiEntropy:
         name = comparison.peer.name
         if comparison.is_whole:
             self.tombstones.compared(comparison)
-            comparison.peer.hints.is_incomplete = False
+            if comparison.peer.hints.refused == self._refused:  # it sends its records as hints
+                comparison.peer.hints.is_incomplete = False
             self.copied_s[name] = comparison.began_s
             if not comparison.differing:
                 self.agreed_s[name] = comparison.began_s

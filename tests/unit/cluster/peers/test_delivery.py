@@ -70,6 +70,7 @@ def test_no_more_goes_in_a_second_than_is_allowed() -> None:
 def test_a_node_that_leaves_keeps_what_is_in_files_for_the_next_time() -> None:
     pair, peer, _, _ = missed(10)
     peer.hints.is_logged = True
+    pair.engines[A].roster.identity.durable_nodes = {A}
     pair.turn(A, lambda: pair.engines[A].set_state(NodeState.STANDBY))
     pair.connect(A, B)
     assert len(peer.hints) == 10
