@@ -321,12 +321,10 @@ class NodeProcess:
         await self.services.stop("client listener")
         await self.services.stop("read repair")
         stop_s = self.settings.timeouts.stop
-        try:
-            with trio.move_on_after(stop_s) as limit:  # the last snapshot follows anyway
-                await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3)
-        finally:  # the launcher has the same limit, and may cancel first
-            if peers := left_behind(self.engine):
-                log_event("stop.unsent", peers=peers, told="writes that only this node has are lost")
+        with trio.move_on_after(stop_s) as limit:  # the last snapshot follows anyway
+            await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3)
+        if peers := left_behind(self.engine):
+            log_event("stop.unsent", peers=peers, told="writes that only this node has are lost")
         if limit.cancelled_caught:
             log.warning("stopped before it had finished")
         self.hub.turn(self.raw.gossip.leave)

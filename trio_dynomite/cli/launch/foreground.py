@@ -25,6 +25,9 @@ from trio_dynomite.logs import get_logger
 READY = b"ready\n"
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
 
+_LAST_WORDS_S = 0.5
+"""After `timeouts.stop`, a node still logs what it has not sent, and notifies its peers."""
+
 log = get_logger()
 
 
@@ -127,7 +130,7 @@ async def run(
         reload: Called after SIGHUP."""
     service = Service.of(os.environ) if parent_fd is None else Service()
     has_snapshots = bool(settings.of_node(name).storage.snapshot_every)
-    grace_s = math.inf if has_snapshots else settings.timeouts.stop
+    grace_s = math.inf if has_snapshots else settings.timeouts.stop + _LAST_WORDS_S
     stopper = Stopper(grace_s=grace_s, is_supervised=parent_fd is not None, service=service)
     with (
         trio.open_signal_receiver(*SIGNALS) as signals,
