@@ -55,7 +55,7 @@ def hurry_repair(engine: Engine) -> None:
 
 
 def is_drained(engine: Engine) -> bool:
-    """Whether all requests have ended, the storage has confirmed them, and connected peers have all writes."""
+    """Whether requests have ended, the storage has confirmed them, and connected peers have all writes."""
     gate = engine.store.gate
     if engine.load.in_flight or (gate is not None and gate.made != gate.safe):
         return False
