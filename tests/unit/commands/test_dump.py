@@ -73,6 +73,16 @@ def test_what_is_dumped_is_restored_in_place_of_anything(ks: StoreKeyspace, run:
     assert ks.expires_ms(b"other") == ks.now_ms + 5_000
 
 
+def test_the_dump_of_a_stream_does_not_depend_on_the_order_of_its_groups(run: Run) -> None:
+    for key, names in (("one", "ab"), ("other", "ba")):
+        for group in names:
+            run(f"XGROUP CREATE {key} {group} 0 MKSTREAM")
+            for consumer in names:
+                run(f"XGROUP CREATECONSUMER {key} {group} {consumer}")
+
+    assert run("DUMP one") == run("DUMP other") != run("DUMP absent")
+
+
 def test_fields_keep_their_deadlines(ks: StoreKeyspace, run: Run) -> None:
     run("HSET key a 1 b 2 c 3")
     run("HPEXPIREAT key 2000000000000 FIELDS 1 b")

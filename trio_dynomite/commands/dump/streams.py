@@ -132,7 +132,8 @@ def summary_bytes(body: StreamBody, length: int, first_id: int) -> bytes:
     counters = (body.last_id, first_id, body.max_deleted_id)
     pieces = [length_bytes(length), *map(_id_lengths, counters), length_bytes(body.added)]
     pieces.append(length_bytes(len(body.groups)))
-    pieces += [_group_bytes(name, group) for name, group in body.groups.items()]
+    # In the order of names, as in Redis: DEBUG DIGEST must not depend on how a replica has got them.
+    pieces += [_group_bytes(name, group) for name, group in sorted(body.groups.items())]
     return b"".join(pieces)
 
 
@@ -294,7 +295,7 @@ def _group_bytes(name: bytes, group: Group) -> bytes:
     for entry_id, (_, time_ms, count) in group.pending.items():
         pieces += [encode(entry_id), time_ms.to_bytes(8, "little", signed=True), length_bytes(count)]
     pieces.append(length_bytes(len(group.consumers)))
-    for consumer in group.consumers.values():
+    for _, consumer in sorted(group.consumers.items()):
         pieces += [string_bytes(consumer.name), consumer.seen_ms.to_bytes(8, "little", signed=True)]
         pieces += [length_bytes(len(consumer.pending)), *map(encode, consumer.pending)]
     return b"".join(pieces)
