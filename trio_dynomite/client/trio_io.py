@@ -88,7 +88,7 @@ class Waiting(Call):
 class TrioTransport(Transport):
     """A socket, and which task reads from it."""
 
-    __slots__ = ("has_reader", "is_reading", "is_watching", "reader", "scope")
+    __slots__ = ("has_reader", "is_reading", "is_watching", "reader")
 
     has_reader: bool
     """Whether the only caller reads itself."""
@@ -98,7 +98,6 @@ class TrioTransport(Transport):
     """Whether the connection's own task waits for data, because no caller does."""
     reader: Task | None
     """The connection's own task, while it sleeps."""
-    scope: trio.CancelScope
 
 
 class _Done:
@@ -138,7 +137,8 @@ class TrioIO(IO):
         transport = link.transport
         if transport is not None:
             notify_closing(transport.fd)
-            transport.scope.cancel()
+            # Not by a cancel scope: if a signal handler interrupts `cancel`, nothing ever ends that task.
+            self._wake_reader(transport)
             link.transport = None
             transport.sock.close()
 
@@ -238,15 +238,13 @@ class TrioIO(IO):
         transport = TrioTransport(link, sock, self._buffer)
         transport.has_reader = transport.is_reading = transport.is_watching = False
         transport.reader = None
-        transport.scope = trio.CancelScope()
         self.change(self._connected, transport, monotonic())
-        with transport.scope:
-            while link.transport is transport:
-                if transport.has_reader or not (link.waiting or transport.is_watching or self._listens(link)):
-                    await self._rest(transport)
-                elif await self._is_readable(transport):
-                    transport.is_watching = False
-                    self.core.change(self._read, transport)
+        while link.transport is transport:
+            if transport.has_reader or not (link.waiting or transport.is_watching or self._listens(link)):
+                await self._rest(transport)
+            elif await self._is_readable(transport):
+                transport.is_watching = False
+                self.core.change(self._read, transport)
 
     def _listens(self, link: Link) -> bool:
         """Whether the server may push data without a request."""

@@ -334,6 +334,25 @@ def test_asyncio_keeps_its_deadlines_after_an_interruption_while_it_was_idle(ste
     asyncio.run(main())
 
 
+def test_trio_client_ends_after_an_interruption_at_every_step_of_closing_its_connections() -> None:
+    def ring() -> None:
+        raise TimeLimit
+
+    interrupted = []
+
+    async def program(db: Any) -> None:
+        assert await db.echo("before") == b"before"
+        with suppress(TimeLimit), at_step(len(interrupted) + 1, ring, lambda: True) as happened:
+            db._core.change(db._core.connections.cut_all)
+        interrupted.append(bool(happened))
+        assert await db.echo("after") == b"after"
+
+    with FakeCluster(1) as cluster:
+        while all(interrupted):
+            run("trio", cluster.url, program, timeout=60)
+    assert len(interrupted) > 10
+
+
 def test_signal_handler_may_use_the_client_that_it_has_interrupted() -> None:
     with FakeCluster(1) as cluster, Dynomite.from_url(cluster.url, timeout=60) as db:
         for steps in range(1, 60):
