@@ -242,8 +242,9 @@ class Paced(Outbox):
     def answers_first(self) -> bool:
         """Called when the client sends no more. Return whether the session ends after replies that are due.
 
-        The client may have closed only its own direction, as `nc` does."""
-        if not self._queue or self._backlog or self._may_wait_long:
+        The client may have closed only its own direction, as `nc` does. Replies may wait for other nodes,
+        or in the pipe for storage."""
+        if not (self._queue or self.pipe.unsent) or self._backlog or self._may_wait_long:
             return False
         self.end()
         return True

@@ -204,6 +204,11 @@ class Channel:
             self._watch()
 
     @property
+    def is_held(self) -> bool:
+        """Whether reading is paused."""
+        return self._held
+
+    @property
     def unsent(self) -> int:
         """Bytes of unsent output."""
         return self._waiting + (0 if self._pending is None else len(self._pending))
@@ -211,8 +216,9 @@ class Channel:
     def close_when_sent(self) -> None:
         """Stop reading, and close the socket when all output has been sent."""
         self._closing = True
-        self._held = True
-        if not self.unsent:
+        if self.unsent:
+            self.hold(True)  # else the end of the input would wake the hub again and again
+        else:
             self._leave()
 
     def _leave(self) -> None:

@@ -51,6 +51,8 @@ class TlsPipe:
     _is_touched: bool = False
     """It is in the hub's list of channels with output."""
     _closing: bool = False
+    _has_ended: bool = False
+    """The other end's close message has come, and counts when reading resumes."""
 
     @classmethod
     def calling(cls, hub: Hub, channel: Channel, context: ssl.SSLContext, server_name: str | None) -> TlsPipe:
@@ -130,7 +132,11 @@ class TlsPipe:
         self._pass_on()  # TLS messages, for example after a key update
         if pieces:
             self.handler.received(pieces[0] if len(pieces) == 1 else b"".join(pieces))
-        if ended and not self.is_closed and not self.channel.waits_for_core():
+        if not ended or self.is_closed or self.channel.waits_for_core():
+            return
+        if isinstance(ended, Lost) and (self.channel.is_held or self.channel.answers_first()):
+            self._has_ended = True
+        else:
             if self._out:
                 self.flush()  # the replies to its last requests
             self._fail(ended)
@@ -160,6 +166,9 @@ class TlsPipe:
     def flush(self) -> None:
         """Encrypt and send the turn's output."""
         self._is_touched = False
+        if self._has_ended and not (self.is_closed or self._closing or self.channel.is_held):
+            self._has_ended = False
+            self._read()
         if self.is_closed:
             return
         data = self._out[0] if len(self._out) == 1 else b"".join(self._out)
@@ -210,6 +219,8 @@ class TlsPipe:
     def hold(self, held: bool) -> None:
         """Pause or resume reading."""
         self.channel.hold(held)
+        if self._has_ended and not held:
+            self._touch()
 
     @property
     def unsent(self) -> int:
