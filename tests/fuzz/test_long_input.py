@@ -5,6 +5,7 @@ import pytest
 from tests.fuzz.spoiling import watched
 from tests.unit.server.answers_subject import Client, make_subject
 from trio_dynomite.commands.patterns import PATTERN_MAX
+from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.config import units
 
 LONG = 300_000
@@ -90,6 +91,19 @@ def test_many_patterns_are_compiled_once(client: Client) -> None:
         assert client("ACL", "SETUSER", "default", "resetkeys", "resetchannels", *rules) == b"OK"
         for _ in range(200):
             assert client.error("PUBLISH", "other", "message").startswith("NOPERM")
+
+
+@pytest.mark.parametrize("rule", [b">%d", b"&%d", b"+select|%d"])
+def test_many_rules_of_a_user_are_read(client: Client, rule: bytes) -> None:
+    rules = [rule % number for number in range(20_000)]
+    with watched("rules"):
+        assert client.error("ACL", "SETUSER", "alice", *rules, "nonsense").endswith("Syntax error")
+
+
+def test_scripts_are_examined_for_their_keys() -> None:
+    source = b"local k=KEYS[1];" + b"redis.call('get',k)" * 100 + b"--" + b"for " * 540
+    with watched("a script"):
+        assert all(uses_declared_keys_only(source + b"%d" % number) for number in range(20))
 
 
 def test_many_tracking_prefixes_are_compared_in_order(client: Client) -> None:

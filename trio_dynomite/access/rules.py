@@ -1,15 +1,12 @@
 """Parse the rules of selectors: commands and categories, keys, channels and databases.
 
-`apply` takes one rule of ACL SETUSER and raises ValueError with Redis's own text. Source: `ACLSetSelector` in
-Valkey's `acl.c`.
+`Draft.apply` takes one rule of ACL SETUSER and raises ValueError with Redis's own text. Source:
+`ACLSetSelector` in Valkey's `acl.c`.
 """
 
 import re
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from functools import cache
-from typing import Any
-
-from attrs import evolve
 
 from trio_dynomite.access.selector import Selector
 from trio_dynomite.access.touched import READ, WRITE
@@ -46,67 +43,123 @@ _DATABASE_MAX = 2**31 - 1
 _RIGHTS = re.compile(rb"%(R|W|RW|WR)(?:~|\Z)", re.IGNORECASE)
 _NUMBER = re.compile(rb"[ \t\n\v\f\r]*[+-]?[0-9]{1,100}")
 
-_ALL_COMMANDS: dict[str, Any] = {
-    "allowed": frozenset(EVERY_ROW),
-    "first_arguments": {},
-    "begins_with_all": True,
-    "commands": (),
-}
-_NO_COMMANDS = _ALL_COMMANDS | {"allowed": frozenset(), "begins_with_all": False}
-_WHOLE: Mapping[bytes, Mapping[str, Any]] = {
-    b"allkeys": {"key_patterns": None},
-    b"~*": {"key_patterns": None},
-    b"resetkeys": {"key_patterns": {}},
-    b"allchannels": {"channels": None},
-    b"&*": {"channels": None},
-    b"resetchannels": {"channels": ()},
-    b"alldbs": {"databases": None},
-    b"resetdbs": {"databases": ()},
-    b"allcommands": _ALL_COMMANDS,
-    b"+@all": _ALL_COMMANDS,
-    b"nocommands": _NO_COMMANDS,
-    b"-@all": _NO_COMMANDS,
-}
-"""The attributes that rules without arguments set."""
 
+class Draft:
+    """A selector while rules change it. The time for a rule does not grow with the earlier ones."""
 
-def apply(selector: Selector, rule: bytes) -> Selector:
-    """Return the selector after `rule`. Raises ValueError."""
-    word = rule.lower()
-    if word in _WHOLE:
-        return evolve(selector, **_WHOLE[word])
-    if word.startswith(b"db="):
-        return evolve(selector, databases=_databases(rule[3:]))
-    change = _BY_MARK.get(rule[:1])
-    if change is None:
-        raise ValueError(SYNTAX)
-    return change(selector, rule)
+    def __init__(self, selector: Selector) -> None:
+        self._keys = None if selector.key_patterns is None else dict(selector.key_patterns)
+        self._channels = None if selector.channels is None else dict.fromkeys(selector.channels)
+        self._databases = selector.databases
+        self._allowed, self._begins_with_all = selector.allowed, selector.begins_with_all
+        self._first = {name: dict.fromkeys(found) for name, found in selector.first_arguments.items()}
+        self._commands: dict[bytes, bytes] = {}  # the last rule about each command or category, in order
+        self._parts: dict[bytes, set[bytes]] = {}  # for each command, its parts that have rules
+        for rule in selector.commands:
+            self._note(rule)
 
-
-def _with_keys(selector: Selector, rule: bytes) -> Selector:
-    if selector.key_patterns is None:
-        raise ValueError(_AFTER_ALL_KEYS)
-    rights, pattern = READ | WRITE, rule[1:]
-    if rule[:1] == b"%":
-        mark = _RIGHTS.match(rule)
-        if mark is None:
-            raise ValueError(SYNTAX)
-        letters = mark[1].upper()
-        rights, pattern = (
-            (READ if b"R" in letters else 0) | (WRITE if b"W" in letters else 0),
-            rule[mark.end() :],
+    def selector(self) -> Selector:
+        """Return the result of the rules so far."""
+        return Selector(
+            allowed=self._allowed,
+            first_arguments={name: tuple(found) for name, found in self._first.items()},
+            begins_with_all=self._begins_with_all,
+            commands=tuple(self._commands.values()),
+            key_patterns=None if self._keys is None else dict(self._keys),
+            channels=None if self._channels is None else tuple(self._channels),
+            databases=self._databases,
         )
-    _check(pattern)
-    patterns = dict(selector.key_patterns)
-    patterns[pattern] = patterns.get(pattern, 0) | rights
-    return evolve(selector, key_patterns=patterns)
 
+    def apply(self, rule: bytes) -> None:
+        """Apply one rule. Raises ValueError without changing anything."""
+        word, mark = rule.lower(), rule[:1]
+        if word in (b"allkeys", b"~*", b"resetkeys"):
+            self._keys = {} if word == b"resetkeys" else None
+        elif word in (b"allchannels", b"&*", b"resetchannels"):
+            self._channels = {} if word == b"resetchannels" else None
+        elif word in (b"alldbs", b"resetdbs"):
+            self._databases = () if word == b"resetdbs" else None
+        elif word in (b"allcommands", b"+@all", b"nocommands", b"-@all"):
+            self._begins_with_all = word in (b"allcommands", b"+@all")
+            self._allowed = frozenset(EVERY_ROW if self._begins_with_all else ())
+            self._first, self._commands, self._parts = {}, {}, {}
+        elif word.startswith(b"db="):
+            self._databases = _databases(rule[3:])
+        elif mark in (b"~", b"%"):
+            self._add_keys(rule)
+        elif mark == b"&":
+            self._add_channels(rule[1:])
+        elif mark in (b"+", b"-"):
+            self._change_commands(rule[1:], mark == b"+")
+        else:
+            raise ValueError(SYNTAX)
 
-def _with_channels(selector: Selector, rule: bytes) -> Selector:
-    if selector.channels is None:
-        raise ValueError(_AFTER_ALL_CHANNELS)
-    _check(rule[1:])
-    return evolve(selector, channels=tuple(dict.fromkeys([*selector.channels, rule[1:]])))
+    def _add_keys(self, rule: bytes) -> None:
+        if self._keys is None:
+            raise ValueError(_AFTER_ALL_KEYS)
+        rights, pattern = READ | WRITE, rule[1:]
+        if rule[:1] == b"%":
+            mark = _RIGHTS.match(rule)
+            if mark is None:
+                raise ValueError(SYNTAX)
+            letters = mark[1].upper()
+            rights = (READ if b"R" in letters else 0) | (WRITE if b"W" in letters else 0)
+            pattern = rule[mark.end() :]
+        _check(pattern)
+        self._keys[pattern] = self._keys.get(pattern, 0) | rights
+
+    def _add_channels(self, pattern: bytes) -> None:
+        if self._channels is None:
+            raise ValueError(_AFTER_ALL_CHANNELS)
+        _check(pattern)
+        self._channels[pattern] = None
+
+    def _change_commands(self, word: bytes, allow: bool) -> None:
+        """Apply +word or -word."""
+        command, bar, argument = word.rpartition(b"|")
+        if word[:1] == b"@":
+            names = members(word[1:].lower().decode("utf-8", "replace"))
+            if names is None:
+                raise ValueError(UNKNOWN)
+            self._change(names, word, allow)
+        elif allow and bar:
+            self._allow_first_argument(word, command, argument)
+        elif (row := named(word)) is None:
+            raise ValueError(UNKNOWN)
+        else:
+            self._change(with_subcommands(row), row.name.encode(), allow)
+
+    def _allow_first_argument(self, word: bytes, command: bytes, argument: bytes) -> None:
+        """Apply +command|argument, which allows a subcommand, or a command with this first argument."""
+        row = named(command)
+        if row is None:
+            raise ValueError(UNKNOWN)
+        if "|" in row.name:
+            raise ValueError(_ARGUMENT_OF_A_SUBCOMMAND)
+        if not argument:
+            raise ValueError(SYNTAX)
+        if row.name not in SUBCOMMANDS:
+            self._first.setdefault(row.name, {})[argument.lower()] = None
+            self._note(b"+" + word.lower())
+        elif (child := named(word)) is None:
+            raise ValueError(UNKNOWN)
+        else:
+            self._change(frozenset([child.name]), word, True)
+
+    def _change(self, names: frozenset[str], word: bytes, allow: bool) -> None:
+        self._first = {name: found for name, found in self._first.items() if name not in names}
+        self._allowed = self._allowed | names if allow else self._allowed - names
+        self._note((b"+" if allow else b"-") + word.lower())
+
+    def _note(self, rule: bytes) -> None:
+        """Keep a rule in place of those that it overrides: about the same commands, or a part of them."""
+        name = rule[1:]
+        for old in (name, *self._parts.pop(name, ())):
+            self._commands.pop(old, None)
+        self._commands[name] = rule
+        command, bar, _ = name.partition(b"|")
+        if bar:
+            self._parts.setdefault(command, set()).add(name)
 
 
 def _check(pattern: bytes) -> None:
@@ -126,65 +179,6 @@ def _databases(text: bytes) -> tuple[int, ...]:
             raise ValueError(_NO_SUCH_DATABASE)
         found.add(number)
     return tuple(sorted(found))
-
-
-def _with_commands(selector: Selector, rule: bytes) -> Selector:
-    """Apply a rule that begins with + or -."""
-    allow, word = rule[:1] == b"+", rule[1:]
-    if word[:1] == b"@":
-        names = members(word[1:].lower().decode("utf-8", "replace"))
-        if names is None:
-            raise ValueError(UNKNOWN)
-        return _changed(selector, names, word, allow)
-    command, bar, argument = word.rpartition(b"|")
-    if allow and bar:
-        return _with_first_argument(selector, word, command, argument)
-    row = named(word)
-    if row is None:
-        raise ValueError(UNKNOWN)
-    return _changed(selector, with_subcommands(row), row.name.encode(), allow)
-
-
-def _with_first_argument(selector: Selector, word: bytes, command: bytes, argument: bytes) -> Selector:
-    """Apply +command|argument, which allows a subcommand, or a command with this first argument."""
-    row = named(command)
-    if row is None:
-        raise ValueError(UNKNOWN)
-    if "|" in row.name:
-        raise ValueError(_ARGUMENT_OF_A_SUBCOMMAND)
-    if not argument:
-        raise ValueError(SYNTAX)
-    if row.name in SUBCOMMANDS:
-        child = named(word)
-        if child is None:
-            raise ValueError(UNKNOWN)
-        return _changed(selector, frozenset([child.name]), word, True)
-    before = selector.first_arguments.get(row.name, ())
-    arguments = dict.fromkeys([*before, argument.lower()])
-    return evolve(
-        selector,
-        first_arguments={**selector.first_arguments, row.name: tuple(arguments)},
-        commands=_with_rule(selector.commands, b"+" + word.lower()),
-    )
-
-
-def _changed(selector: Selector, names: frozenset[str], word: bytes, allow: bool) -> Selector:
-    first = {name: found for name, found in selector.first_arguments.items() if name not in names}
-    return evolve(
-        selector,
-        allowed=selector.allowed | names if allow else selector.allowed - names,
-        first_arguments=first,
-        commands=_with_rule(selector.commands, (b"+" if allow else b"-") + word.lower()),
-    )
-
-
-def _with_rule(commands: tuple[bytes, ...], rule: bytes) -> tuple[bytes, ...]:
-    """Return `commands` and `rule`, without the rules that it overrides: about the same commands, or a part
-    of them."""
-    name = rule[1:]
-    part = name + b"|"
-    kept = [old for old in commands if old[1:] != name and not old.startswith(part, 1)]
-    return (*kept, rule)
 
 
 def with_subcommands(row: Row) -> frozenset[str]:
@@ -207,12 +201,3 @@ def members(category: str) -> frozenset[str] | None:
         children = SUBCOMMANDS.get(row.name, {}).values()
         found |= {child.name for child in children if category in child.categories}
     return frozenset(found)
-
-
-_BY_MARK: Mapping[bytes, Callable[[Selector, bytes], Selector]] = {
-    b"~": _with_keys,
-    b"%": _with_keys,
-    b"&": _with_channels,
-    b"+": _with_commands,
-    b"-": _with_commands,
-}

@@ -1,7 +1,7 @@
 """A selector: a set of commands, and the keys, channels and databases on which they may be used.
 
 A user has a selector of its own and any number of others. One of them must allow a request completely.
-Selectors are values: a rule makes a new one (`rules.apply`).
+Selectors are values: rules make a new one (`rules.Draft`).
 """
 
 import re
@@ -48,7 +48,7 @@ class Selector:
     databases: tuple[int, ...] | None = None
     """None means all databases."""
 
-    # Compiled at their first use, because each rule makes a new selector.
+    # Compiled at their first use, because each change makes a new selector.
     @cached_property
     def _globs(self) -> tuple[tuple[int, re.Pattern[bytes]], ...]:
         patterns = self.key_patterns or {}

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from attrs import define, evolve, field
+from attrs import define, field
 
 from trio_dynomite.access import rules, touched
 from trio_dynomite.access.denial import Denial
@@ -49,7 +49,7 @@ class User:
 
     def change(self, words: Iterable[bytes]) -> None:
         """Apply rules. Raises CommandError without changing anything."""
-        draft = evolve(self)
+        draft = Draft(self)
         for rule in merged(words):
             try:
                 draft.apply(rule)
@@ -60,11 +60,11 @@ class User:
 
     def redefine(self, definition: Definition) -> None:
         """Replace everything by `definition`. Raises ValueError if it is invalid."""
-        draft = User(self.name)
+        draft = Draft(User(self.name))
         own, root, *others = definition
         for rule in own:
             draft.apply(rule)
-        draft.selectors = tuple([selector_of(words) for words in [root, *others]])
+        draft.root, draft.others = rules.Draft(selector_of(root)), [selector_of(words) for words in others]
         self._become(draft)
 
     @property
@@ -75,11 +75,11 @@ class User:
 
     def reset(self) -> None:
         """Become a new user, without permissions."""
-        self._become(User(self.name))
+        self._become(Draft(User(self.name)))
 
-    def _become(self, other: User) -> None:
-        self.is_enabled, self.needs_no_password = other.is_enabled, other.needs_no_password
-        self.passwords, self.selectors = other.passwords, other.selectors
+    def _become(self, draft: Draft) -> None:
+        self.is_enabled, self.needs_no_password = draft.is_enabled, draft.needs_no_password
+        self.passwords, self.selectors = tuple(draft.passwords), (draft.root.selector(), *draft.others)
         self.free = frozenset().union(*[_let_free(selector) for selector in self.selectors])
         self.is_all = len(self.free) == len(rules.EVERY_ROW)
         self._by_key = {} if self.is_all else _let_by_key(self.selectors[0])
@@ -141,6 +141,18 @@ class User:
             selector.lets_select(database) and selector.lets_touch(key, 0) for selector in self.selectors
         )
 
+
+class Draft:
+    """A user while rules change it. The time for a rule does not grow with the earlier ones."""
+
+    def __init__(self, user: User) -> None:
+        self._begin(user)
+
+    def _begin(self, user: User) -> None:
+        self.is_enabled, self.needs_no_password = user.is_enabled, user.needs_no_password
+        self.passwords = dict.fromkeys(user.passwords)
+        self.root, self.others = rules.Draft(user.selectors[0]), list(user.selectors[1:])
+
     def apply(self, rule: bytes) -> None:
         """Apply one rule. Raises ValueError without changing anything."""
         word, mark = rule.lower(), rule[:1]
@@ -149,27 +161,22 @@ class User:
         if word in (b"on", b"off"):
             self.is_enabled = word == b"on"
         elif word in (b"nopass", b"resetpass"):
-            self.needs_no_password, self.passwords = word == b"nopass", ()
+            self.needs_no_password, self.passwords = word == b"nopass", {}
         elif mark in (b">", b"#"):
-            known = _kept(rule)
-            self.passwords = tuple(dict.fromkeys([*self.passwords, known]))
+            self.passwords[_kept(rule)] = None
             self.needs_no_password = False
         elif mark in (b"<", b"!"):
-            self._forget(_kept(rule))
+            if (known := _kept(rule)) not in self.passwords:
+                raise ValueError(_NO_SUCH_PASSWORD)
+            del self.passwords[known]
         elif mark == b"(" and rule.endswith(b")"):
-            self.selectors = (*self.selectors, selector_of(_inside(rule)))
+            self.others.append(selector_of(_inside(rule)))
         elif word == b"clearselectors":
-            self.selectors = self.selectors[:1]
+            self.others = []
         elif word == b"reset":
-            self.reset()
+            self._begin(User(b""))
         else:
-            root, *others = self.selectors
-            self.selectors = (rules.apply(root, rule), *others)
-
-    def _forget(self, known: bytes) -> None:
-        if known not in self.passwords:
-            raise ValueError(_NO_SUCH_PASSWORD)
-        self.passwords = tuple([other for other in self.passwords if other != known])
+            self.root.apply(rule)
 
 
 def merged(words: Iterable[bytes]) -> list[bytes]:
@@ -177,30 +184,29 @@ def merged(words: Iterable[bytes]) -> list[bytes]:
 
     Raises CommandError if a parenthesis is not closed."""
     found: list[bytes] = []
-    open_since: bytes | None = None
-    selector = b""
+    selector: list[bytes] = []
     for word in words:
         if word[:1] == b"(" and word[-1:] != b")":
-            open_since = selector = word
-        elif open_since is None:
+            selector = [word]
+        elif not selector:
             found.append(word)
         else:
-            selector += b" " + word
+            selector.append(word)
             if word[-1:] == b")":
-                found.append(selector)
-                open_since = None
-    if open_since is not None:
-        shown = open_since.decode("utf-8", "replace")
+                found.append(b" ".join(selector))
+                selector = []
+    if selector:
+        shown = selector[0].decode("utf-8", "replace")
         raise CommandError(f"ERR Unmatched parenthesis in acl selector starting at '{shown}'.")
     return found
 
 
 def selector_of(words: Sequence[bytes]) -> Selector:
     """Make a selector from rules. Raises ValueError."""
-    selector = Selector()
+    draft = rules.Draft(Selector())
     for word in words:
-        selector = rules.apply(selector, word)
-    return selector
+        draft.apply(word)
+    return draft.selector()
 
 
 def _inside(rule: bytes) -> list[bytes]:

@@ -5,7 +5,7 @@ Checking rules needs the large table of commands, so `load` imports this module 
 
 from collections.abc import Iterator
 
-from trio_dynomite.access.user import User, merged
+from trio_dynomite.access.user import Draft, User, merged
 from trio_dynomite.access.users import Users
 from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.config.addresses import is_loopback
@@ -33,7 +33,7 @@ def check_access(access: Access) -> Iterator[Problem]:
 
 def _rule_mistakes(user: UserSettings) -> Iterator[str]:
     """Every rule that is wrong; of what may be a password, only its first character."""
-    draft = User(user.name.encode())
+    draft = Draft(User(user.name.encode()))
     try:
         rules = merged(user.rules)
     except CommandError as why:

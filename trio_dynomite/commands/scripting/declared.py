@@ -5,6 +5,8 @@ names its command, which has one key, and that is `KEYS[n]` or a local variable 
 """
 
 import re
+from collections import Counter
+from collections.abc import Iterator
 from functools import lru_cache
 
 from trio_dynomite.commands.table import ROWS
@@ -17,9 +19,13 @@ _OTHER_USE = re.compile(
     rb"(?<!#)(?<!pairs\()\bKEYS\b(?!\[\w+\](?!\s*=[^=]))|\b(?:_G|getfenv|loadstring|load)\b"
 )
 """What could change the declared keys, or hide a call."""
+_SET_TO_KEY = re.compile(rb"\blocal\s+(\w+)\s*=\s*%b(?=\s*;|\s+(?!or\b|and\b)(?:\w|--))" % _KEY)
+_NAMES = re.compile(rb"(\w++(?:\s*+,\s*+\w++)*+)(\s*+=(?=[^=]))?")
+"""A list of names, and the sign that assigns to them."""
+_TOKEN = re.compile(rb"(\w+)|([^\s,])")
 _WITHOUT_KEYS = frozenset([b"time", b"ping", b"echo", b"publish", b"spublish"])
 _SOURCE_MAX = 4096
-"""Longer scripts are not examined, since the time for that grows faster than their length."""
+"""Longer scripts are not examined, since the cache would keep them."""
 
 
 def uses_declared_keys_only(source: bytes) -> bool:
@@ -30,22 +36,40 @@ def uses_declared_keys_only(source: bytes) -> bool:
 @lru_cache(maxsize=1024)
 def _has_simple_forms(source: bytes) -> bool:
     calls = (_CALL.match(source, found.start()) for found in _API.finditer(source))
-    return not _OTHER_USE.search(source) and all(call and _is_declared(source, call) for call in calls)
+    aliases = _aliases(source)
+    return not _OTHER_USE.search(source) and all(call and _is_declared(call, aliases) for call in calls)
 
 
-def _is_declared(source: bytes, call: re.Match[bytes]) -> bool:
+def _is_declared(call: re.Match[bytes], aliases: set[bytes]) -> bool:
     name, key, is_last = call[2].lower(), call[3], call[4] == b")"
     if name in _WITHOUT_KEYS:
         return True
     row = ROWS.get(name)
     if row is None or key is None or row.first != 1 or not (row.has_one_key or is_last):
         return False
-    return key.startswith(b"KEYS[") or _is_alias(source, key)
+    return key.startswith(b"KEYS[") or key in aliases
 
 
-def _is_alias(source: bytes, name: bytes) -> bool:
-    """Whether a variable is set to a declared key, and is neither set nor declared anywhere else."""
-    assigned = re.findall(rb"\b%b\b(?:\s*,\s*\w+)*\s*=[^=]" % name, source)
-    declared = re.findall(rb"(?:\blocal\s|\bfor\s|\bfunction\b[^(]*\()[\w\s,]*?\b%b\b" % name, source)
-    is_key = re.search(rb"\blocal\s+%b\s*=\s*%b(?=\s*;|\s+(?!or\b|and\b)(?:\w|--))" % (name, _KEY), source)
-    return len(assigned) == len(declared) == 1 and is_key is not None
+def _aliases(source: bytes) -> set[bytes]:
+    """Return the variables that are set to a declared key, and are neither set nor declared anywhere else."""
+    targets = [names for names, sign in _NAMES.findall(source) if sign]
+    assigned = Counter([name.strip() for names in targets for name in names.split(b",")])
+    declared = Counter(_declarations(source))
+    return {name for name in _SET_TO_KEY.findall(source) if assigned[name] == declared[name] == 1}
+
+
+def _declarations(source: bytes) -> Iterator[bytes]:
+    """Return the words behind each `local`, `for` or function's parenthesis, up to the next sign."""
+    seen: set[bytes] | None = None
+    is_function = False
+    for word, sign in _TOKEN.findall(source):
+        if sign:
+            seen = set() if is_function and sign == b"(" else None
+            is_function &= sign != b"("
+        elif word in (b"local", b"for"):
+            seen = set()
+        elif word == b"function":
+            is_function = True
+        elif seen is not None and word not in seen:
+            seen.add(word)
+            yield word

@@ -30,6 +30,8 @@ def test_plain_script_is_recognized(source: bytes) -> None:
         b"local key = KEYS[1] key = 'other' return redis.call('get', key)",
         b"local key = KEYS[2] or 'other' return redis.call('get', key)",
         b"local key = KEYS[1] for _, key in ipairs(ARGV) do redis.call('del', key) end",
+        b"local key = KEYS[1] local function drop(n, key) redis.call('del', key) end drop(1, 'other')",
+        b"local key = KEYS[1]; key, n = 'other', 1 return redis.call('get', key)",
     ],
 )
 def test_any_other_script_may_use_other_keys(source: bytes) -> None:
