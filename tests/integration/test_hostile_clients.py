@@ -79,14 +79,16 @@ def test_clients_that_hang_up_in_the_middle_leave_nothing_behind(make_cluster: M
 
 
 def test_a_client_that_says_no_more_still_gets_its_replies(make_cluster: MakeCluster) -> None:
-    node = make_cluster({"dc1": [1]})["node1"]
+    """Also those that wait for the disk."""
+    sections = {"storage": {"engine": "rocksdb"}, "rocksdb": {"durability": "always"}}
+    node = make_cluster({"dc1": [1]}, sections)["node1"]
     with closing(connect(node)) as wire:
-        wire.sendall(b"ECHO last\r\n" * 1000)
+        wire.sendall(b"ECHO last\r\n" * 1000 + b"SET key value\r\n")
         wire.shutdown(socket.SHUT_WR)
         said = b""
         while data := wire.recv(1 << 16):
             said += data
-    assert said == b"$4\r\nlast\r\n" * 1000
+    assert said == b"$4\r\nlast\r\n" * 1000 + b"+OK\r\n"
 
 
 def test_a_value_of_100_mb(make_cluster: MakeCluster) -> None:

@@ -1,6 +1,7 @@
 """A channel that is closing, in the turn in which it was told to."""
 
 import gc
+import socket
 import weakref
 
 from tests.unit.network.hub.lines import make_line
@@ -17,6 +18,18 @@ def test_after_close_when_sent_nothing_more_is_read() -> None:
 
     assert line.handler.got == b""
     assert line.handler.ends == ["closed here"]
+
+
+def test_a_channel_whose_last_bytes_are_not_read_lets_the_hub_rest() -> None:
+    line = make_line(output_max=1 << 30)
+    line.channel.write(bytes(1 << 22))
+    line.turn()
+    line.far.shutdown(socket.SHUT_WR)
+    line.channel.close_when_sent()
+
+    assert not line.hub.turn()
+    line.hub.close()
+    line.far.close()
 
 
 def test_a_closed_channel_and_its_handler_go_without_the_garbage_collector() -> None:

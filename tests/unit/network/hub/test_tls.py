@@ -233,3 +233,39 @@ def test_a_heartbeat_goes_ahead_of_the_turn(line: Line) -> None:
     line.turn()
 
     assert line.here.got == b"first later"
+
+
+def say_no_more(line: Line) -> None:
+    """Send a request and TLS's close message, and go on reading."""
+    line.turn()
+    line.near.tls.write(b"request")
+    with pytest.raises(ssl.SSLWantReadError):
+        line.near.tls.unwrap()
+    line.near.channel.write(line.near.outgoing.read())
+    line.turn()
+
+
+def test_replies_that_are_due_follow_the_close_message(line: Line) -> None:
+    line.far.channel.answers_first = lambda: True
+    say_no_more(line)
+    assert (line.there.got, line.there.ends) == (b"request", [])
+
+    line.far.write(b"reply")
+    line.far.close_when_sent()
+    line.turn()
+    assert (line.here.got, line.there.ends) == (b"reply", ["closed here"])
+
+
+def test_the_close_message_counts_when_reading_resumes(line: Line) -> None:
+    def pause() -> bool:
+        line.far.channel.answers_first = lambda: False
+        line.far.hold(True)
+        return True
+
+    line.far.channel.answers_first = pause
+    say_no_more(line)
+    assert not line.there.ends
+
+    line.far.hold(False)
+    line.turn()
+    assert line.there.ends == ["closed by the other side"]
