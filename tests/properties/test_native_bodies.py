@@ -72,7 +72,8 @@ def assert_same(native: Cells, python: Cells, rng: Random, *, has_order: bool) -
     assert listed(native.items()) == listed(python.items())
     assert listed(native.elements()) == listed(python.elements())
     assert listed(scanned(native, 200)) == listed(scanned(python, 200))
-    assert list(native.deadlines()) == list(python.deadlines())
+    assert list(native.deadlines(native.live)) == list(python.deadlines(python.live))
+    assert native.overdue(1005) == python.overdue(1005)
     assert numbers(unpack_cells(native.pack())) == numbers(python)
     assert native.verify()
     for cursor, limit in ((0, 3), (rng.randrange(PLACE_MASK), 20), (2**64 - 1, 2**63)):

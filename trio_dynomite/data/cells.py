@@ -10,7 +10,7 @@ The digest is a sum over the cells, updated by differences, so it costs a few in
 
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
-from itertools import chain, islice, takewhile
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Any
 
 import xxhash
@@ -118,8 +118,8 @@ class Cells:
         """Iterate over the elements that have a value."""
 
     @abstractmethod
-    def elements(self) -> list[bytes]:
-        """Return them without their cells."""
+    def elements(self) -> Iterator[bytes]:
+        """The same without their cells."""
 
     @abstractmethod
     def texts(self) -> Iterator[list[bytes]]:
@@ -130,8 +130,12 @@ class Cells:
         """Return (score, member) of the members, in order."""
 
     @abstractmethod
-    def deadlines(self) -> Iterable[tuple[int, bytes]]:
-        """Return (expiry time, field) of the live fields that expire, in order."""
+    def deadlines(self, most: int) -> Iterable[tuple[int, bytes]]:
+        """Return (expiry time, field) of the `most` live fields that expire first, in order."""
+
+    @abstractmethod
+    def overdue(self, now_ms: int) -> int:
+        """Count the fields that have expired, and still have their value."""
 
     @abstractmethod
     def terms(self, start: int, end: int) -> list[tuple[bytes, int, int]]:
@@ -149,16 +153,24 @@ class Cells:
     def copied_pages(self, limit: int) -> Iterator[list[Any]]:
         """Copy the cells now, and return the last part of `pack` for `limit` of them at a time."""
 
-    def sweep(self, now_ms: int) -> list[bytes]:
-        """Remove the values of expired fields, and return those fields."""
-        if not 0 < self.due_ms <= now_ms:
+    def expired(self, now_ms: int, most: int | None = None) -> list[bytes]:
+        """Return the fields that `overdue` counts, or the first `most` of them."""
+        if most == 0 or not 0 < self.due_ms <= now_ms:
             return []
-        late = [field for _, field in takewhile(lambda due: due[0] <= now_ms, self.deadlines())]
-        for element in late:
+        first = self.deadlines(self.overdue(now_ms) if most is None else most)
+        return [field for due_ms, field in first if due_ms <= now_ms]
+
+    def strip(self, fields: list[bytes]) -> None:
+        """Remove the values of expired fields."""
+        for element in fields:
             cell = self.get(element)
             assert cell is not None
             self.put(element, shell(cell))
-        return late
+
+    def sweep(self, now_ms: int) -> list[bytes]:
+        """Remove the values of all expired fields, and return those fields."""
+        self.strip(fields := self.expired(now_ms))
+        return fields
 
     def cut(self, reset: int) -> None:
         """Remove what is older than `reset`."""
@@ -378,10 +390,10 @@ class ShelvedCells(Cells):
             if type(cell) is bytes or cell[VALUE] is not None:
                 yield element, full_cell(cell)
 
-    def elements(self) -> list[bytes]:
+    def elements(self) -> Iterator[bytes]:
         """As in `Cells`."""
         kept = self._kept(living=True)
-        return [element for element, cell in kept if type(cell) is bytes or cell[VALUE] is not None]
+        return (element for element, cell in kept if type(cell) is bytes or cell[VALUE] is not None)
 
     def texts(self) -> Iterator[list[bytes]]:
         """As in `Cells`."""
@@ -399,9 +411,13 @@ class ShelvedCells(Cells):
         cell = self.cells.get(element)
         return None if cell is None or cell[VALUE] is None else cell
 
-    def deadlines(self) -> Iterable[tuple[int, bytes]]:
+    def deadlines(self, most: int) -> Iterable[tuple[int, bytes]]:
         """As in `Cells`."""
-        return self._expiry_index or ()
+        return self._expiry_index.islice(0, most) if self._expiry_index else ()
+
+    def overdue(self, now_ms: int) -> int:
+        """As in `Cells`."""
+        return self._expiry_index.bisect_left((now_ms + 1, b"")) if self._expiry_index else 0
 
     def merge(self, other: Cells, reset: int) -> None:
         """As in `Cells`."""

@@ -39,7 +39,7 @@ cdef enum:
     AHEAD = 8  # cells that are fetched into the processor's cache before they are copied
 
 cdef enum:  # what is read of each cell
-    CELLS, DEAD_CELLS, SCORES, DATES
+    CELLS, DEAD_CELLS, SCORES, DATES, ELEMENTS
 
 cdef tuple KINDS = ("hash", "set", "zset")
 cdef object _from_bytes = int.from_bytes
@@ -136,7 +136,7 @@ cdef tuple _pair_at(Body body, const uint8_t* data):
 
 
 cdef Walk _walk(Body body, int what, size_t rank) noexcept:
-    if what == CELLS or what == SCORES:
+    if what != DATES and what != DEAD_CELLS:
         return walk_from(body, rank, what == SCORES)
     if body.trees == NULL:
         return Walk(NULL, NULL, cursor_at(NULL, 0))
@@ -151,6 +151,8 @@ cdef list _read(Body body, int what, size_t rank, size_t count):
     while data != NULL and count:
         if what == SCORES:
             found.append((score_at(data), bytes_of(text_at(data))))
+        elif what == ELEMENTS:
+            found.append(bytes_of(text_at(data)))
         elif what == DATES:
             decode(data, &cell, base_of(body))
             found.append((cell.expires_ms, bytes_of(cell.element)))
@@ -350,8 +352,8 @@ cdef class NativeCells(Body, Cells):
     def items(self):
         return _each(self, CELLS)
 
-    def elements(self) -> list[bytes]:
-        return elements_of(self)
+    def elements(self):
+        return _each(self, ELEMENTS)
 
     def texts(self):
         cdef size_t rank
@@ -363,10 +365,26 @@ cdef class NativeCells(Body, Cells):
         scores.body = self
         return scores
 
-    def deadlines(self):
+    def deadlines(self, size_t most) -> list[tuple[int, bytes]]:
         if is_large(self) or not due_ms(self):
-            return _each(self, DATES)
-        return sorted([(cell[3], field) for field, cell in self.items() if cell[3]])
+            return _read(self, DATES, 0, most)
+        return sorted([(cell[3], field) for field, cell in self.items() if cell[3]])[:most]
+
+    def overdue(self, int64_t now_ms) -> int:
+        if is_large(self):  # the keys of that tree are the times with the sign inverted
+            return rank_of(&self.trees.dates, <uint64_t>(now_ms + 1) ^ <uint64_t>1 << 63, Text(b"", 0))
+        return sum([due <= now_ms for due, _ in self.deadlines(self.packed_count)])
+
+    def strip(self, list fields not None) -> None:
+        cdef Spot spot
+        cdef Cell cell
+        for field in fields:
+            spot = locate(self, text_of(field))
+            if spot.data == NULL:
+                raise KeyError(field)
+            decode(spot.data, &cell, base_of(self))
+            cell.type = NOTHING
+            replace(self, spot, &cell)
 
     def terms(self, uint64_t start, uint64_t end) -> list[tuple[bytes, int, int]]:
         cdef list terms = []

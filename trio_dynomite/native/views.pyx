@@ -519,7 +519,9 @@ cdef class SetView(CellsView):
     """The set at one key."""
 
     def __iter__(self):
-        return iter(elements_of(<Body>self.body) if self.count_live() else ())
+        if not self.count_live():
+            return iter(())
+        return self.body.elements() if is_large(<Body>self.body) else iter(elements_of(<Body>self.body))
 
     def pages(self) -> tuple:
         return self.pinned(0, self.count_live(), False) or self.python().pages()
@@ -545,7 +547,9 @@ cdef class SortedSetView(CellsView):
         cdef uint8_t* data = self.find(member)
         return None if data == NULL else score_at(data)
 
-    def items(self) -> list:
+    def items(self):
+        if self.count_live() and is_large(<Body>self.body):
+            return ((member, score) for score, member in self.body.scores())
         return self.slice(0, self.count_live())
 
     def put(self, pairs) -> None:

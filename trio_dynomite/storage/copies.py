@@ -28,7 +28,7 @@ def _drafted(body: Cells, stamp: int, shelf: NativeBodies) -> Cells:
         for texts in body.texts():
             new.draft(texts)
     elif body.kind == SET:
-        new.draft(body.elements())
+        new.draft([*body.elements()])
     else:
         new.draft([one for score, member in body.scores() for one in (member, score)])
     new.stamp_draft(stamp)

@@ -51,16 +51,18 @@ from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, milliseconds, pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.copies import copied
-from trio_dynomite.storage.expiry import expire_key, sweep
+from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
 from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.reads import NOT_READ, Reads
 from trio_dynomite.storage.sequences import ListView, StreamView
 from trio_dynomite.storage.sizes import size_of
 from trio_dynomite.storage.store import Store
 from trio_dynomite.storage.usage import Usage
-from trio_dynomite.storage.views import HashView, SetView, SortedSetView
+from trio_dynomite.storage.views import ExpiringHashView, HashView, SetView, SortedSetView
 
 _TOUCHED_MAX = 4096
+_FIELDS_A_COMMAND = 8
+"""Expired fields that a command removes from a large hash. A turn may run thousands of commands."""
 
 
 @define(repr=False)
@@ -133,7 +135,10 @@ class StoreKeyspace(Reads):
     def hash_at(self, key: bytes) -> HashView:
         """The hash at `key`."""
         slot = self.slot if key is self.key else self.store.slot_of(key)
-        return HashView(self, slot, key, self._body(slot, key, HASH))
+        body = self._body(slot, key, HASH)
+        if body is not None and 0 < body.due_ms <= self.clock.now_ms:
+            return ExpiringHashView(self, slot, key, body)
+        return HashView(self, slot, key, body)
 
     def set_at(self, key: bytes) -> SetView:
         """The set at `key`."""
@@ -164,13 +169,28 @@ class StoreKeyspace(Reads):
             return None
         self._count(key, True)
         if record[1] is not wanted and record[1] != wanted:
+            if self._live(key) is None:
+                return None
             raise CommandError(WRONG_TYPE)
         body = record[4]
         if self.accesses is not None:
             self.accesses.note_read(slot, key)
         if wanted is HASH and 0 < body.due_ms <= self.clock.now_ms:
-            return sweep(self.store, slot, key, record, self.clock.now_ms)[4]
+            return self._swept(slot, key, record)[4]
         return body
+
+    def _swept(self, slot: int, key: bytes, record: Record) -> Record:
+        """Return the record of a hash without its expired fields. A large one may keep some."""
+        body = record[COUNTS]
+        most = body.live if body.live <= FIELDS_A_SLICE else _FIELDS_A_COMMAND
+        return strip(self.store, slot, key, record, body.expired(self.clock.now_ms, most))
+
+    def _is_empty(self, record: Record) -> bool:
+        """Whether a record has no value, or only expired fields."""
+        body, now_ms = record[COUNTS], self.clock.now_ms
+        if isinstance(body, Cells) and 0 < body.due_ms <= now_ms:
+            return body.overdue(now_ms) == body.live
+        return record[VALUE] is None
 
     def opened(self, slot: int, key: bytes) -> Record:
         """Return the record at `key` for writing. An expired one is reset, on all replicas.
@@ -182,7 +202,7 @@ class StoreKeyspace(Reads):
             return record  # an int: it was stripped, and a flush has taken its expiry time since
         if record[EXPIRES] <= self.clock.now_ms or is_stripped(record):
             record = self.reset(slot, key, record)
-        elif record[VALUE] is None:
+        elif self._is_empty(record):
             self._move_expiry(key, 0)
             record = self.store.get(slot, key)
         return record
@@ -204,8 +224,9 @@ class StoreKeyspace(Reads):
         if not is_live(record, self.clock.now_ms):
             return None
         if isinstance(record[COUNTS], Cells) and 0 < record[COUNTS].due_ms <= self.clock.now_ms:
-            record = sweep(self.store, slot, key, record, self.clock.now_ms)
-        return None if record[VALUE] is None else record
+            record = self._swept(slot, key, record)
+            return None if self._is_empty(record) else record
+        return record
 
     def get(self, key: bytes) -> bytes | None:
         """The string at `key`."""
@@ -220,7 +241,10 @@ class StoreKeyspace(Reads):
             self._count(key, True)
         if self.accesses is not None:
             self.accesses.note_read(slot, key)
-        return record[1] if record[4] is None else text(record)
+        if record[4] is None:
+            value: bytes = record[1]
+            return value
+        return None if self._is_empty(record) else text(record)
 
     def string_at(self, key: bytes) -> String | None:
         """The string at `key`, to read parts of it."""
@@ -343,7 +367,7 @@ class StoreKeyspace(Reads):
         """Add to the integer at `key`."""
         slot = self.store.slot_of(key)
         record = self.store.get(slot, key)
-        if not is_live(record, self.clock.now_ms):
+        if not is_live(record, self.clock.now_ms) or self._is_empty(record):
             if self.store.may_lack_cutoffs:
                 self.put(key, b"%d" % delta)
                 return delta

@@ -88,6 +88,8 @@ class Store(Listing):
     expiry_index: Calendar = field(factory=ExpiryIndex)
     expires_actively: bool = True
     """Whether expired keys are removed in the background. Tests may turn it off."""
+    dated_fields: int = 0
+    """At least the number of fields that have got an expiry time so far. Their removal keeps up with it."""
     written: list[bytes] | None = None
     """The keys written since the list was cleared; None while nobody needs them."""
     watched: Watched = field(factory=Watched)
@@ -477,6 +479,8 @@ class Store(Listing):
         if stamp <= cutoff or (stamp <= self.floors[slot] and kind in (PUT, EXPIRE, COUNT)):
             return True
         self.on_effect(key, old, kind, stamp, payload)
+        if expires_ms and kind in elements.ACTS:
+            self.dated_fields += len(payload)
         before = self.digest_here(slot, key)
         new = effect.apply(old, kind, stamp, payload, expires_ms, cutoff, self.shelf)
         if new is None:

@@ -32,6 +32,7 @@ from trio_dynomite.data.record import (
 from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import bulk_mapping
+from trio_dynomite.storage.expiry import strip
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -65,6 +66,8 @@ class CellsView:
         before = ks.store.digest_here(slot, key)
         if ks.replaced is not None:
             ks.replaced[key].before_cells(record[COUNTS], elements.elements_of(kind, payload))
+        if expires_ms:
+            ks.store.dated_fields += len(payload)
         stamp = ks.clock.next()
         new = elements.apply(record, kind, stamp, payload, expires_ms, ks.store.cutoffs[slot])
         assert new is not None
@@ -224,6 +227,83 @@ class HashView(CellsView):
         return following, [(field, text(cell)) for field, cell in found]
 
 
+class ExpiringHashView(HashView):
+    """A hash with more expired fields than one command should remove. Each method removes those that it
+    would meet."""
+
+    __slots__ = ()
+
+    def __len__(self) -> int:
+        return self._body.live - self._body.overdue(self._ks.now_ms)
+
+    def __contains__(self, field: bytes) -> bool:
+        return self.get(field) is not None
+
+    def _has_expired(self, field: bytes) -> bool:
+        return 0 < super().expires_ms(field) <= self._ks.now_ms
+
+    def _strip(self, fields: list[bytes]) -> None:
+        store = self._ks.store
+        strip(store, self._slot, self._key, store.get(self._slot, self._key), fields)
+
+    def _strip_among(self, fields: Iterable[bytes]) -> None:
+        self._strip([*filter(self._has_expired, dict.fromkeys(fields))])
+
+    def _whole(self) -> HashView:
+        """Return a view without any expired field, for a command on the whole hash."""
+        if not len(self):
+            return HashView(self._ks, self._slot, self._key, None)
+        self._strip(self._body.expired(self._ks.now_ms))
+        return HashView(self._ks, self._slot, self._key, self._body)
+
+    def _put_one(self, element: bytes, value: Any, payload: list[Any]) -> None:
+        self._write(CELLS, payload)  # this may be the first field of a new key
+
+    def get(self, field: bytes) -> bytes | None:
+        """As in `HashView`."""
+        return None if self._has_expired(field) else super().get(field)
+
+    def items(self) -> Iterable[Pair]:
+        """As in `HashView`."""
+        return self._whole().items()
+
+    def encoded(self, resp: int) -> bytes:
+        """As in `HashView`."""
+        return self._whole().encoded(resp)
+
+    def pages(self) -> Pages:
+        """As in `HashView`."""
+        return self._whole().pages()
+
+    def expires_ms(self, field: bytes) -> int:
+        """As in `HashView`."""
+        return 0 if self._has_expired(field) else super().expires_ms(field)
+
+    def put(self, pairs: Sequence[Pair], expires_ms: int | None = 0) -> int:
+        """As in `HashView`."""
+        self._strip_among([field for field, _ in pairs])
+        return super().put(pairs, expires_ms)
+
+    def remove(self, elements: Sequence[bytes]) -> int:
+        """As in `HashView`."""
+        self._strip_among(elements)
+        return super().remove(elements)
+
+    def count(self, field: bytes, delta: int) -> int:
+        """As in `HashView`."""
+        self._strip_among([field])
+        return super().count(field, delta)
+
+    def random(self, count: int, *, distinct: bool) -> list[Pair]:
+        """As in `HashView`."""
+        return self._whole().random(count, distinct=distinct)
+
+    def scan(self, cursor: int, count: int) -> tuple[int, list[Pair]]:
+        """As in `HashView`."""
+        following, found = super().scan(cursor, count)
+        return following, [pair for pair in found if not self._has_expired(pair[0])]
+
+
 class SetView(CellsView):
     """The set at one key."""
 
@@ -231,11 +311,11 @@ class SetView(CellsView):
     kind = SET
 
     def __iter__(self) -> Iterator[bytes]:
-        return iter(self._body.elements())
+        return self._body.elements()
 
     def pages(self) -> Pages:
         """Every member."""
-        return in_pages(self._body.elements())
+        return in_pages([*self._body.elements()])
 
     def add(self, members: Sequence[bytes]) -> int:
         """Add members; how many are new."""
@@ -270,7 +350,7 @@ class SortedSetView(CellsView):
 
     def items(self) -> Iterable[Scored]:
         """Every member and score."""
-        return [(member, score_of(cell)) for member, cell in self._body.items()]
+        return ((member, score_of(cell)) for member, cell in self._body.items())
 
     def put(self, pairs: Sequence[Scored]) -> None:
         """Set scores."""

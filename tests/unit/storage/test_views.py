@@ -1,17 +1,21 @@
 """The views over a real keyspace, where the random tests of merges and commands do not look."""
 
+import tracemalloc
 from random import Random
 
 import pytest
 
 from tests.engines import MakeStore, rocks_store
+from trio_dynomite.commands.sets.algebra import sintercard
+from trio_dynomite.commands.sorted_sets.algebra import zintercard
 from trio_dynomite.data.cells import ORDERED_FROM
 from trio_dynomite.data.effect import FIELDS, pack_record, unpack_record
 from trio_dynomite.data.stamp import HybridClock
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
-from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.memory import MemoryStore, memory_store
+from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.topology.partitioner import redis_slot
 
 pytestmark = pytest.mark.usefixtures("few_slots")
@@ -210,3 +214,20 @@ def test_what_expires_is_told(ks: StoreKeyspace) -> None:
     assert sorted(told) == [("expired", b"s"), ("hexpired", b"h")]
     assert expire(ks.store, NOW + 700, 10) == 1
     assert told[2:] == [("hexpired", b"h"), ("del", b"h")]
+
+
+@pytest.mark.parametrize("make", [MemoryStore, memory_store])
+def test_the_first_members_are_found_without_reading_all(make: MakeStore) -> None:
+    store, clock = make(redis_slot), HybridClock(1)
+    clock.advance(NOW)
+    ks = keyspace_class(store)(store, clock, origin=clock.next(), rng=Random(1))
+    members = [b"%d" % number for number in range(20_000)]
+    ks.set_at(b"set").add(members)
+    ks.sorted_set_at(b"scored").put([(member, 1.0) for member in members])
+    tracemalloc.start()
+    try:
+        assert sintercard(ks, b"SINTERCARD 2 set set LIMIT 3".split()) == b":3\r\n"
+        assert zintercard(ks, b"ZINTERCARD 2 scored set LIMIT 3".split()) == b":3\r\n"
+        assert tracemalloc.get_traced_memory()[1] < 50_000
+    finally:
+        tracemalloc.stop()

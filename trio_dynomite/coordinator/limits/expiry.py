@@ -2,9 +2,9 @@
 
 from functools import partial
 
-from attrs import define
+from attrs import define, field
 
-from trio_dynomite.storage.expiry import expire_keys
+from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_keys
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.turn import Turn
 
@@ -22,6 +22,10 @@ class Expiry:
     """Keys that were found to have expired on this node's copy."""
     _planned: int | None = None
     """The size of the calendar after the last slice, if that waits for its records or another one follows."""
+    _unfinished: dict[bytes, None] = field(factory=dict)
+    """The hashes that still had expired fields after the last slice."""
+    _dated: int = 0
+    """`Store.dated_fields` after the last slice."""
 
     def tick(self) -> None:
         """Begin with the keys that are due."""
@@ -29,25 +33,28 @@ class Expiry:
             self._slice()
 
     def _slice(self) -> None:
-        """Check some keys, and twice as many as were planned since the last slice."""
+        """Check some keys and fields, and twice as many as were planned since the last slice."""
         store, now_ms = self.keyspace.store, self.keyspace.now_ms
         more = 0 if self._planned is None else 2 * max(0, len(store.expiry_index) - self._planned)
+        fields = FIELDS_A_SLICE + (0 if self._planned is None else 2 * (store.dated_fields - self._dated))
         self._planned = None
         if not store.expires_actively or store.is_congested:
             return
         strings_max = 0 if "x" in self.keyspace.event_classes else _STRINGS_A_SLICE + more
-        stripped, keys = store.strip_expired(now_ms, strings_max, _A_SLICE + more)
+        keys_max = max(1, _A_SLICE + more - len(self._unfinished))
+        stripped, keys = store.strip_expired(now_ms, strings_max, keys_max)
         self.expired += stripped
-        is_left = store.capabilities.is_in_memory or len(keys) == _A_SLICE + more
+        is_left = store.capabilities.is_in_memory or len(keys) == keys_max
         self._planned = len(store.expiry_index)
-        if store.when_here(keys, partial(self._expire, keys, is_left=is_left)):
-            self._expire(keys, is_left=is_left)
+        expire = partial(self._expire, keys, fields, is_left=is_left)
+        if store.when_here([*self._unfinished, *keys], expire):
+            expire()
 
-    def _expire(self, keys: list[bytes], *, is_left: bool) -> None:
+    def _expire(self, keys: list[bytes], fields: int, *, is_left: bool) -> None:
         """Check keys whose records are in memory. `is_left`: more may be due."""
         store, now_ms = self.keyspace.store, self.keyspace.now_ms
         self._planned = None
-        expire_keys(store, keys, now_ms)
-        if is_left and store.expiry_index.next_ms <= now_ms:
-            self._planned = len(store.expiry_index)
+        expire_keys(store, keys, now_ms, self._unfinished, fields)
+        if self._unfinished or (is_left and store.expiry_index.next_ms <= now_ms):
+            self._planned, self._dated = len(store.expiry_index), store.dated_fields
             self.turn.soon(self._slice)

@@ -67,7 +67,7 @@ def _unsound_orders(body: Cells) -> Iterator[str]:
     if body.kind == "zset" and list(body.scores()) != sorted([(score_of(c), member) for member, c in living]):
         yield "the order of scores has drifted"
     dated = sorted([(cell[EXPIRES], field) for field, cell in living if cell[EXPIRES]])
-    if list(body.deadlines()) != dated:
+    if list(body.deadlines(body.live)) != dated:
         yield "the order of expiry times has drifted"
 
 

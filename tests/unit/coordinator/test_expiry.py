@@ -1,0 +1,99 @@
+"""Many fields that expire together are removed in slices, and no command sees them meanwhile."""
+
+from typing import Any
+
+import pytest
+
+from tests.engines import MakeStore, rocks_store
+from tests.unit.coordinator.lone_node import Lone, lone_node
+from trio_dynomite.data.record import COUNTS
+from trio_dynomite.storage import expiry
+from trio_dynomite.storage.memory import MemoryStore, memory_store
+
+MANY = 3 * expiry.FIELDS_A_SLICE
+ENGINES = pytest.mark.parametrize("make", [MemoryStore, memory_store, rocks_store])
+
+
+def ask(lone: Lone, request: str) -> Any:
+    reply = lone.ask(*request.encode().split())
+    return str(reply) if isinstance(reply, Exception) else reply
+
+
+def fill(lone: Lone, key: str, count: int, life_ms: int = 500, first: int = 0) -> None:
+    pairs = " ".join([f"{number} 7" for number in range(first, first + count)])
+    assert ask(lone, f"HSETEX {key} PX {life_ms} FIELDS {count} {pairs}") == 1
+
+
+def wait(lone: Lone) -> None:
+    lone.now_s += 1
+    lone.turn()
+
+
+def stored(lone: Lone, *keys: str) -> int:
+    store = lone.engine.store
+    return sum([store.get(store.slot_of(key.encode()), key.encode())[COUNTS].live for key in keys])
+
+
+@ENGINES
+@pytest.mark.parametrize("hashes", [1, 8])
+def test_a_turn_removes_only_some_fields(make: MakeStore, hashes: int) -> None:
+    lone, keys = lone_node(make_store=make), [f"h{number}" for number in range(hashes)]
+    for key in keys:
+        fill(lone, key, MANY // hashes)
+    wait(lone)
+    lone.engine.expiry.tick()
+    assert MANY // 2 <= stored(lone, *keys) < MANY
+    for _ in range(3):
+        lone.turn()
+    assert (stored(lone, *keys), ask(lone, "DBSIZE")) == (0, 0)
+
+
+@ENGINES
+def test_a_hash_with_more_expired_fields_stays_in_the_calendar(make: MakeStore) -> None:
+    lone = lone_node(make_store=make)
+    fill(lone, "h", MANY)
+    for _ in range(3):
+        wait(lone)
+        expiry.expire(lone.engine.store, lone.engine.keyspace.now_ms, 10)
+    assert stored(lone, "h") == 0
+
+
+def test_the_removal_keeps_up_with_a_writer() -> None:
+    lone = lone_node()
+    for turn in range(8):
+        fill(lone, "h", MANY, first=turn * MANY)
+        wait(lone)
+        lone.engine.expiry.tick()
+    assert stored(lone, "h") <= MANY
+
+
+CONVERSATIONS = {
+    "reads": "HLEN h; EXISTS h; TYPE h; TTL h; HMGET h 999 a; HEXISTS h 998; HTTL h FIELDS 1 997; GET h",
+    "writes": "HSET h 999 1; TTL h; HINCRBY h 998 1; HDEL h 997; HSETNX h 996 1; HPERSIST h FIELDS 1 995;"
+    "HEXPIRE h 9 FIELDS 1 994; HSETEX h KEEPTTL FIELDS 1 993 1; HTTL h FIELDS 3 993 998 999; HLEN h",
+    "count": "HINCRBY h 999 1; TTL h; HLEN h",
+    "whole": "HSCAN h 0 COUNT 9999; HGETALL h; HVALS h",
+    "random": "HRANDFIELD h -3",
+    "set": "SADD h x; TTL h; SCARD h; TYPE h",
+    "list": "RPUSH h x; TTL h; LLEN h",
+    "string": "INCR h; TTL h",
+    "delete": "DEL h; HSET h b 1; TTL h; HGETALL h",
+}
+
+
+@ENGINES
+@pytest.mark.parametrize("has_survivor", [False, True])
+def test_commands_reply_as_if_all_were_removed(make: MakeStore, has_survivor: bool) -> None:
+    lone = lone_node(make_store=make)
+    for name in CONVERSATIONS:
+        for key, count in ((name, expiry.FIELDS_A_SLICE + 200), (f"few-{name}", 10)):
+            fill(lone, key, count, first=1000 - count)
+            ask(lone, f"EXPIRE {key} 100")
+            if has_survivor:
+                ask(lone, f"HSET {key} a 1")
+    wait(lone)
+    for name, conversation in CONVERSATIONS.items():
+        for request in conversation.split(";"):
+            many, few = [request.replace(" h", f" {key}", 1) for key in (name, f"few-{name}")]
+            assert ask(lone, many) == ask(lone, few), request
+    assert stored(lone, "reads") > 400 < stored(lone, "writes")
