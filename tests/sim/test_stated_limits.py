@@ -2,7 +2,7 @@
 
 import pytest
 
-from trio_dynomite.coordinator.all_keys import walk
+from trio_dynomite.coordinator.all_keys import keyspace_commands, walk
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -30,7 +30,9 @@ def test_an_empty_cluster_is_flushed_in_few_steps(
     cluster: Simulation, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     took_s = flush_takes_s(cluster)
-    monkeypatch.setattr(walk, "KEYS_A_FLUSH", -1)
+    monkeypatch.setattr(
+        keyspace_commands, "stretches_to_flush", lambda table, _: walk.stretches(table, walk.SLOTS_A_SLICE)
+    )
 
     assert took_s < flush_takes_s(cluster) / 10
 

@@ -6,6 +6,8 @@ from collections.abc import Sequence
 
 from trio_dynomite.data.record import Record
 
+def free_flushed() -> bool: ...
+
 class Table:
     is_numbered: bool
     def __init__(self, slot_count: int) -> None: ...

@@ -48,6 +48,9 @@ cdef enum:
     PLACE_BYTES = 20  # an entry's average share of its hash table
     CHILDREN = 4  # of an item in the heap
     FEW_DATABASES = 64
+    AHEAD = 32  # places whose entries are fetched into the processor's cache before they are read
+    PLACES_A_STEP = 1024
+    FREED_AT_ONCE = 4000
 
 cdef struct Tally:
     int64_t keys
@@ -58,6 +61,8 @@ cdef uint32_t _MAJORITY = MAJORITY, _MINORITY = MINORITY
 cdef object _MASK = (1 << 64) - 1
 cdef object _SUM_MASK = (1 << 192) - 1
 cdef object _to_bytes = int.to_bytes, _from_bytes = int.from_bytes
+cdef Entry* _flushed = NULL
+"""The entries that a flush has taken from huge slots. In place of its clock, each has the address of the next."""
 
 
 cdef object stamp_as_int(uint64_t clock, uint32_t node):
@@ -229,6 +234,7 @@ cdef class Table:
             return old
         if value_size > 0xFFFFFFFF or size > 0xFFFFFFFF:
             raise OverflowError("a key or value of 4 GB")
+        _free_flushed(1)  # so that they go as fast as they can come
         entry = <Entry*>PyMem_RawMalloc(wanted)
         if entry == NULL:
             raise MemoryError
@@ -429,19 +435,29 @@ cdef class Table:
         return gone, rest
 
     def drop_older(self, int slot, floor) -> None:
-        """Remove the strings and tombstones of a slot that are older than a flush. The caller counts anew."""
+        """Remove the records of a slot that are older than a flush. The caller counts anew.
+
+        Those of a huge slot are freed later, by `free_flushed` and by new entries."""
+        global _flushed
         cdef Places* places = &self.places[self.checked(slot)]
         cdef Stamp stamp = stamp_from_int(floor)
-        cdef uint32_t at = 0
+        cdef bint is_huge = places.used > FREED_AT_ONCE
+        cdef uint32_t at
         cdef Entry* entry
-        cdef Date date
-        while at < places.size:  # which is 0 after the last entry has gone
+        for at in range(places.size):
+            _prefetch_record(places, at)
             entry = places.entries[at]
-            if places.tags[at] > DELETED and not entry.form & IS_OBJECT:
-                date = date_of(entry)
-                if max(entry.clock, date.clock) < stamp.clock:
-                    self.forget_at(slot, at)
-            at += 1
+            if places.tags[at] <= DELETED or not _is_older(self, entry, stamp, floor):
+                continue
+            places.tags[at] = DELETED
+            places.used -= 1
+            _detach(self, entry)
+            if is_huge:
+                entry.clock, _flushed = <size_t>_flushed, entry
+            else:
+                _release(entry)
+        if not places.used:
+            _clear(self, places)
 
     def tally(self, slots, int64_t now_ms) -> dict[int, tuple[int, int, int]]:
         """As `Listing.tally`."""
@@ -455,6 +471,45 @@ cdef class Table:
             if few[database].keys:
                 found[database] = (few[database].keys, few[database].expiring, int(few[database].left_ms))
         return found
+
+
+cdef inline void _prefetch_entry(Places* places, uint32_t at) noexcept nogil:
+    """Fetch the entry that a walk over all places will soon read."""
+    cdef Entry* entry = places.entries[(at + AHEAD) & (places.size - 1)]
+    prefetch(entry)
+    prefetch(<char*>entry + ENTRY_SIZE + FIRST_PART)
+
+
+cdef inline PyObject* _tuple_at(Places* places, uint32_t at) noexcept nogil:
+    cdef PyObject* record = NULL
+    at &= places.size - 1
+    if places.tags[at] > DELETED and places.entries[at].form & IS_OBJECT:
+        memcpy(&record, places.entries[at].data, sizeof(PyObject*))
+    return record
+
+
+cdef inline void _prefetch_record(Places* places, uint32_t at) noexcept:
+    """The same with tuples and bodies. Each is fetched when what points to it has arrived."""
+    cdef PyObject* record = _tuple_at(places, at + AHEAD // 2)
+    _prefetch_entry(places, at)
+    prefetch(record)
+    prefetch(<char*>record + 56)
+    record = _tuple_at(places, at + AHEAD // 4)
+    if record != NULL:
+        prefetch(<PyObject*>(<tuple>record)[0])
+        prefetch(<PyObject*>(<tuple>record)[4])
+        prefetch(<char*><PyObject*>(<tuple>record)[4] + 64)
+
+
+cdef inline bint _is_older(Table table, Entry* entry, Stamp stamp, object floor) except -1:
+    """Whether `newest` of `data/record.py` is below a floor, which is given in both forms."""
+    if not entry.form & IS_OBJECT:
+        return max(entry.clock, date_of(entry).clock) < stamp.clock
+    cdef tuple record = table.record(entry)
+    if record[0] >= floor or record[2] >= floor:
+        return False
+    extra = record[4]
+    return extra is None or type(extra) is tuple or (extra if type(extra) is int else extra.made) < floor
 
 
 cdef inline bint _is_past(uint64_t clock, uint32_t node, Stamp cutoff) noexcept nogil:
@@ -507,7 +562,7 @@ cdef int _tally(Table table, Places* places, int64_t now_ms, Tally* few, dict fo
     cdef uint64_t database
     cdef uint32_t at
     for at in range(places.size):
-        prefetch(places.entries[(at + 8) & (places.size - 1)])
+        _prefetch_entry(places, at)
         if places.tags[at] <= DELETED:
             continue
         entry = places.entries[at]
@@ -636,15 +691,37 @@ cdef inline void _take_over(Table table, Entry* old, Entry* entry) noexcept:
         _set_planned(old, 0)
 
 
-cdef void _free(Table table, Entry* entry) noexcept:
-    cdef PyObject* kept
+cdef inline void _detach(Table table, Entry* entry) noexcept:
     _count(table, entry, -1)
     table.unlist(entry)
     table.unplan(entry)
+
+
+cdef inline void _release(Entry* entry) noexcept:
+    cdef PyObject* kept
     if entry.form & IS_OBJECT:
         memcpy(&kept, entry.data, sizeof(PyObject*))
         Py_DECREF(<object>kept)
     PyMem_RawFree(entry)
+
+
+cdef void _free(Table table, Entry* entry) noexcept:
+    _detach(table, entry)
+    _release(entry)
+
+
+cdef inline void _free_flushed(int most) noexcept:
+    global _flushed
+    cdef Entry* entry
+    while _flushed != NULL and most:
+        entry, _flushed, most = _flushed, <Entry*><size_t>_flushed.clock, most - 1
+        _release(entry)
+
+
+def free_flushed() -> bool:
+    """Free a part of the records that were flushed, in a few milliseconds. Return whether any is left."""
+    _free_flushed(FREED_AT_ONCE)
+    return _flushed != NULL
 
 
 cdef void _clear(Table table, Places* places) noexcept:
@@ -696,6 +773,7 @@ cdef bint _grow(Places* places) noexcept:
         return False
     places[0] = Places(<Entry**>memory, <uint8_t*>memory + size * sizeof(Entry*), size, old.used, 0)
     for at in range(old.size):
+        _prefetch_entry(&old, at)
         if old.tags[at] > DELETED:
             entry = old.entries[at]
             _place(places, entry, <size_t>hash_of_bytes(key_of(entry), entry.key_size))
@@ -816,6 +894,13 @@ cdef class Slot:
             if places.tags[at] > DELETED
         ]
 
+    def keys_in_steps(self):
+        """As `Store.keys`. A step has the keys with a range of hashes, so the table may change its size."""
+        cdef size_t period = max(self.table.places[self.slot].size, PLACES_A_STEP), first = 0
+        while first < period:
+            yield from _keys_from(&self.table.places[self.slot], period, first)
+            first += PLACES_A_STEP
+
     def values(self) -> list[tuple]:
         """Return all records. Later changes do not affect the list."""
         return [record for _, record in self.items()]
@@ -823,6 +908,26 @@ cdef class Slot:
     def items(self) -> list[tuple[bytes, tuple]]:
         """Return all keys and records. Later changes do not affect the list."""
         return [(key, self[key]) for key in self._keys()]
+
+
+cdef list _keys_from(Places* places, size_t period, size_t first):
+    """Return the keys whose hash modulo `period` is among the `PLACES_A_STEP` numbers from `first` on."""
+    cdef size_t mask = places.size - 1, start = first & mask, passed, at, hashed
+    cdef Entry* entry
+    cdef list keys = []
+    while start < places.size:
+        for passed in range(places.size):
+            at = (start + passed) & mask
+            if passed >= PLACES_A_STEP and places.tags[at] == EMPTY:  # collisions have moved no key beyond this
+                break
+            _prefetch_entry(places, at)
+            if places.tags[at] > DELETED:
+                entry = places.entries[at]
+                hashed = <size_t>hash_of_bytes(key_of(entry), entry.key_size)
+                if (hashed - first) & (period - 1) < PLACES_A_STEP and (hashed - start) & mask < PLACES_A_STEP:
+                    keys.append(PyBytes_FromStringAndSize(<char*>key_of(entry), entry.key_size))
+        start += period
+    return keys
 
 
 @cython.final

@@ -5,7 +5,7 @@ not scan the slots' dictionaries either.
 """
 
 import gc
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from attrs import define, field
@@ -69,15 +69,17 @@ class NativeStore(InCore, MemoryStore):
 
     _bodies: NativeBodies = field(factory=NativeBodies, init=False)
     _calendar: "Calendar" = field(init=False)
+    _free_flushed: Callable[[], bool] = field(init=False)
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
         from trio_dynomite.native.expiry import Calendar  # compiled, or not
-        from trio_dynomite.native.records import Slot
+        from trio_dynomite.native.records import Slot, free_flushed
 
         self._make_table(self._bodies)
         self.records = [Slot(self._table, slot) for slot in range(SLOTS)]
         self.expiry_index = self._calendar = Calendar(self.strings, self.slot_of)
+        self._free_flushed = free_flushed
 
     @property
     def shelf(self) -> NativeBodies:
@@ -100,8 +102,14 @@ class NativeStore(InCore, MemoryStore):
         return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)
 
     def commit(self) -> None:
-        """Free a part of the large bodies that were deleted."""
+        """Free a part of the large bodies and huge slots that were deleted."""
         self._bodies.free_garbage()
+        self._free_flushed()
+
+    def keys(self, slot: int) -> Iterator[bytes]:
+        """As in `Store`. Copying those of a huge slot would take too long."""
+        records: Any = self.records[slot]
+        return iter(records.keys_in_steps() if self.is_huge(slot) else records)
 
     def new_usage(self, clock: HybridClock, rng: Chance) -> Usage:
         """As in `Store`."""

@@ -94,7 +94,7 @@ class _Writer:
     def slot(self, slot: int, numbers: dict[str, bytes]) -> Iterator[bytes]:
         """Yield the frames of a slot."""
         records, page, size = self.store.records[slot], list[bytes](), 0
-        for key in list(records):
+        for key in self.store.keys(slot):
             self.unsaved.discard(key)
             record = records.get(key)
             if record is None:

@@ -3,6 +3,7 @@
 import pytest
 
 from tests.unit.coordinator.lone_node import lone_node
+from trio_dynomite.coordinator.all_keys import walk
 from trio_dynomite.coordinator.all_keys.walk import stretches
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
@@ -83,3 +84,15 @@ def test_what_cannot_be_reached_is_said_and_not_waited_for_for_ever() -> None:
     reply = simulation.ask("d1r1n1", Level.DC_ONE, b"KEYS", b"*")
 
     assert reply[:11] in (b"-NOREPLICAS", b"-TIMEOUT a ")
+
+
+@pytest.mark.parametrize(("tag", "steps"), [(b"", 1024), (b"{a}", 64)])
+def test_a_flush_takes_more_steps_where_all_slots_are_fuller(
+    monkeypatch: pytest.MonkeyPatch, tag: bytes, steps: int
+) -> None:
+    engine = lone_node().engine
+    monkeypatch.setattr(walk, "KEYS_A_FLUSH", 300 if tag else 32)
+    for number in range(20_000):
+        engine.keyspace.put(b"%s%d" % (tag, number), b"v")
+
+    assert len(list(walk.stretches_to_flush(engine.table, engine.store))) == steps

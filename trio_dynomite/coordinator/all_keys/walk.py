@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping
 from itertools import chain
 from math import inf
+from statistics import median_low
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, evolve, field, frozen
@@ -65,12 +66,20 @@ def stretches(table: RouteTable, slots_max: int, start: int = 0, end: int | None
 def stretches_to_flush(table: RouteTable, store: Store) -> Iterator[Stretch]:
     """Cut the whole ring into few stretches. Where there are many keys, they are short enough for a turn."""
     slot_of = table.view.partitioner.slot_of_position
-    for whole in stretches(table, SLOTS):
-        slots = store.records[slot_of(whole.first) : slot_of(whole.last) + 1]
-        if whole.route.is_replica and sum(map(len, slots)) <= KEYS_A_FLUSH:
+    ring, slots_max = list(stretches(table, SLOTS)), SLOTS_A_SLICE
+    sizes = {
+        whole.first: [*map(len, store.records[slot_of(whole.first) : slot_of(whole.last) + 1])]
+        for whole in ring
+        if whole.route.is_replica
+    }
+    if sizes and store.capabilities.is_in_memory:
+        # Other nodes' slots are about as full. The median leaves out those of large hash tags.
+        slots_max = min(slots_max, max(1, KEYS_A_FLUSH // (median_low(chain(*sizes.values())) + 1)))
+    for whole in ring:
+        if whole.first in sizes and sum(sizes[whole.first]) <= KEYS_A_FLUSH:
             yield whole
         else:
-            yield from stretches(table, SLOTS_A_SLICE, whole.first, whole.last)
+            yield from stretches(table, slots_max, whole.first, whole.last)
 
 
 def divided(ring: Iterator[Stretch]) -> list[list[Stretch]]:
