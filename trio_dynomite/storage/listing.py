@@ -81,9 +81,8 @@ class Listing(Dates):
         return iter([*self.walk(slot)])
 
     def found(self, slot: int, keys: Iterable[bytes]) -> list[tuple[bytes, Record]]:
-        """Return the records of those keys that a slot has."""
-        get = self.records[slot].get
-        return [(key, record) for key in keys if (record := get(key)) is not None]
+        """Return the records of those keys that a slot has, as `peek` does."""
+        return [(key, record) for key in keys if (record := self.peek(slot, key)) is not None]
 
     def names_in(self, database: int, slot: int) -> list[bytes]:
         """Return a slot's names in one database, with or without a value."""

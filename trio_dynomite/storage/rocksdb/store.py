@@ -174,10 +174,6 @@ class RocksStore(Store):
         """As in `Store`."""
         return self._book.peek(HEADS[slot] + name)
 
-    def found(self, slot: int, keys: Iterable[bytes]) -> list[tuple[bytes, Record]]:
-        """As in `Store`. They do not displace the records of clients from the cache."""
-        return [(key, record) for key in keys if (record := self.peek(slot, key)) is not None]
-
     def follow(self, recount: Recounting | None) -> None:
         """As in `Store`. The book knows the written slots, so writes to others cost nothing."""
         self._book.recount = recount
