@@ -143,7 +143,7 @@ def test_a_listing_that_meets_a_damaged_block_fails(words: str, monkeypatch: pyt
 def test_a_frame_that_fails_after_its_wait_closes_the_connection() -> None:
     store, pipe = Mock(is_congested=False, capabilities=ENGINES["rocksdb"]), Mock()
     store.when_here.return_value = False
-    FrameQueue(store, Mock(), pipe, Mock(side_effect=UnreadableError), Mock()).take(Gap([b"bad"]))
+    FrameQueue(store, Mock(), pipe, Mock(), Mock(side_effect=UnreadableError), Mock()).take(Gap([b"bad"]))
 
     with pytest.raises(UnreadableError):
         store.when_here.call_args.args[1]()

@@ -28,7 +28,6 @@ from trio_dynomite.protocol.frames import (
     JOINT,
     MISTAKES,
     NOT_AGREED,
-    UNREAD,
     FrameReader,
     Kind,
 )
@@ -132,7 +131,9 @@ class Acceptor:
     def __attrs_post_init__(self) -> None:
         store, turn = self.roster.store, self.roster.turn
         self._gaps, self._joint = Gaps(self.roster.keyspace), JointFrames(store)
-        self._line = FrameQueue(store, turn, self.pipe, self._handle_late, self._broke, self._keys_of_groups)
+        self._line = FrameQueue(
+            store, turn, self.pipe, read_request, self._handle, self._broke, self._keys_of_groups
+        )
         self._reader = FrameReader(HELLO_MAX, store.read_effects, entries_reader(), reader_in_steps(store))
 
     def received(self, data: bytes) -> None:
@@ -146,33 +147,21 @@ class Acceptor:
                     raise ProtocolError("the first frame must be HELLO")
                 if self.is_closed:
                     return
-                message = read_request(kind, fields)
-                if message is None:
-                    if kind == UNREAD:
-                        self._line.take_long(fields[0], read_request)
-                elif self._line.is_needed:
-                    self._line.take(message)
-                else:
-                    _HANDLERS[type(message)](self, message)
-            if self._line.is_needed:
-                self._line.received(len(data))
+                self._line.receive(kind, fields)
+            self._line.received(len(data))
         except MISTAKES as mistake:
             self._broke(mistake)
 
     def _keys_of_groups(self, groups: list[GroupEntry]) -> list[bytes]:
         return self.roster.coordinator.keys_to_fetch(groups)
 
-    def _handle_late(self, message: Fields) -> None:
-        """Process a frame that had to wait."""
-        try:
-            if not self.is_closed:
-                _HANDLERS[type(message)](self, message)
-            elif isinstance(message, Effects) and not GUARDED <= message.token < NOT_AGREED:
-                # Clients have their replies, and a peer that has stopped sends no hints.
-                self.roster.replica.merge_effects(message.origin, message.effects)
-                self.roster.coordinator.merged(message.origin, message.effects, 0, relay=message.relay)
-        except MISTAKES as mistake:
-            self._broke(mistake)
+    def _handle(self, message: Fields) -> None:
+        if not self.is_closed:
+            _HANDLERS[type(message)](self, message)
+        elif isinstance(message, Effects) and not GUARDED <= message.token < NOT_AGREED:
+            # It had to wait. Clients have their replies, and a peer that has stopped sends no hints.
+            self.roster.replica.merge_effects(message.origin, message.effects)
+            self.roster.coordinator.merged(message.origin, message.effects, 0, relay=message.relay)
 
     def _broke(self, mistake: Exception) -> None:
         refusals = self.roster.strangers.refusals

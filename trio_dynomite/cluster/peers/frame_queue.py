@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.protocol.frames import MISTAKES
+from trio_dynomite.protocol.frames import MISTAKES, UNREAD
 from trio_dynomite.protocol.messages import (
     Deltas,
     Digest,
@@ -58,12 +58,12 @@ class FrameQueue:
     store: Store
     turn: Turn
     pipe: Pipe
+    read: Callable[[int, list[Any]], Fields | None]
+    """Makes the message of a frame; None if its kind is unknown."""
     handle: Callable[[Fields], None]
     on_mistake: Callable[[Exception], None]
     """Ends the connection after a malformed frame."""
     keys_of_groups: Callable[[list[GroupEntry]], list[bytes]] = lambda groups: []
-    is_needed: bool = field(init=False)
-    """Otherwise frames may be handled without `take`."""
     _fetches: bool = field(init=False)
     """Whether some records are not in memory."""
     undecoded: int = 0
@@ -77,36 +77,46 @@ class FrameQueue:
 
     def __attrs_post_init__(self) -> None:
         able = self.store.capabilities
-        self.is_needed = self._fetches = able.has_stamps and not able.is_in_memory
+        self._fetches = able.has_stamps and not able.is_in_memory
 
     @property
     def _is_slow(self) -> bool:
         return self.store.is_congested or self.undecoded > 0
 
+    def receive(self, kind: int, fields: list[Any]) -> None:
+        """Handle a frame that has arrived, now or after the ones before it. May raise one of `MISTAKES`."""
+        message = self.read(kind, fields)
+        if message is None:
+            if kind == UNREAD:
+                self._frames.append(frame := _Frame(None))
+                self.undecoded += 1
+                self.turn.soon(partial(self._decode, frame, fields[0]))
+        elif self._fetches or self._frames:
+            self.take(message)
+        else:
+            self.handle(message)
+
     def take(self, message: Fields) -> None:
-        """Handle a frame, now or after the ones before it."""
+        """The same with a decoded frame. A mistake ends the connection."""
         frame = _Frame(message)
         frame.is_here = not self._fetches or self.store.when_here(
             self._keys_of(message), partial(self._arrived, frame)
         )
         if frame.is_here and not self._frames and self._may_write(message):
-            self.handle(message)
+            self._handle(message)
             return
         self._frames.append(frame)
         self._heartbeats += isinstance(message, Report)
         if self._is_slow:
             self._pass_heartbeats()
 
-    def take_long(self, steps: FrameSteps, read: Callable[[int, list[Any]], Fields | None]) -> None:
-        """Decode a frame in the next turns, and then handle it. `read` makes its message."""
-        self._frames.append(frame := _Frame(None))
-        self.undecoded += 1
-        self.is_needed = True
-        self.turn.soon(partial(self._decode, frame, steps, read))
+    def _handle(self, message: Fields) -> None:
+        try:
+            self.handle(message)
+        except MISTAKES as mistake:
+            self.on_mistake(mistake)
 
-    def _decode(
-        self, frame: _Frame, steps: FrameSteps, read: Callable[[int, list[Any]], Fields | None]
-    ) -> None:
+    def _decode(self, frame: _Frame, steps: FrameSteps) -> None:
         if not self.undecoded:  # the connection has ended
             return
         try:
@@ -114,9 +124,9 @@ class FrameQueue:
                 if frame is self._frames[0]:
                     next(steps)
             except StopIteration as end:
-                frame.message = read(*end.value)
+                frame.message = self.read(*end.value)
             else:
-                self.turn.soon(partial(self._decode, frame, steps, read))
+                self.turn.soon(partial(self._decode, frame, steps))
                 return
         except MISTAKES as mistake:
             self.stop()
@@ -153,7 +163,7 @@ class FrameQueue:
             self._frames = deque([frame for frame in frames if not isinstance(frame.message, Report)])
             for frame in frames:
                 if isinstance(frame.message, Report):
-                    self.handle(frame.message)
+                    self._handle(frame.message)
 
     def _arrived(self, frame: _Frame) -> None:
         frame.is_here = True
@@ -171,11 +181,11 @@ class FrameQueue:
             self._heartbeats -= isinstance(message, Report)
             try:
                 self._frames.popleft()
-                self.handle(message)
+                self._handle(message)
             except Exception:
                 self.pipe.close("internal error")  # the next acknowledgement would include this frame
                 raise
-        self._bytes, self.is_needed = 0, self._fetches
+        self._bytes = 0
         if self._is_holding:
             self._is_holding = False
             self.pipe.hold(False)

@@ -29,7 +29,6 @@ from trio_dynomite.protocol.frames import (
     MISTAKES,
     NOT_AGREED,
     PROTOCOL,
-    UNREAD,
     FrameReader,
     Kind,
     effects_head,
@@ -162,7 +161,7 @@ class Link:
 
     def __attrs_post_init__(self) -> None:
         store = self.roster.store
-        self._line = FrameQueue(store, self.roster.turn, self.pipe, self._handle_late, self._broke)
+        self._line = FrameQueue(store, self.roster.turn, self.pipe, read_answer, self._handle, self._broke)
         self._reader = FrameReader(read_entries=entries_reader(), read_in_steps=reader_in_steps(store))
 
     def start(self) -> None:
@@ -334,26 +333,10 @@ class Link:
         """Process bytes from the peer."""
         self.heard_s = self.roster.turn.mono_s
         self.received_bytes += len(data)
-        line = self._line
         try:
             for kind, fields in self._reader.feed(data):
-                message = read_answer(kind, fields)
-                if message is None:
-                    if kind == UNREAD:
-                        line.take_long(fields[0], read_answer)
-                elif line.is_needed:
-                    line.take(message)
-                else:
-                    self._handle(message)
-            if line.is_needed:
-                line.received(len(data))
-        except MISTAKES as error:
-            self._broke(error)
-
-    def _handle_late(self, message: Fields) -> None:
-        """Process a frame that had to wait."""
-        try:
-            self._handle(message)
+                self._line.receive(kind, fields)
+            self._line.received(len(data))
         except MISTAKES as error:
             self._broke(error)
 
