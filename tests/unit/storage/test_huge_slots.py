@@ -47,6 +47,8 @@ def test_each_key_is_listed_once_while_the_table_changes(ks: StoreKeyspace, remo
 def test_a_flush_frees_old_records_later_and_keeps_newer_ones(ks: StoreKeyspace) -> None:
     from trio_dynomite.native.records import free_flushed  # compiled, or not
 
+    while free_flushed():  # what other tests have left
+        pass
     for key in KEYS:
         ks.hash_at(key).put([(b"old", b"v")], 5000)
     floor = ks.clock.next()
