@@ -162,10 +162,10 @@ class Cells:
 
     def strip(self, fields: list[bytes]) -> None:
         """Remove the values of expired fields."""
-        for element in fields:
+        for element in reversed(fields):  # so the earliest time changes once: on disk, that is a search
             cell = self.get(element)
             assert cell is not None
-            self.put(element, shell(cell))
+            self.replace(element, cell, shell(cell))
 
     def sweep(self, now_ms: int) -> list[bytes]:
         """Remove the values of all expired fields, and return those fields."""
