@@ -3,6 +3,7 @@
 Imports here are few and late, so that signal handlers are installed early.
 """
 
+import gc
 import os
 import signal
 import sys
@@ -15,11 +16,15 @@ _MEANINGLESS = (
 )
 """Would end a process or stop it, and mean nothing to this one: log rotation, a closed terminal and the like.
 Once a node or a supervisor runs, SIGHUP has it read its configuration again."""
+_YOUNG_OBJECTS = 100_000
+"""Allocations between two garbage collections. Imports leave little garbage, and Python's default would spend
+a tenth of their time on it. A node sets its own thresholds when it runs."""
 
 
 def main(argv: Sequence[str] | None = None) -> int:
     """Run the command line `argv`; returns the exit code (see `launch.exits`)."""
     arguments = sys.argv[1:] if argv is None else argv
+    gc.set_threshold(_YOUNG_OBJECTS)
     _open_standard_streams()
     if not _is_tool(arguments):
         _stop_quietly_until_started()
