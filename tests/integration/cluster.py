@@ -1,10 +1,11 @@
 """Real clusters under test: clients that never repeat by themselves, writers that remember what was said."""
 
+import math
 import threading
 import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
-from typing import Any
+from typing import Any, ClassVar
 
 import redis
 from attrs import define, field
@@ -12,9 +13,18 @@ from redis.backoff import NoBackoff
 from redis.cluster import ClusterNode, RedisCluster
 from redis.retry import Retry
 
+from tests.search import TIMES
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, wait_until
 
 ONE, QUORUM, SAFE, EACH = "DC_ONE", "DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM"
+
+
+def sized(usual: int, long: int) -> int:
+    """The size of a load in a usual run, or in a long search (`tests/search.py`)."""
+    return long if TIMES > 1 else usual
+
+
+_MORE_WRITES = sized(100, 300)
 
 
 @contextmanager
@@ -95,6 +105,31 @@ def assert_ttl(ttl: int, given: int, began_s: float) -> None:
 
 
 @define(eq=False)
+class Pace:
+    """How fast the threads of a load work.
+
+    They hurry while a test waits for their work, and a little longer, so that the fault that follows meets
+    requests in flight. While the test waits for something else, they leave the processors to the nodes."""
+
+    AFTERWARDS_S: ClassVar[float] = 0.25
+    PAUSE_S: ClassVar[float] = 0.03
+    _hurry_until_s: float = 0.0
+
+    @contextmanager
+    def hurrying(self) -> Iterator[None]:
+        """The test waits for their work."""
+        self._hurry_until_s = math.inf
+        try:
+            yield
+        finally:
+            self._hurry_until_s = time.monotonic() + self.AFTERWARDS_S
+
+    def pause_s(self) -> float:
+        """How long a thread waits before its next step."""
+        return 0 if time.monotonic() < self._hurry_until_s else self.PAUSE_S
+
+
+@define(eq=False)
 class Writers:
     """Threads that write through some nodes at one level, with unique keys and counters, until stopped.
 
@@ -112,6 +147,7 @@ class Writers:
     """Of the uncertain ones."""
     refused: list[str] = field(factory=list)
     surprises: list[str] = field(factory=list)
+    _pace: Pace = field(factory=Pace)
     _ending: threading.Event = field(factory=threading.Event)
     _lock: threading.Lock = field(factory=threading.Lock)
     _threads: list[threading.Thread] = field(factory=list)
@@ -134,17 +170,18 @@ class Writers:
         with self._lock:
             return len(self.acknowledged) + sum(self.counted.values())
 
-    def wait_more(self, count: int = 300, timeout_s: float = PATIENCE_S) -> None:
+    def wait_more(self, count: int = _MORE_WRITES, timeout_s: float = PATIENCE_S) -> None:
         """Wait until `count` more writes were acknowledged."""
         goal = self.done() + count
-        wait_until(lambda: self.done() >= goal, f"{count} more writes: {self}", timeout_s=timeout_s)
+        with self._pace.hurrying():
+            wait_until(lambda: self.done() >= goal, f"{count} more writes: {self}", timeout_s=timeout_s)
 
     def _write(self, number: int, node: LocalNode) -> None:
         at = 0
         while not self._ending.is_set():
             try:
                 with client(node, self.level) as connected:
-                    while not self._ending.is_set():
+                    while not self._ending.wait(self._pace.pause_s()):
                         at += 1
                         self._write_once(connected, number, at)
             except redis.ConnectionError:

@@ -16,7 +16,7 @@ from typing import Any
 import redis
 from attrs import define, field
 
-from tests.integration.cluster import QUORUM, client, key_led_by
+from tests.integration.cluster import QUORUM, Pace, client, key_led_by
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 Client = Any
@@ -111,6 +111,7 @@ class Work:
     """Errors of which each may have taken an element."""
     surprises: list[str] = field(factory=list)
     is_over: threading.Event = field(factory=threading.Event)
+    _pace: Pace = field(factory=Pace)
 
     @contextmanager
     def waiting(self, nodes: list[LocalNode]) -> Iterator[None]:
@@ -133,7 +134,7 @@ class Work:
 
         def push() -> None:
             with client(node, QUORUM, **_WORDS) as connected:
-                while not is_over.wait(0.002):
+                while not is_over.wait(0.002 + self._pace.pause_s()):
                     self.push(connected, next(numbers))
 
         with _running([threading.Thread(target=push, daemon=True)], is_over):
@@ -153,11 +154,12 @@ class Work:
     def wait_more(self, more: int) -> None:
         """Wait until more elements have been acknowledged, and as many more taken."""
         goals = len(self.acknowledged) + more, len(self.taken) + more
-        wait_until(
-            lambda: len(self.acknowledged) >= goals[0] and len(self.taken) >= goals[1],
-            f"{self.queue.name}: {more} more go through",
-            timeout_s=30,
-        )
+        with self._pace.hurrying():
+            wait_until(
+                lambda: len(self.acknowledged) >= goals[0] and len(self.taken) >= goals[1],
+                f"{self.queue.name}: {more} more go through",
+                timeout_s=30,
+            )
 
     def wait_taken(self) -> None:
         """Wait until all that was acknowledged has been taken, and read by all who only read."""

@@ -24,8 +24,7 @@ def test_what_is_deleted_while_one_is_away_is_remembered_until_it_has_heard(
     )
     first, second, away = cluster
     with client(first, QUORUM) as connected:
-        for number in range(KEYS):
-            connected.set(f"key:{number}", "v")
+        connected.mset({f"key:{number}": "v" for number in range(KEYS)})
         connected.sadd("set", *range(100))
         connected.incrby("counter", 5)
         away.kill()

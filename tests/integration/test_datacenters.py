@@ -15,6 +15,7 @@ from tests.integration.cluster import (
     assert_ttl,
     client,
     set_level,
+    sized,
     wait_converged,
     wait_missed,
     wait_read,
@@ -63,7 +64,7 @@ def test_a_write_in_each_datacenter_is_read_at_once_in_the_other(make_cluster: M
 def test_counters_of_both_datacenters_add_up(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(LAYOUT)
     with Writers([*cluster], QUORUM) as writers:
-        writers.wait_more(1500)
+        writers.wait_more(sized(500, 1500))
     wait_converged(cluster, writers)
 
 
@@ -126,7 +127,7 @@ def test_a_frozen_datacenter_does_not_hold_up_the_other(make_cluster: MakeCluste
         writers.wait_more()
         for node in east:
             node.freeze()
-        writers.wait_more(1000)
+        writers.wait_more(sized(300, 1000))
         wait_missed(cluster, *east)
         writers.wait_more()
         for node in east:

@@ -24,7 +24,7 @@ from pymemcache.client.base import Client
 from pymemcache.client.hash import HashClient
 from pymemcache.exceptions import MemcacheServerError
 
-from tests.integration.cluster import QUORUM, assert_ttl, client, key_led_by
+from tests.integration.cluster import QUORUM, assert_ttl, client, key_led_by, sized
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.testing.local import PATIENCE_S, LocalCluster, LocalNode, wait_until
 
@@ -241,7 +241,7 @@ def test_what_a_quorum_acknowledged_survives_a_kill(make_cluster: MakeCluster) -
         thread.start()
     for act in (lambda: None, victim.kill):
         act()
-        goal = sum(len(one.kept) for one in writing) + 500
+        goal = sum(len(one.kept) for one in writing) + sized(150, 500)
         wait_until(
             lambda goal=goal: sum(len(one.kept) for one in writing) >= goal, "more was written", timeout_s=30
         )

@@ -13,7 +13,17 @@ import redis
 from redis.exceptions import ResponseError
 
 from tests.clusters import PatientCluster
-from tests.integration.cluster import EACH, ONE, QUORUM, SAFE, client, key_led_by, primary_of, wait_missed
+from tests.integration.cluster import (
+    EACH,
+    ONE,
+    QUORUM,
+    SAFE,
+    client,
+    key_led_by,
+    primary_of,
+    sized,
+    wait_missed,
+)
 from tests.integration.conftest import MakeCluster
 from tests.integration.probe import TYPE, built
 from tests.integration.storage_servers import kill_server, program, server_of, wait_replaced
@@ -309,11 +319,11 @@ def test_nothing_acknowledged_is_lost_when_servers_and_nodes_are_killed(own_clus
 
 
 def test_a_flush_is_a_flush(cluster: LocalCluster) -> None:
-    keys = [key_led_by(cluster, node, "flushed") for node in cluster]
+    keys, rounds = [key_led_by(cluster, node, "flushed") for node in cluster], sized(3, 10)
     for node in cluster:
         with client(node, QUORUM) as connected:
             pipeline = connected.pipeline(transaction=False)
-            for number in range(10):
+            for number in range(rounds):
                 for key in keys:
                     pipeline.execute_command("PROBE.ADD", key, number + 1)
                 pipeline.flushall()
@@ -324,7 +334,7 @@ def test_a_flush_is_a_flush(cluster: LocalCluster) -> None:
                     pipeline.type(key)
                     pipeline.execute_command("PROBE.CLEAR", key)
             said = pipeline.execute()
-    for number in range(10):
+    for number in range(rounds):
         start = number * 19
         assert said[start : start + 4] == [number + 1] * 3 + [True]
         assert said[start + 4 : start + 19] == [None, 7, 7, TYPE, b"OK"] * 3

@@ -11,6 +11,7 @@ from redis.backoff import NoBackoff
 from redis.retry import Retry
 
 from tests.clusters import PatientCluster, wait_logged
+from tests.integration.cluster import sized
 from tests.integration.storage_servers import program
 from trio_dynomite.testing.local import LocalNode, wait_until
 
@@ -27,15 +28,16 @@ def node(tmp_path: Path) -> Iterator[LocalNode]:
 
 
 def test_a_command_on_all_keys_sees_what_was_asked_before_it(node: LocalNode) -> None:
+    rounds = sized(10, 50)
     with redis.Redis(port=node.port) as client, client.pipeline(transaction=False) as pipeline:
-        for number in range(50):
+        for number in range(rounds):
             pipeline.flushall()
             pipeline.incr(f"cold:{number}")
             pipeline.dbsize()
             pipeline.get(f"cold:{number}")
             pipeline.flushdb()
             pipeline.keys("*")
-        assert pipeline.execute() == [True, 1, 1, b"1", True, []] * 50
+        assert pipeline.execute() == [True, 1, 1, b"1", True, []] * rounds
 
 
 def test_a_server_that_is_nearly_full_takes_deletes_and_no_more(node: LocalNode) -> None:
