@@ -10,6 +10,8 @@ import trio
 from tests.chaos import lab
 from tests.chaos.report import report
 from tests.chaos.run import Run
+from tests.integration import forking
+from trio_dynomite.testing import local
 
 
 def main() -> int:
@@ -41,6 +43,7 @@ def main() -> int:
         has_relay = True
     if not has_relay:
         lab.enter("tests.chaos", sys.argv[1:])
+    local.LAUNCH = forking.launch
     with tempfile.TemporaryDirectory() as made:
         directory = options.keep or Path(made)
         directory.mkdir(exist_ok=True)

@@ -68,9 +68,9 @@ class Host:
             raise LostError(str(reply))
         return reply
 
-    async def info(self) -> dict[str, str]:
+    async def info(self, patience_s: float = 30.0) -> dict[str, str]:
         """All lines of INFO."""
-        text = (await self.ask("INFO", "everything", patience_s=2.0)).decode()
+        text = (await self.ask("INFO", "everything", patience_s=patience_s)).decode()
         return dict(line.split(":", 1) for line in text.splitlines() if ":" in line)
 
 

@@ -24,8 +24,10 @@ from tests.chaos.lab import Pair
 from tests.chaos.wire import LostError
 
 _READY_S, _READY_CROWDED_S = 60.0, 180.0
-"""These only end a hang. On a crowded machine, the 2 s of CPU time of a start alone take half a minute."""
+"""These only end a hang. On a crowded machine, each second of CPU time takes a quarter of a minute."""
 _WHOLE_S = 40.0
+_ASKING_S = 2.0
+"""A node that takes longer for INFO is asked again."""
 _CHUNK = b"\0" * (1 << 20)
 
 
@@ -125,7 +127,7 @@ class Faults:
 
     async def _is_serving(self, host: Host) -> bool:
         try:
-            return (await host.info())["state"] == "NORMAL"
+            return (await host.info(_ASKING_S))["state"] == "NORMAL"
         except LostError:
             return False
 
@@ -169,7 +171,7 @@ class Faults:
             return False
         since_s = trio.current_time() - self._mended_s
         try:
-            infos = [await host.info() for host in hosts]
+            infos = [await host.info(_ASKING_S) for host in hosts]
         except LostError:
             return False
         return all(

@@ -190,7 +190,7 @@ class Run:
                 rng.shuffle(left)
             name = left.pop()
             await self.faults.do(name, faults[name])
-            await trio.sleep(rng.uniform(0.2, 3.0))
+            await trio.sleep_until(min(trio.current_time() + rng.uniform(0.2, 3.0), until_s))
 
     # Afterwards
 

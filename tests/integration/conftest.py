@@ -14,8 +14,9 @@ from trio_dynomite.testing.local import LocalCluster, Sections
 @pytest.fixture(scope="session", autouse=True)
 def _template() -> Iterator[None]:
     """Start nodes quickly."""
-    with forking.template() as template, pytest.MonkeyPatch.context() as patch:
-        patch.setattr(local, "LAUNCH", template.launch)
+    forking.template()  # before a test changes the environment
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(local, "LAUNCH", forking.launch)
         yield
 
 

@@ -1,14 +1,17 @@
-"""Starts nodes as copies of one process that has imported their code.
+"""Starts nodes and commands as copies of one process that has imported their code.
 
 Importing the code takes a new interpreter several times as long as the node then takes to start. So each
-process of tests has a template, `python -m tests.integration.forking FD`. It forks for each node, and the
-copy goes on like `python -m trio_dynomite`. In every other respect, the node is a process of its own.
+process of tests has a template, `python -m tests.integration.forking FD`. It forks for each node or command,
+and the copy goes on like `python -m trio_dynomite`. In every other respect, it is a process of its own.
 
-A node with a command in front of its own, or with variables for the interpreter, gets a new interpreter.
+A copy can enter a network namespace, and nodes with libfaketime have a template of their own. A node with
+another command in front of its own, or with variables for the interpreter, gets a new interpreter.
 """
 
 from __future__ import annotations
 
+import atexit
+import ctypes
 import fcntl
 import gc
 import json
@@ -20,26 +23,44 @@ import subprocess
 import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
+from functools import cache
 from importlib import import_module
 from pathlib import Path
+from tempfile import TemporaryFile
+from typing import IO
 
-from attrs import define
+from attrs import asdict, define
 
 from trio_dynomite.testing import local
 
 PROGRAM = (sys.executable, "-m", "trio_dynomite")
-SETTINGS = "TRIO_DYNOMITE__"
+_READ_LATE = ("TRIO_DYNOMITE__", "FAKETIME_TIMESTAMP_FILE")
+"""How variables begin that a process still reads after its imports."""
+_OF_FAKETIME = ("LD_PRELOAD", "FAKETIME_", "DONT_FAKE_")
+_IN_NETWORK = ("ip", "netns", "exec")
+_TOP = Path(__file__).parents[2]
 _MESSAGE_MAX = 1 << 20
 _IMPORTED = """streams cli.launch.command_line cli.launch.commands cli.launch.foreground node.lifecycle
     node.reload node.storage_session coordinator.remote.fetching storage.snapshotter storage.rocksdb.backups
     storage.rocksdb.store storage.redis.driver server.memcached.service network.seeds.asking admin.application
-    admin.metrics topology.describe"""
-_COMPILED = "native.core native.poll"
+    admin.metrics topology.describe cli.launch.restore cli.migration.command cli.migration.exporting"""
+_COMPILED = "native.core native.poll native.expiry native.merging native.views native.lua"
+
+
+@define
+class Request:
+    """The process that a template shall start."""
+
+    arguments: list[str]
+    variables: dict[str, str]
+    directory: str
+    network: str = ""
+    """The name of a network namespace."""
 
 
 @define
 class ForkedProcess:
-    """A node that the template started, with the part of `subprocess.Popen` that clusters use."""
+    """A process that the template started, with the part of `subprocess.Popen` that clusters use."""
 
     pid: int
     pidfd: int
@@ -74,40 +95,90 @@ class ForkedProcess:
         return self.returncode
 
 
+def launch(
+    command: Sequence[str], variables: Mapping[str, str], log: int, fds: Sequence[int]
+) -> local.Process:
+    """Like `local.launch`, but forks the node if that makes no difference to it."""
+    network, own = (command[3], command[4:]) if tuple(command[:3]) == _IN_NETWORK else ("", command)
+    early = {name: value for name, value in variables.items() if not name.startswith(_READ_LATE)}
+    if tuple(own[:3]) != PROGRAM or not all(name.startswith(_OF_FAKETIME) for name in early):
+        return local.launch(command, variables, log, fds)
+    request = Request([*own[3:]], local.environment(variables), os.getcwd(), network)
+    return _fork(template(**early), request, {1: log, 2: log} | {fd: fd for fd in fds})
+
+
 @define
-class Template:
-    """Launches nodes for one process of tests."""
+class Command:
+    """A command that runs. Its output can be read meanwhile."""
 
-    wire: socket.socket
+    process: ForkedProcess
+    stdout: IO[str]
+    _stderr: IO[str]
 
-    def launch(
-        self, command: Sequence[str], variables: Mapping[str, str], log: int, fds: Sequence[int]
-    ) -> local.Process:
-        """Fork a node if that makes no difference to it."""
-        if tuple(command[:3]) != PROGRAM or not all(name.startswith(SETTINGS) for name in variables):
-            return local.launch(command, variables, log, fds)
-        ended, ending = os.pipe()
-        request = {"arguments": command[3:], "variables": local.environment(variables), "fds": fds}
-        socket.send_fds(self.wire, [json.dumps(request).encode()], [ending, log, *fds])
-        os.close(ending)
-        pid, (pidfd,), _, _ = socket.recv_fds(self.wire, 16, 1)
-        return ForkedProcess(int(pid), pidfd, ended)
+    def finish(self) -> subprocess.CompletedProcess[str]:
+        """Wait for the end. The result has the output that was not read yet."""
+        rest, code = self.stdout.read(), self.process.wait()
+        self._stderr.seek(0)
+        return subprocess.CompletedProcess(PROGRAM, code, rest, self._stderr.read())
 
 
 @contextmanager
-def template() -> Iterator[Template]:
-    """The template, which ends with this process at the latest."""
+def running(
+    *words: str | Path, cwd: Path | None = None, env: Mapping[str, str] = os.environ
+) -> Iterator[Command]:
+    """Start `trio-dynomite` with these words. It is killed if it outlasts the block."""
+    reading, writing = os.pipe()
+    with open(reading, encoding="utf-8") as stdout, TemporaryFile("a+", encoding="utf-8") as stderr:
+        request = Request([*map(str, words)], {**env}, str(cwd or Path.cwd()))
+        process = _fork(template(), request, {1: writing, 2: stderr.fileno()})
+        os.close(writing)
+        command = Command(process, stdout, stderr)
+        try:
+            yield command
+        finally:
+            process.send_signal(signal.SIGKILL)
+            process.wait()
+            stderr.seek(0)
+            sys.stderr.write(stderr.read())  # for the report of a test that fails
+
+
+def run(
+    *words: str | Path, cwd: Path | None = None, env: Mapping[str, str] = os.environ
+) -> subprocess.CompletedProcess[str]:
+    """Run `trio-dynomite` with these words to its end."""
+    with running(*words, cwd=cwd, env=env) as command:
+        return command.finish()
+
+
+def _fork(wire: socket.socket, request: Request, fds: Mapping[int, int]) -> ForkedProcess:
+    """`fds` maps each descriptor of the new process to one of this process."""
+    ended, ending = os.pipe()
+    socket.send_fds(wire, [json.dumps([asdict(request), [*fds]]).encode()], [ending, *fds.values()])
+    os.close(ending)
+    pid, (pidfd,), _, _ = socket.recv_fds(wire, 16, 1)
+    return ForkedProcess(int(pid), pidfd, ended)
+
+
+@cache
+def template(**variables: str) -> socket.socket:
+    """The connection to the template that has these further variables. It ends with this process."""
     ours, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-    command = [sys.executable, "-m", "tests.integration.forking", str(theirs.fileno())]
-    top = Path(__file__).parents[2]
-    with subprocess.Popen(command, pass_fds=[theirs.fileno()], cwd=top, process_group=0):
-        theirs.close()
-        with ours:
-            yield Template(ours)
+    with theirs:
+        process = subprocess.Popen(
+            [sys.executable, "-m", "tests.integration.forking", str(theirs.fileno())],
+            stdin=subprocess.DEVNULL,
+            pass_fds=[theirs.fileno()],
+            cwd=_TOP,
+            env=os.environ | variables,
+            process_group=0,
+        )
+    atexit.register(process.wait)
+    atexit.register(ours.close)
+    return ours
 
 
 def serve(tests: socket.socket) -> list[str]:
-    """Fork a node for each request. Returns its arguments in each node, and never in the template."""
+    """Fork for each request. Returns its arguments in each copy, and never in the template."""
     nodes: dict[int, int] = {}
     waking, woken = os.pipe()
     os.set_blocking(woken, False)
@@ -123,14 +194,15 @@ def serve(tests: socket.socket) -> list[str]:
         text, received, _, _ = socket.recv_fds(tests, _MESSAGE_MAX, 16)
         if not text:
             os._exit(0)
-        request = json.loads(text)
+        fields, wanted = json.loads(text)
+        request = Request(**fields)
         ending, *inherited = received
         pid = os.fork()
         if pid == 0:
             signal.set_wakeup_fd(-1)
             signal.signal(signal.SIGCHLD, signal.SIG_DFL)
-            _become(request["variables"], inherited, [1, *request["fds"]])
-            return [*request["arguments"]]
+            _become(request, inherited, wanted)
+            return request.arguments
         nodes[pid] = ending
         pidfd = os.pidfd_open(pid)
         socket.send_fds(tests, [b"%d" % pid], [pidfd])
@@ -150,11 +222,16 @@ def _report_ended(nodes: dict[int, int]) -> None:
             os.close(ending)
 
 
-def _become(variables: Mapping[str, str], received: Sequence[int], wanted: Sequence[int]) -> None:
-    """Set up this process as `subprocess.Popen` would: its variables, process group and descriptors."""
+def _become(request: Request, received: Sequence[int], wanted: Sequence[int]) -> None:
+    """Set up this process as `subprocess.Popen` and `ip netns exec` would."""
     os.setpgid(0, 0)
     os.environ.clear()
-    os.environ.update(variables)
+    os.environ.update(request.variables)
+    os.chdir(request.directory)
+    if request.network:
+        with open(f"/run/netns/{request.network}", "rb") as network:
+            if ctypes.CDLL(None, use_errno=True).setns(network.fileno(), 0):  # `os` has it since Python 3.12
+                raise OSError(ctypes.get_errno(), f"cannot enter {network.name}")
     # They wait above all others until the numbers that they shall have are free.
     above = max(*received, *wanted) + 1
     waiting = [fcntl.fcntl(fd, fcntl.F_DUPFD, above) for fd in received]
@@ -162,18 +239,18 @@ def _become(variables: Mapping[str, str], received: Sequence[int], wanted: Seque
     for fd, at in zip(waiting, wanted, strict=True):
         os.dup2(fd, at)
         os.close(fd)
-    os.dup2(1, 2)
 
 
 def _main() -> int:
     gc.disable()
-    from trio_dynomite import __main__
+    from trio_dynomite import __main__, config
 
     for name in _IMPORTED.split():
         import_module(f"trio_dynomite.{name}")
     with suppress(ModuleNotFoundError):
         for name in _COMPILED.split():
             import_module(f"trio_dynomite.{name}")
+    config.load(_TOP / "cluster.toml", {})  # the first call makes the code that reads each section
     gc.freeze()  # else each node would copy all of these objects to look at them
     gc.enable()
     tests = socket.socket(fileno=int(sys.argv[1]))

@@ -2,7 +2,6 @@
 
 import os
 import subprocess
-import sys
 import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
@@ -18,7 +17,6 @@ from trio_dynomite.testing.local import HOST, wait_until
 
 Contents = dict[tuple[int, bytes], tuple[Any, int]]
 """(database, key) → the value and its expiry time."""
-PROGRAM = [sys.executable, "-m", "trio_dynomite"]
 HOUR_MS = 3_600_000
 SOON_MS = 2500
 """The longest of the short times to live."""

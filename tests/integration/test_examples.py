@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from functools import cache
 from pathlib import Path
 
 import pytest
@@ -30,6 +31,16 @@ LAST_WORDS = {
 }
 ARGUMENTS = {"grow_and_shrink.py": ["--nodes", "4", "--timeout", "30"]}
 """Fewer processes, and no timeouts on a busy machine."""
+FORKING = """
+import os, runpy, sys
+from tests.integration import forking
+from trio_dynomite.testing import local
+local.LAUNCH = forking.launch
+del sys.argv[0]
+sys.path[0] = os.path.dirname(sys.argv[0])
+runpy.run_path(sys.argv[0], run_name="__main__")
+"""
+"""Runs a program like `python PROGRAM`, but its nodes start quickly."""
 
 
 def run(*command: str, path: str = "") -> subprocess.CompletedProcess[str]:
@@ -43,9 +54,16 @@ def run(*command: str, path: str = "") -> subprocess.CompletedProcess[str]:
     )
 
 
+@cache
+def example(name: str) -> subprocess.CompletedProcess[str]:
+    """Run an example, once."""
+    runner = ("-c", FORKING) if name in ("two_datacenters.py", "consistency_levels.py") else ()
+    return run(*runner, str(EXAMPLES / name), *ARGUMENTS.get(name, ()))
+
+
 @pytest.mark.parametrize("name", sorted(path.name for path in EXAMPLES.glob("[!_]*.py")))
 def test_an_example_runs_as_it_is(name: str) -> None:
-    done = run(str(EXAMPLES / name), *ARGUMENTS.get(name, ()))
+    done = example(name)
     assert done.returncode == 0, done.stdout + done.stderr
     assert done.stderr == ""
     for words in LAST_WORDS[name]:
@@ -53,7 +71,7 @@ def test_an_example_runs_as_it_is(name: str) -> None:
 
 
 def test_levels_are_kept_to_while_nodes_die() -> None:
-    said = run(str(EXAMPLES / "consistency_levels.py")).stdout
+    said = example("consistency_levels.py").stdout
     three, two, one, back = (part.splitlines() for part in said.split("\n\n"))
     for part, value in ((three, "with-three"), (two, "with-two")):
         assert [line.split()[-1] for line in part[1::2]] == ["OK"] * 4

@@ -12,16 +12,8 @@ import pytest
 import redis
 
 from tests.clusters import PatientCluster
-from tests.integration.moving import (
-    HOUR_MS,
-    PROGRAM,
-    Contents,
-    command,
-    contents,
-    differences,
-    plain,
-    serving,
-)
+from tests.integration.forking import run
+from tests.integration.moving import HOUR_MS, Contents, command, contents, differences, plain, serving
 from tests.servers import REDIS, REDIS_8, VALKEY, HoldPorts
 from trio_dynomite.testing.local import HOST, LocalCluster
 
@@ -51,10 +43,6 @@ def cluster() -> Iterator[LocalCluster]:
         db.xgroup_create("stream", "group", 0)
         db.xreadgroup("group", "one", {"stream": ">"}, count=3)
         yield cluster
-
-
-def run(*words: str | Path) -> subprocess.CompletedProcess[str]:
-    return subprocess.run([*PROGRAM, *words], capture_output=True, text=True, check=False)
 
 
 def without_field_expiry(found: Contents) -> Contents:

@@ -7,10 +7,9 @@ spaces: kinds of `tests/servers.py`, or paths of programs.
 import json
 import os
 import signal
-import subprocess
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import AbstractContextManager, ExitStack, suppress
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -20,7 +19,9 @@ import redis
 from redis.exceptions import AskError, MovedError
 
 from tests.clusters import PatientCluster
-from tests.integration.moving import HOUR_MS, PROGRAM, SOON_MS, command, contents, differences, plain, serving
+from tests.integration import forking
+from tests.integration.forking import Command
+from tests.integration.moving import HOUR_MS, SOON_MS, command, contents, differences, plain, serving
 from tests.servers import REDIS, VALKEY, HoldPorts
 from trio_dynomite.testing.local import HOST, LocalCluster, wait_until
 
@@ -46,43 +47,36 @@ def cluster() -> Iterator[LocalCluster]:
         yield cluster
 
 
-@contextmanager
-def following(port: int, cluster: LocalCluster) -> Iterator[subprocess.Popen[str]]:
-    words = ["import", "--follow", "--json", f"{HOST}:{port}", f"{HOST}:{cluster['node1'].port}"]
-    with subprocess.Popen([*PROGRAM, *words], stdout=subprocess.PIPE, text=True) as running:
-        try:
-            yield running
-        finally:
-            running.kill()
+def following(port: int, cluster: LocalCluster) -> AbstractContextManager[Command]:
+    return forking.running(
+        "import", "--follow", "--json", f"{HOST}:{port}", f"{HOST}:{cluster['node1'].port}"
+    )
 
 
-def outcome_of(running: subprocess.Popen[str]) -> Any:
-    assert running.stdout is not None
+def outcome_of(running: Command) -> Any:
     return json.loads(running.stdout.readline())
 
 
-def stop(running: subprocess.Popen[str]) -> tuple[int, Any]:
-    running.send_signal(signal.SIGINT)
-    return running.wait(), outcome_of(running)
+def stop(running: Command) -> tuple[int, Any]:
+    running.process.send_signal(signal.SIGINT)
+    return running.process.wait(), outcome_of(running)
 
 
-def disturb(
-    rng: Random, running: subprocess.Popen[str], servers: list[Any], work: Callable[[], None]
-) -> None:
+def disturb(rng: Random, running: Command, servers: list[Any], work: Callable[[], None]) -> None:
     """Work during the snapshot, while the import stands still for longer than keys live, and afterwards."""
     work()
     assert outcome_of(running)["is_complete"]
     work()
     for line in SLIDING:
         send(servers, line.format(ms=SOON_MS // 2).split())
-    running.send_signal(signal.SIGSTOP)
+    running.process.send_signal(signal.SIGSTOP)
     for line in SLIDING[2:]:
         send(servers, line.format(ms=HOUR_MS).split())
     for _ in range(5):
         work()
         time.sleep(SOON_MS / 5000)
     rng.choice(servers).execute_command("CLIENT", "KILL", "TYPE", "replica")
-    running.send_signal(signal.SIGCONT)
+    running.process.send_signal(signal.SIGCONT)
     work()
     time.sleep(SOON_MS / 1000)  # so that nothing expires during the comparison
 

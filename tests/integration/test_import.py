@@ -4,10 +4,8 @@ import json
 import os
 import random
 import signal
-import subprocess
-import sys
 from collections.abc import Iterator
-from contextlib import aclosing
+from contextlib import AbstractContextManager, aclosing
 from pathlib import Path
 from typing import Any
 
@@ -15,7 +13,8 @@ import pytest
 import redis
 import trio
 
-from tests.integration.cluster import client
+from tests.integration import forking
+from tests.integration.cluster import client, sized
 from tests.servers import KINDS, connected, started
 from trio_dynomite.cli.migration import target
 from trio_dynomite.cli.migration.arguments import source_options, target_options
@@ -26,6 +25,8 @@ from trio_dynomite.testing.local import LocalCluster, wait_until
 pytestmark = pytest.mark.integration
 
 DEADLINE_MS = 4_102_444_800_000
+MANY = sized(1100, 3000)
+"""More keys than an import compares afterwards."""
 
 
 @pytest.fixture(params=KINDS)
@@ -34,7 +35,7 @@ def server(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
     with started(request.param, tmp_path, "--enable-debug-command", "yes") as path:
         connected(path).close()
         with redis.Redis(unix_socket_path=path) as source:
-            source.execute_command("DEBUG", "POPULATE", 3000, "many", 40)
+            source.execute_command("DEBUG", "POPULATE", MANY, "many", 40)
             source.set("text", "value", pxat=DEADLINE_MS)
             source.rpush("list", *range(300))
             source.hset("hash", mapping={"a": 1, "b": "x" * 100})
@@ -50,20 +51,13 @@ def server(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Any]:
 
 def run(*words: str) -> tuple[int, dict[str, Any], str]:
     """Exit code, outcome, and what was said on stderr."""
-    done = subprocess.run(
-        [sys.executable, "-m", "trio_dynomite", "import", *words, "--json"],
-        capture_output=True,
-        text=True,
-        check=False,
-        timeout=120,
-    )
+    done = forking.run("import", *words, "--json")
     return done.returncode, json.loads(done.stdout or "{}"), done.stderr
 
 
-def following(server: Any, cluster: LocalCluster) -> subprocess.Popen[str]:
+def following(server: Any, cluster: LocalCluster) -> AbstractContextManager[forking.Command]:
     source = f"unix://{server.get_connection_kwargs()['path']}"
-    words = [sys.executable, "-m", "trio_dynomite", "import", "--follow", "--json", source, address(cluster)]
-    return subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+    return forking.running("import", "--follow", "--json", source, address(cluster))
 
 
 def address(cluster: LocalCluster) -> str:
@@ -76,9 +70,9 @@ def empty(cluster: LocalCluster) -> None:
 
 def check_everything(cluster: LocalCluster) -> None:
     with client(cluster["node2"], "DC_QUORUM") as db:
-        assert db.dbsize() == 3004
+        assert db.dbsize() == MANY + 4
         assert (db.get("text"), db.pexpiretime("text")) == (b"value", DEADLINE_MS)
-        assert db.get("many:2999").rstrip(b"\0") == b"value:2999"
+        assert db.get(f"many:{MANY - 1}").rstrip(b"\0") == b"value:%d" % (MANY - 1)
         assert db.lrange("list", 0, -1) == [b"%d" % number for number in range(300)]
         assert db.hgetall("hash") == {b"a": b"1", b"b": b"x" * 100}
         assert db.xrange("stream") == [(b"5-1", {b"f": b"v"})]
@@ -93,10 +87,10 @@ def test_a_running_server_is_copied_as_often_as_one_likes(cluster: LocalCluster,
     source = f"unix://{server.get_connection_kwargs()['path']}"
     for _ in range(2):
         code, outcome, said = run(source, str(cluster.directory / "cluster.toml"))
-        assert (code, outcome["keys"], outcome["compared"]) == (0, 3005, 1000), said
+        assert (code, outcome["keys"], outcome["compared"]) == (0, MANY + 5, 1000), said
         check_everything(cluster)
     counted = [(each["number"], each["source"], each["target"]) for each in outcome["databases"]]
-    assert counted == [(0, 3004, 3004), (4, 1, 1)]
+    assert counted == [(0, MANY + 4, MANY + 4), (4, 1, 1)]
 
 
 def test_a_database_in_a_url_is_ignored_with_a_warning(cluster: LocalCluster, tmp_path: Path) -> None:
@@ -118,9 +112,9 @@ def test_a_cluster_without_a_quorum_is_written_at_its_own_level(make_cluster: An
             assert json.loads(running.stdout.readline())["is_complete"]
             cluster["node2"].kill()
             source.mset({f"key:{number}": number for number in range(20)})
-            running.send_signal(signal.SIGINT)
-            assert "continues at the cluster's level" in running.communicate(timeout=100)[1]
-        assert (running.returncode, cluster["node1"].command("DBSIZE")) == (0, 20)
+            running.process.send_signal(signal.SIGINT)
+            assert "continues at the cluster's level" in running.finish().stderr
+        assert (running.process.returncode, cluster["node1"].command("DBSIZE")) == (0, 20)
         code, outcome, said = run(f"unix://{path}", address(cluster))
     assert (code, outcome["keys"]) == (0, 20), said
 
@@ -160,7 +154,7 @@ def test_a_snapshot_is_copied(cluster: LocalCluster, server: Any, tmp_path: Path
     empty(cluster)
     server.save()
     code, outcome, said = run(str(tmp_path / "dump.rdb"), address(cluster))
-    assert (code, outcome["keys"], outcome["different"]) == (0, 3005, []), said
+    assert (code, outcome["keys"], outcome["different"]) == (0, MANY + 5, []), said
     check_everything(cluster)
 
 
@@ -206,9 +200,8 @@ def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) 
     """Also those that the cluster refuses, since their keys are on several nodes."""
     empty(cluster)
     with following(server, cluster) as running:
-        assert running.stdout is not None
         first = json.loads(running.stdout.readline())
-        assert (first["keys"], first["is_complete"]) == (3005, True)
+        assert (first["keys"], first["is_complete"]) == (MANY + 5, True)
         for number in range(300):
             server.incr(f"count:{number % 7}")
             server.rpush(f"queue:{number % 3}", number)
@@ -220,9 +213,9 @@ def test_changes_follow_until_it_is_stopped(cluster: LocalCluster, server: Any) 
         server.execute_command("SELECT", 4)
         server.set("last", "one")
         server.execute_command("SELECT", 0)
-        running.send_signal(signal.SIGINT)
+        running.process.send_signal(signal.SIGINT)
         last = json.loads(running.stdout.readline())
-        assert running.wait(60) == 0
+        assert running.process.wait(60) == 0
     assert last["changes"] >= 1202
     with client(cluster["node2"], "DC_QUORUM") as db:
         assert [db.get(f"count:{number}") for number in range(7)] == [b"43"] * 6 + [b"42"]
@@ -239,9 +232,9 @@ def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, server: 
     with following(server, cluster) as running:
         assert json.loads(running.stdout.readline())["is_complete"]
         Path(server.get_connection_kwargs()["path"]).unlink()
-        running.send_signal(signal.SIGINT)
-        assert "the last changes of the source may be missing" in running.communicate(timeout=60)[1]
-    assert running.returncode == 2
+        running.process.send_signal(signal.SIGINT)
+        assert "the last changes of the source may be missing" in running.finish().stderr
+    assert running.process.returncode == 2
 
 
 @pytest.mark.parametrize(
@@ -273,9 +266,9 @@ def test_a_node_adopts_what_its_server_had_before(make_cluster: Any, server: Any
     assert cluster["node2"].command("DBSIZE") == 0
     for _ in range(2):
         code, outcome, said = run(f"unix://{path}", str(file))
-        assert (code, outcome["keys"]) == (0, 3004), said
+        assert (code, outcome["keys"]) == (0, MANY + 4), said
         for node in cluster:
-            wait_until(lambda node=node: node.command("DBSIZE") == 3004, f"{node.name} has all keys")  # type: ignore[misc]
+            wait_until(lambda node=node: node.command("DBSIZE") == MANY + 4, f"{node.name} has all keys")  # type: ignore[misc]
     with client(cluster["node2"], "DC_QUORUM") as db:
         assert (db.get("text"), db.pexpiretime("text")) == (b"value", DEADLINE_MS)
         assert db.rpush("list", "more") == 301

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from tests.integration import forking
 from tests.integration.cluster import HASTY, QUORUM, Writers, client, stat, wait_missed
 from tests.integration.conftest import MakeCluster
 from tests.integration.released_data import READS, WRITES
@@ -25,9 +26,7 @@ def sections(path: Path, **more: Any) -> dict[str, dict[str, Any]]:
 
 
 def restore(node: LocalNode, *more: str) -> subprocess.CompletedProcess[str]:
-    file = str(node.directory / "cluster.toml")
-    command = [sys.executable, "-m", "trio_dynomite", "restore", file, "--node", node.name, *more]
-    return subprocess.run(command, capture_output=True, text=True, check=False)
+    return forking.run("restore", node.directory / "cluster.toml", "--node", node.name, *more)
 
 
 def wait_alike(cluster: LocalCluster) -> None:
@@ -80,8 +79,7 @@ def test_a_node_restored_from_an_old_backup_brings_nothing_back(
     cluster = make_cluster({"dc1": [1, 1, 1]}, sections(tmp_path, **HASTY))
     first, _, third = cluster
     with client(first, QUORUM) as connected:
-        for number in range(KEYS):
-            connected.set(f"key:{number}", "v")
+        connected.mset({f"key:{number}": "v" for number in range(KEYS)})
         connected.set("stays", "v")
         assert third.command("SAVE") == b"OK"
         connected.delete(*[f"key:{number}" for number in range(KEYS)])

@@ -14,10 +14,11 @@ import pytest
 import redis
 
 from tests.clusters import PatientCluster, wait_logged
+from tests.integration import forking
 from tests.servers import HoldPorts
 from trio_dynomite.admin.application import ENDPOINTS
 from trio_dynomite.cli.launch.foreground import READY
-from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -39,10 +40,7 @@ COMMANDS = (
 def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
     """Have a command run, with nothing but the configuration to go by."""
     bare = {name: value for name, value in os.environ.items() if not name.startswith("TRIO_DYNOMITE_")}
-    command = [sys.executable, "-m", "trio_dynomite", *words]
-    return subprocess.run(
-        command, cwd=folder, env=bare | {"PYTHONPATH": str(TOP)}, capture_output=True, text=True, timeout=60
-    )
+    return forking.run(*words, cwd=folder, env=bare)
 
 
 @contextmanager
@@ -54,6 +52,7 @@ def started(folder: Path) -> Iterator[None]:
     try:
         assert node.stdout is not None
         assert node.stdout.readline() == READY
+        wait_until(lambda: run(folder, "status").returncode != 3, "the admin port answers")
         yield
     finally:
         node.send_signal(signal.SIGTERM)
