@@ -13,6 +13,8 @@ import pytest
 HERE = Path(__file__).parent
 _PYTHON = HERE.parents[1] / ".venv-clients" / "bin" / "python"
 _PROGRAMS = os.pathsep.join([str(_PYTHON.parent), os.environ.get("PATH", os.defpath)])
+_BRIEF = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
+"""A program in Java ends before the optimising compiler would pay."""
 
 
 def command_for(script: str) -> list[str]:
@@ -53,7 +55,7 @@ def java(config: pytest.Config, program: str, *arguments: str, **variables: str)
         if fetched.returncode:
             pytest.skip(f"Maven cannot fetch what {program} needs: {fetched.stdout[-500:]}")
     ended = subprocess.run(
-        ["java", "-cp", f"{folder}/*", str(source), *arguments],
+        ["java", *_BRIEF, "-cp", f"{folder}/*", str(source), *arguments],
         env={**os.environ, **variables},
         capture_output=True,
         text=True,

@@ -7,7 +7,7 @@ import httpx
 import pytest
 
 from tests.clusters import PatientCluster, wait_logged
-from tests.integration.admin_port import base, get
+from tests.integration.admin_port import base, get, request
 from tests.integration.cluster import QUORUM, client
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.admin.application import ENDPOINTS
@@ -35,9 +35,7 @@ def own_cluster(make_cluster: MakeCluster) -> LocalCluster:
 def post(
     node: LocalNode, path: str, body: object = None, headers: dict[str, str] | None = None
 ) -> httpx.Response:
-    return httpx.post(
-        base(node) + path, json=body or {}, headers=BEARER if headers is None else headers, timeout=40
-    )
+    return request(node, "POST", path, json=body or {}, headers=BEARER if headers is None else headers)
 
 
 def test_every_path_answers_as_it_says(own_cluster: LocalCluster) -> None:
@@ -47,13 +45,13 @@ def test_every_path_answers_as_it_says(own_cluster: LocalCluster) -> None:
     refused = {"backup": 409, "takesnapshot": 409, "plan": 409}  # it has no snapshots, and fixed members
     for one in [one for part in ENDPOINTS.values() for one in part if one.method == "GET"]:
         given = {field.name: field.choices[0] if field.choices else known[field.name] for field in one.fields}
-        reply = httpx.get(base(node) + one.path.format(**given), params=given, headers=BEARER, timeout=20)
+        reply = request(node, "GET", one.path.format(**given), params=given, headers=BEARER)
         status = refused.get(one.path.rpartition("/")[2], 200)
         assert (one.path, reply.status_code) == (one.path, status), reply.text
         if one.gives != "*/*" and status == 200:
             assert reply.headers["Content-Type"].startswith(one.gives)
         if one.changes:
-            assert httpx.get(base(node) + one.path.format(**given), timeout=20).status_code == 401
+            assert get(node, one.path.format(**given)).status_code == 401
 
 
 def test_dynomites_paths_have_its_formats(own_cluster: LocalCluster) -> None:
@@ -175,7 +173,7 @@ def test_a_malformed_request_ends_no_other_connection(cluster: LocalCluster) -> 
 
 def test_long_and_slow_requests_end(cluster: LocalCluster) -> None:
     node = cluster["node1"]
-    long = httpx.post(base(node) + "/api/drain", content=b"x" * 100_000, headers=BEARER, timeout=20)
+    long = request(node, "POST", "/api/drain", content=b"x" * 100_000, headers=BEARER)
     assert long.status_code == 413
     assert get(node, "/livez", Cookie="x" * 200_000).status_code in (400, 431)
     with socket.create_connection((HOST, node.admin_port), PATIENCE_S) as slow:

@@ -11,7 +11,7 @@ import pytest
 import trio
 
 from tests.clusters import PatientCluster, wait_logged
-from tests.integration.admin_port import base, get
+from tests.integration.admin_port import get, request
 from trio_dynomite.cli.launch import command_line
 from trio_dynomite.network.seeds.fetch import fetch
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalNode, wait_until
@@ -43,7 +43,7 @@ def node() -> Iterator[LocalNode]:
 
 def change(node: LocalNode, **options: object) -> httpx.Response:
     body = {"level": "info"}
-    return httpx.post(base(node) + "/api/log-level", json=body, timeout=20, **options)  # type: ignore[arg-type]
+    return request(node, "POST", "/api/log-level", json=body, **options)
 
 
 def bearer(token: str) -> dict[str, str]:
@@ -58,7 +58,7 @@ def test_reading_needs_a_token_where_viewers_have_one(node: LocalNode) -> None:
         assert get(node, path, **bearer("guess")).status_code == 401
         for token in ("see", "do", "old"):
             assert get(node, path, **bearer(token)).status_code == 200
-        assert httpx.get(base(node) + path, auth=("prometheus", "see"), timeout=20).status_code == 200
+        assert request(node, "GET", path, auth=("prometheus", "see")).status_code == 200
 
 
 def test_the_host_header_does_not_select_a_cached_reply(node: LocalNode) -> None:
@@ -70,7 +70,7 @@ def test_health_checks_and_the_page_need_none(node: LocalNode) -> None:
     for path in OPEN:
         assert (path, get(node, path).status_code) == (path, 200)
     assert change(node, headers=bearer("do")).status_code == 200
-    httpx.post(base(node) + "/api/drain", json={}, headers=bearer("do"), timeout=20)
+    request(node, "POST", "/api/drain", json={}, headers=bearer("do"))
     assert get(node, "/readyz").json() == {"ready": False, "state": "STANDBY"}
     assert "reason" in get(node, "/readyz", **bearer("see")).json()
 

@@ -30,16 +30,26 @@ pytestmark = [
 
 @pytest.fixture(scope="module")
 def browser() -> Iterator[Any]:
+    options = ["--no-sandbox", "--disable-gpu", "--disable-software-rasterizer"]
     with playwright.sync_playwright() as started:
-        browser = started.chromium.launch(executable_path=CHROMIUM, args=["--no-sandbox"])
+        browser = started.chromium.launch(executable_path=CHROMIUM, args=options)
         yield browser
         browser.close()
+
+
+@pytest.fixture(scope="module")
+def window(browser: Any) -> Iterator[Any]:
+    """A window whose clock tests can advance. Each test has a tab, which costs much less than a window."""
+    with browser.new_context() as context:
+        context.clock.install()
+        context.new_page()  # a window closes with its last tab
+        yield context
 
 
 class Dashboard:
     """The page of a node, and what that node answers."""
 
-    def __init__(self, browser: Any, origin: str = ORIGIN, **options: Any) -> None:
+    def __init__(self, window: Any, origin: str = ORIGIN) -> None:
         self.origin = origin
         self.answer: dict[str, Any] | None = None
         """The cluster's document; None: the node does not answer."""
@@ -48,13 +58,11 @@ class Dashboard:
         self.token = ""
         """Needed to read, if there is one."""
         self.errors: list[str] = []
-        self.context = browser.new_context(**options)
-        self.page = self.context.new_page()
+        self.page = window.new_page()
         self.page.set_default_timeout(10_000)
         self.page.on("console", lambda message: self.errors.append(f"{message.type}: {message.text}"))
         self.page.on("pageerror", lambda error: self.errors.append(str(error)))
-        self.page.clock.install()
-        self.context.route("**/*", self._reply)
+        self.page.route("**/*", self._reply)
 
     def _reply(self, route: Any) -> None:
         path = route.request.url.removeprefix(self.origin).partition("?")[0]
@@ -86,16 +94,16 @@ Open = Callable[..., Dashboard]
 
 
 @pytest.fixture
-def open_page(browser: Any) -> Iterator[Open]:
+def open_page(window: Any) -> Iterator[Open]:
     opened: list[Dashboard] = []
 
     def make(**options: Any) -> Dashboard:
-        opened.append(Dashboard(browser, **options))
+        opened.append(Dashboard(window, **options))
         return opened[-1]
 
     yield make
     for each in opened:
-        each.context.close()
+        each.page.close()
 
 
 @pytest.fixture
@@ -290,7 +298,8 @@ def test_every_cluster_fits_on_a_phone(open_page: Open) -> None:
         "60 nodes": [node(f"{dc}-{rack}{at}", dc, rack) for dc in "ew" for rack in "abc" for at in range(10)],
         "6 datacenters": [node(f"{dc}-{rack}", dc, rack) for dc in "uvwxyz" for rack in "ab"],
     }
-    dashboard = open_page(viewport=PHONE)
+    dashboard = open_page()
+    dashboard.page.set_viewport_size(PHONE)
     for name, nodes in clusters.items():
         page = dashboard.show(document(*nodes, hints=[hint("a", "b")]))
         assert page.evaluate("document.documentElement.scrollWidth") == PHONE["width"], name
