@@ -4,7 +4,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from trio_dynomite.coordinator.blocking.blocking import Blocked
+from trio_dynomite.coordinator.blocking.blocking import Blocked, Stake
 from trio_dynomite.coordinator.multi_key.atomic import submit_transaction
 from trio_dynomite.model import Level
 from trio_dynomite.testing.client import Client
@@ -373,3 +373,20 @@ def test_a_transaction_does_not_block_and_wakes_when_it_is_over(cluster: Simulat
     cluster.run_for(0.3)
     assert answers == [b"*4\r\n:1\r\n$1\r\nx\r\n*-1\r\n:1\r\n"]
     assert replies == [b"*2\r\n$1\r\nk\r\n$1\r\ny\r\n"]
+
+
+def test_each_of_many_keys_with_changing_primaries_costs_the_same(
+    cluster: Simulation, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    looks = []
+    slot = Stake.is_due
+    counted = property(lambda stake: looks.append(stake) or slot.__get__(stake), slot.__set__)
+    monkeypatch.setattr(Stake, "is_due", counted)
+    keys = [b"queue%d" % number for number in range(200)]
+    cluster.ask(NODES[0], QUORUM, b"RPUSH", keys[-1], b"job")
+
+    replies = wait(cluster, NODES[0], b"BLPOP", *keys, b"0")
+    cluster.run_for(1)
+
+    assert [parsed(reply) for reply in replies] == [[keys[-1], b"job"]]
+    assert len(looks) < 3 * len(keys)

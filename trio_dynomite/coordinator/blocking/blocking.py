@@ -119,6 +119,12 @@ class Blocked(Request):
     """Its command, if the borrower must run that. This one is AWAIT then."""
     _running: Stake = field(init=False)
     """The stake that ran here last."""
+    _asked: Stake | None = field(default=None, init=False)
+    """The stake that was tried on another node last."""
+    _passed: int = field(default=0, init=False)
+    """So many of the first stakes are not due. There may be thousands, so attempts do not go over all."""
+    _routes: set[Route] = field(factory=set, init=False)
+    """The routes of the stakes that have no reply."""
 
     @property
     def is_over(self) -> bool:
@@ -128,7 +134,11 @@ class Blocked(Request):
     @property
     def is_busy(self) -> bool:
         """Whether an attempt is under way. Later calls wait for its end."""
-        return self.is_trying or self.is_checking or any(stake.is_asking for stake in self.stakes)
+        return self.is_trying or self.is_checking or self._is_asking
+
+    @property
+    def _is_asking(self) -> bool:
+        return self._asked is not None and self._asked.is_asking
 
     def start(self) -> bytes | None:
         """Try all stakes in the order of the keys. Return the reply, or None if it comes later."""
@@ -164,6 +174,7 @@ class Blocked(Request):
             earlier = [] if self.row.name in STREAMS else self.stakes[: self.stakes.index(stake)]
             for one in (*earlier, stake):
                 one.is_due = True
+            self._passed = 0
             if self.move is not None:
                 self.move.is_due = self.move.has_waited = True
         self._go_on()
@@ -171,22 +182,20 @@ class Blocked(Request):
     def _go_on(self) -> None:
         """Try the stakes that are due, one at a time."""
         while not (self.is_over or self.executed or self.is_busy):
-            left = [stake for stake in self.stakes if stake.reply is None]
-            due = [stake for stake in left if stake.is_due]
-            stake = next((stake for stake in due if not stake.is_parked or self._is_awaited(stake)), None)
+            stake = self._next_due()
             if self.ending is not None or self.until_ms <= self.blocking.turn.steady_ms:
                 # Take nothing for a client that has given up. After a pause, a write may precede the timeout.
                 late = self.null if self.waits else nothing_done("the deadline of this connection has passed")
                 self.finish(late if self.ending is None else self.ending)
-            elif any([stake.route.is_retired for stake in left]):
+            elif any([route.is_retired for route in self._routes]):
                 self._stake_again()
             elif stake is not None and not stake.is_parked:
                 self._attempt(stake)
             elif stake is not None and stake.route.primary is not None and stake.route.primary.is_presumed:
                 return  # its link opens: the keys are tried even after the timeout
-            elif stake is None and due and not self.waits:
+            elif stake is None and self._passed < len(self.stakes) and not self.waits:
                 self.finish(nothing_done("no primary became ready in time"))
-            elif self.is_expired or (stake is None and len(left) < len(self.stakes)):
+            elif self.is_expired or (stake is None and any([one.reply for one in self.stakes])):
                 self.finish(self.null)
             else:
                 if stake is None and not self.has_waited:
@@ -194,6 +203,16 @@ class Blocked(Request):
                     if self.on_waiting is not None:
                         self.on_waiting()
                 return
+
+    def _next_due(self) -> Stake | None:
+        """Return the first stake that must be tried, or waited for."""
+        for at in range(self._passed, len(self.stakes)):
+            stake = self.stakes[at]
+            if stake.reply is not None or not stake.is_due:
+                self._passed += at == self._passed
+            elif not stake.is_parked or self._is_awaited(stake):
+                return stake
+        return None
 
     def _is_awaited(self, stake: Stake) -> bool:
         """Whether the keys behind a parked stake wait for it. They do during a failover, but not for long."""
@@ -230,6 +249,7 @@ class Blocked(Request):
     def _note_parked(self, stake: Stake) -> None:
         until_s = self.blocking.turn.mono_s + self.blocking.groups.deadlines.patience_s
         stake.is_due, stake.is_parked, stake.awaited_until_s = True, True, stake.awaited_until_s or until_s
+        self._passed = 0
 
     def _unpark(self, stake: Stake) -> None:
         stake.is_parked = False
@@ -267,7 +287,7 @@ class Blocked(Request):
     def _attempt_there(self, stake: Stake, primary: Peer) -> None:
         if stake.peer is not primary:
             self._leave(stake)
-        stake.peer, stake.is_asking, stake.is_due = primary, True, False
+        self._asked, stake.peer, stake.is_asking, stake.is_due = stake, primary, True, False
         call = Block(stake.token, stake.number, self.read_level, self.write_level, self.resp, stake.args)
         groups, link = self.blocking.groups, primary.link
 
@@ -298,8 +318,10 @@ class Blocked(Request):
         """Take the reply of a stake. That of streams is kept until the others were tried."""
         if self.move is not None and not is_error(reply):  # its source has elements
             self.move.is_due, self.move.has_waited, stake.is_due = True, False, True
+            self._passed = 0
         elif self.row.name in STREAMS and len(self.stakes) > 1 and not is_error(reply):
             stake.reply = reply
+            self._routes = {one.route for one in self.stakes if one.reply is None}
             self._leave(stake)
         else:
             self.finish(reply)
@@ -314,7 +336,7 @@ class Blocked(Request):
         if self.is_over:
             return
         self.ending = reply
-        if not self.executed and not any(stake.is_asking for stake in self.stakes):
+        if not self.executed and not self._is_asking:
             self.finish(reply)
 
     @property
@@ -355,7 +377,7 @@ class Blocked(Request):
     def _stake_again(self) -> None:
         """Wait in the queues of the new primaries: the ring has changed."""
         self._leave_all()
-        old, self.stakes = self.stakes, []
+        old, self.stakes, self._passed, self._routes = self.stakes, [], 0, set()
         for stake in old:
             if stake.reply is None:
                 self.stake(stake.args)
@@ -371,6 +393,7 @@ class Blocked(Request):
             self.args = args = [AWAIT.name.encode(), args[1]]
         parts = split(self.blocking.router, self.row, args)
         self.stakes += [Stake(route, part, self.blocking.next_token()) for route, part in parts]
+        self._routes.update([route for route, _ in parts])
 
     def reroute(self) -> None:
         """Move to the queue of the current primary."""
@@ -379,7 +402,7 @@ class Blocked(Request):
             moved_there = stake.peer is not None and stake.peer is not stake.route.primary
             if (moved_here or moved_there) and not stake.is_asking:
                 self._leave(stake)
-                stake.number, stake.is_due = 0, True
+                stake.number, stake.is_due, self._passed = 0, True, 0
         self._go_on()
 
 
