@@ -2,6 +2,7 @@
 
 from typing import Any
 
+import hiredis
 import pytest
 
 from trio_dynomite.config.settings import Repair
@@ -144,4 +145,25 @@ def test_read_of_the_core_is_repaired_by_chance() -> None:
 
     assert asked(simulation, Level.DC_ONE, "EXISTS " + " ".join(KEYS)) == [0]
     assert asked(simulation, Level.DC_ONE, "EXISTS " + " ".join(KEYS)) == [len(KEYS)]
+    assert in_python(simulation) == 0
+
+
+@pytest.mark.parametrize("racks", [[1], [1, 1, 1]])
+def test_a_stream_of_requests_returns_to_the_core(racks: list[int], monkeypatch: pytest.MonkeyPatch) -> None:
+    """As from `redis-cli --pipe`: no piece ends with a request, and the client waits for no reply."""
+    simulation, is_held, replies = a_cluster(racks), [False], []
+    monkeypatch.setattr(Connection, "hold", lambda self, held: is_held.append(held))
+    connection = Connection.open(simulation.nodes[HOME], Level.DC_QUORUM)
+    requests = [("CLIENT", "SETNAME", "loader"), *[("INCR", KEYS[at % len(KEYS)]) for at in range(2400)]]
+    connection._waiting += [replies.append] * len(requests)
+    data = b"".join(map(hiredis.pack_command, requests))
+    for at in range(0, len(data), 5001):
+        while is_held[-1]:
+            simulation.run_for(0.001)
+        connection.node.receive(connection.session, data[at : at + 5001])
+    simulation.run_for(0.3)
+
+    assert replies == [b"OK", *[at // len(KEYS) + 1 for at in range(2400)]]
+    assert in_python(simulation) < len(requests) / 4
+    assert asked(simulation, Level.DC_ONE, "CONFIG RESETSTAT") == [b"OK"]
     assert in_python(simulation) == 0

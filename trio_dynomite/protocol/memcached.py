@@ -42,6 +42,8 @@ class RequestReader:
     """Whether `_rest` has a line without its end."""
     _pending: Request | None = None
     """The request whose data is still incomplete."""
+    _line: bytes = b""
+    """The last complete line, without its line feed."""
     _needed: int = 0
     """The size of that data."""
     _passed_over: int = 0
@@ -51,6 +53,16 @@ class RequestReader:
     def is_ready(self) -> bool:
         """Whether the next bytes begin a request, and the client need not log in first."""
         return not (self._rest or self._needed or self._passed_over) and self.log_in is None
+
+    def take_start(self, most: int) -> bytes:
+        """Forget the incomplete request and return its bytes, unless they are more than `most`."""
+        line = self._line + b"\n" if self._needed else b""
+        if len(line) + len(self._rest) > most:
+            return b""
+        start = line + self._rest
+        self._rest.clear()
+        self._pending, self._needed, self._wants_line = None, 0, False
+        return start
 
     def feed(self, data: bytes) -> list[Request]:
         """Return the requests that `data` completes.
@@ -93,7 +105,8 @@ class RequestReader:
                     self._wants_line = True
                     self._check_line(data[at : at + _LINE_MAX + 1], size - at, found)
                     return at
-                self._take_line(data[at:end], found)
+                self._line = data[at:end]
+                self._take_line(self._line, found)
                 at = end + 1
         return at
 

@@ -85,6 +85,18 @@ class RequestReader:
         """Whether a command is incomplete."""
         return bool(self._rest) or self._unfinished is not None
 
+    def take_start(self, most: int) -> bytes:
+        """Forget the incomplete command and return its bytes, unless it takes more memory than `most`."""
+        if self._held + len(self._rest) > most:
+            return b""
+        start = bytes(self._rest)
+        if self._unfinished is not None:
+            head = b"*%d\r\n" % (len(self._unfinished) + self._missing)
+            start = b"".join([head, *[b"$%d\r\n%b\r\n" % (len(one), one) for one in self._unfinished], start])
+        self._rest.clear()
+        self._unfinished, self._wanted, self._announced, self._held = None, 0, 0, 0
+        return start
+
     @property
     def announced(self) -> tuple[int, int]:
         """The number of arguments that an incomplete command has announced, and the size of its incomplete

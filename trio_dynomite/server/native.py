@@ -34,7 +34,7 @@ from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import MONITORED, TIMED
-from trio_dynomite.server.paced import TURN_BYTES, Paced
+from trio_dynomite.server.paced import STREAM_BYTES, TURN_BYTES, Paced
 from trio_dynomite.server.statistics.tallies import FAILURES
 from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.reads import NOT_READ
@@ -91,6 +91,8 @@ class NativeServer:
             session.pipe.hold(True)
             return
         client.is_free = False
+        if len(data) >= STREAM_BYTES:  # such pieces rarely end with a request
+            data = session.take_start(len(data)) + data
         # Python delays the requests of a client that does not read its replies.
         if session.is_plain and session.pipe.unsent < TURN_BYTES and self._learn_modes():
             turn = self.server.engine.turn

@@ -21,6 +21,8 @@ QUEUE_MAX = 2_000
 TURN_BYTES = 1 << 20
 """After this many bytes of replies, a client's other commands wait for the next turn, so that other clients
 are served."""
+STREAM_BYTES = 1 << 12
+"""A client that sends this much at once may not pause before its last request."""
 _AHEAD = 64
 """Commands whose records are fetched from the disk together."""
 BACKLOG_BYTES = 1 << 20
@@ -67,6 +69,8 @@ class Paced(Outbox):
     """Nothing more is run until this has its reply."""
     _endless: Place | None = field(default=None, init=False)
     """The last place whose reply had no deadline."""
+    _streams: bool = field(default=False, init=False)
+    """Whether Python has run a long piece of the client's bytes, and the native core is to get the next."""
 
     def received(self, data: bytes) -> None:
         """Run every command in bytes from the client."""
@@ -90,6 +94,10 @@ class Paced(Outbox):
         """Whether Python has requests of it, or must see the next ones."""
         is_waiting = self._queue or self._is_put_off or self.pending_reads or self.lanes.are_busy
         return bool(is_waiting or self._last_words is not None or self.lanes.is_watching or self.is_closing)
+
+    def take_start(self, most: int) -> bytes:
+        """Take the beginning of an incomplete request out of the reader, unless it is larger than `most`."""
+        raise NotImplementedError
 
     def describe(self, client: Client) -> None:
         """Tell the native core the terms of its requests."""
@@ -143,13 +151,24 @@ class Paced(Outbox):
 
     def _run_or_wait(self, commands: list[Any], size: int) -> None:
         """Run parsed commands, or queue them behind others."""
+        self._streams |= size >= STREAM_BYTES and self.client is not None
         if not self._is_put_off:
             self._run_fetched(commands)
+            self._end_piece()
             return
         self._backlog += commands
         self.backlog_bytes += size
         if self.backlog_bytes > BACKLOG_BYTES or not self._may_wait_long:
             self.pipe.hold(True)
+
+    def _end_piece(self) -> None:
+        """Read no more of a stream of requests until these have their replies.
+
+        The core takes a client only if Python has nothing of it, which a steady load would prevent."""
+        if self._streams and not self._is_put_off:
+            self._streams = False
+            if self._queue and not self.is_closing:
+                self._put_off([], lambda: self._queue)
 
     @property
     def _may_wait_long(self) -> bool:
@@ -182,6 +201,7 @@ class Paced(Outbox):
         self.pipe.hold(False)
         if commands:
             self._run_fetched(commands)
+        self._end_piece()
         self._end_in_error()
 
     def drained(self) -> None:

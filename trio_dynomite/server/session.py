@@ -167,6 +167,10 @@ class Session(Paced):
             or self.reader.is_within
         )
 
+    def take_start(self, most: int) -> bytes:
+        """As in `Paced`."""
+        return self.reader.take_start(most)
+
     @property
     def _is_late(self) -> bool:
         """Whether the deadline that the client has set for its writes has passed."""

@@ -203,3 +203,13 @@ def test_nothing_in_a_foreign_protocol_is_a_request(head: bytes, log_in: LogIn |
     with pytest.raises(ForeignProtocolError) as caught:
         RequestReader(1 << 20, 1 << 20, log_in).feed(head + b"\r\nset a 0 0 1\r\nx\r\n")
     assert not [one for one in caught.value.commands_before if one.verb == b"set"]  # type: ignore[attr-defined]
+
+
+def test_the_start_of_a_request_can_be_taken_back_at_every_byte() -> None:
+    for at in range(len(CONVERSATION)):
+        one = reader()
+        before = one.feed(CONVERSATION[:at])
+        start = one.take_start(1000)
+        assert CONVERSATION[:at].endswith(start)
+        assert told(before + one.feed(start + CONVERSATION[at:])) == WHOLE
+        assert one.is_ready

@@ -166,3 +166,21 @@ def test_error_keeps_all_commands_behind_one_that_came_in_pieces() -> None:
         reader.feed(ping[6:] + ping + b"*3\r\n" + ping)
 
     assert raised.value.commands_before == [[b"PING"], [b"PING"]]  # type: ignore[attr-defined]
+
+
+def test_the_start_of_a_command_can_be_taken_back_at_every_byte() -> None:
+    for at in range(len(MIXED)):
+        reader = RequestReader(Limits())
+        before = reader.feed(MIXED[:at])
+        start = reader.take_start(1000)
+        assert MIXED[:at].endswith(start)
+        assert not reader.is_within
+        assert before + reader.feed(start + MIXED[at:]) == UNDERSTOOD
+
+
+def test_a_long_start_stays_in_the_reader() -> None:
+    request = packed(b"SET", b"key", b"v" * 2000)
+    reader = RequestReader(Limits())
+    reader.feed(request[:1500])
+    assert reader.take_start(1000) == b""
+    assert reader.feed(request[1500:]) == [[b"SET", b"key", b"v" * 2000]]

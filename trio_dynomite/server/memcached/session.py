@@ -56,6 +56,10 @@ class MemcachedSession(Paced):
         """Whether the native core may run its next request. It checks the user for each."""
         return not self._is_busy and self.reader.is_ready
 
+    def take_start(self, most: int) -> bytes:
+        """As in `Paced`."""
+        return self.reader.take_start(most)
+
     def describe(self, client: Client) -> None:
         """Tell the native core the terms of its requests."""
         client.read_level, client.write_level, client.resp = self.read_level, self.write_level, self.resp
