@@ -137,6 +137,21 @@ def test_ledger_ends_with_the_term_of_the_journal() -> None:
     assert engine.borrower.ledger is not ledger
 
 
+@pytest.mark.parametrize(("pause_s", "is_kept"), [(0.7, True), (2.0, False)])
+def test_ledger_outlasts_its_leases_unless_another_node_was_accepted(pause_s: float, is_kept: bool) -> None:
+    cluster = without_waves(started())
+    node = cluster.simulation.nodes[cluster.borrower]
+    ledger, route = node.engine.borrower.ledger, node.engine.table.of_key(JOURNAL)
+    assert cluster.client()(*BOTH) == [1, 1]
+    term = route.term
+    node.keep_busy(pause_s)
+    cluster.simulation.run_for(pause_s + 1)
+
+    assert cluster.client(level=QUORUM)(*BOTH) == [2, 2]
+    assert route.term > term
+    assert (node.engine.borrower.ledger is ledger) is is_kept
+
+
 def test_new_borrower_writes_the_journal_before_it_returns_a_key() -> None:
     cluster = started()
     lender = cluster.primary(cluster.keys["$a"])

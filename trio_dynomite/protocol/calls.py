@@ -618,6 +618,8 @@ class Recall(NodeCall):
 
     name = b"recall"
     keys: list[bytes]
+    only_changed: bool = False
+    """Only the keys with effects that their lender lacks. The others follow when no request needs them."""
 
 
 def _subclasses(base: Any) -> list[Any]:

@@ -41,6 +41,7 @@ from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
     EXPIRES,
+    EXPIRY,
     STAMP,
     VALUE,
     Record,
@@ -376,10 +377,11 @@ class Store(Listing):
         old = self.records[slot].get(key)
         if old is not None:
             self.on_record(key, old, record)
-        elif extra is None and not expiry and stamp > absent_at:
-            self.put(slot, key, stamp, value, 0)  # most of what an empty node learns
+        is_over_plain = old is None or (old[STAMP] < stamp and not old[EXPIRY] and old[COUNTS] is None)
+        if is_over_plain and extra is None and not expiry and stamp > absent_at:
+            self.put(slot, key, stamp, value, 0)  # loans, and most of what an empty node learns
             return True
-        else:
+        if old is None:
             old = tombstone(self.floors[slot] if cutoff_there >= cutoff else absent_at)
         if tears(old, record) or tears(record, old):
             record = tombstone(max(newest(old), newest(record)) + 1)  # it is evicted whole

@@ -49,7 +49,7 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     slots = (0, SLOTS - 1) if key is None else (surveyor.store.slot_of(key),) * 2
     if not (lent := recalls.between(*slots)):
         return None
-    recalls.recall(lent, lambda: None)
+    recalls.recall_some(lent)
     if reach is not None:
         reach.failure = TOO_EARLY
     return "TRYAGAIN some of these keys are on loan for a transaction"

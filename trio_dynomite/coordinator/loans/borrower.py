@@ -6,6 +6,10 @@ finds keys that are not borrowed, the requests behind it are tried as well, so t
 
 Replies leave after the commit. The effects follow in waves, or immediately if somebody waits for them. A key
 is returned when no request has used it for a moment.
+
+A request that lacks very many keys **collects** them a window at a time, and the first time, later requests
+pass it. That takes longer than a request may. So while its keys keep coming, the borrower says that it is
+busy, as during a long script, which extends the deadlines here and on the clients' nodes.
 """
 
 from __future__ import annotations
@@ -21,10 +25,10 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
-from trio_dynomite.coordinator.loans.copies import Copies, Draw, Run
+from trio_dynomite.coordinator.loans.copies import KEYS_MAX, Copies, Draw, Run
 from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.coordinator.loans.ledger import Ledger
-from trio_dynomite.coordinator.loans.messages import level_on, may_write
+from trio_dynomite.coordinator.loans.messages import WINDOW, level_on, may_write
 from trio_dynomite.coordinator.requests.internal_commands import BEHIND, COMPARE, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.router import ask
@@ -44,6 +48,13 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
 
 NOT_BORROWED = nothing_done("the keys could not be borrowed from their primaries in time")
+_TOO_MANY = error(
+    f"ERR a script or transaction can borrow {KEYS_MAX} keys, and this one needs more; nothing was written."
+    " Divide it into smaller ones"
+)
+_TOO_LONG = nothing_done("borrowing the keys takes too long; divide the script or transaction")
+_ROUNDS_MAX = 20
+"""A request has at most so many times the timeouts of a request and a script: it may find keys forever."""
 _RECALL_S, _RECALL_CALLS = 0.1, 5
 """A recall waits this long for earlier requests, whose other keys may have no primary; or for the time of
 this many calls. A request may need three to get a key back, and must keep its others meanwhile."""
@@ -68,17 +79,59 @@ class Job(Request):
     trials: int = 0
     foreseen: int = 0
     """Its trials behind those of earlier requests."""
+    since_s: float = 0.0
+    is_extended: bool = False
+    """Whether it has outlasted its first deadline."""
+    asked: list[bytes] = field(factory=list)
+    """While it collects keys, those of the window that it still lacks."""
+    missing: list[bytes] = field(factory=list)
+    """Those for later windows."""
+    collections: int = 0
+
+    @property
+    def is_unheard(self) -> bool:
+        """Whether the connection to its client's node has ended."""
+        return isinstance(self.waiter, Answer) and self.waiter.acceptor.is_closed
+
+    @property
+    def is_collecting(self) -> bool:
+        """Whether it borrows very many keys."""
+        return bool(self.asked or self.missing)
+
+    def borrow(self, ledger: Ledger) -> list[bytes]:
+        """Borrow the keys that it lacks, or begin to collect them. Return the first ones."""
+        lacking = ledger.lacking(self.keys, self.number)
+        if len(lacking) > WINDOW:
+            self.collections += not self.is_collecting
+            self.asked, self.missing = [], lacking
+            return lacking[:WINDOW]
+        ledger.want(lacking)
+        return lacking
+
+    def collect(self, ledger: Ledger, window: int) -> None:
+        """Ask for more keys when half of the window has come, so that calls stay large."""
+        asked = ledger.lacking(self.asked, self.number)
+        if len(asked) < len(self.asked) or not self.asked:
+            self.post.note_progress(self.since_s)
+        while self.missing and len(asked) <= window // 2:
+            room = window - len(asked)
+            asked += ledger.lacking(self.missing[-room:], self.number)
+            del self.missing[-room:]
+        self.asked = asked
+        ledger.want(asked)
 
     def expire(self) -> None:
         """Answer with an error: it has not run.
 
         After a long script here, such as its own trial, its client's node waits longer."""
-        if not self.is_waiting:
-            return
-        is_unheard = isinstance(self.waiter, Answer) and self.waiter.acceptor.is_closed
         deadlines, turn = self.post.deadlines, self.post.roster.turn
-        if not is_unheard and (later_s := deadlines.extend_for_self(self, self.until_ms, turn)):
-            self.deadline_s = later_s
+        if not self.is_waiting or turn.mono_s < self.deadline_s:
+            return
+        round_s = deadlines.request_timeout_s + self.post.roster.keyspace.scripts.time_max_s
+        if turn.mono_s > self.since_s + _ROUNDS_MAX * round_s:
+            self.done(_TOO_LONG)
+        elif not self.is_unheard and (later_s := deadlines.extend_for_self(self, self.until_ms, turn)):
+            self.deadline_s, self.is_extended = later_s, True
         else:
             self.done(NOT_BORROWED)
 
@@ -90,6 +143,18 @@ class Recalled:
     keys: dict[bytes, None]
     answer: Reply
     since_s: float
+    only_changed: bool
+
+
+@define(eq=False)
+class Needed:
+    """The keys of all waiting requests. Those of collecting ones are too many to copy in each turn."""
+
+    behind: set[bytes]
+    collecting: list[Job]
+
+    def __contains__(self, key: object) -> bool:
+        return key in self.behind or any([key in job.keys for job in self.collecting])
 
 
 @define(eq=False)
@@ -104,6 +169,8 @@ class Borrower:
     """Its loans, while this node is the ready primary of the journal."""
     _queue: list[Job | Recalled] = field(factory=list)
     _numbers: int = 0
+    _window: int = WINDOW
+    """The share of each request that collects keys."""
     _is_woken: bool = False
 
     def __attrs_post_init__(self) -> None:
@@ -119,6 +186,8 @@ class Borrower:
             return self.router.elsewhere(self._route, row, args, caller)
         inner, inner_args = inner_of(args[1:])
         keys = dict.fromkeys(inner.keys(inner_args))
+        if len(keys) > KEYS_MAX:
+            return _TOO_MANY
         level = caller.write_level if inner.write else caller.read_level
         if (refusal := over_limit(self.load, caller) or self._why_not(keys, level)) is not None:
             return refusal
@@ -127,9 +196,10 @@ class Borrower:
         job.name, _, job.after = args[1].partition(b" ")
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
+        job.since_s = turn.mono_s
         job.begin(self.load, deadlines, turn.mono_s)
         self._queue.append(job)
-        if self.ledger is not None:
+        if self.ledger is not None and len(keys) <= WINDOW:
             self.ledger.expect(keys)
         self.wake()
         return None
@@ -144,7 +214,8 @@ class Borrower:
         return None
 
     def _on_recall(self, call: Recall, answer: Reply) -> None:
-        self._queue.append(Recalled(dict.fromkeys(call.keys), answer, self.router.turn.mono_s))
+        now_s = self.router.turn.mono_s
+        self._queue.append(Recalled(dict.fromkeys(call.keys), answer, now_s, call.only_changed))
         self.wake()
 
     # Terms
@@ -152,7 +223,7 @@ class Borrower:
     @property
     def is_busy(self) -> bool:
         """Whether a tick may have work."""
-        if self.ledger is not None and (self.ledger.loans or not self.ledger.is_valid):
+        if self.ledger is not None and not self.ledger.is_idle:
             return True
         has_journal = self.post.journal in self.post.roster.store.hidden.records
         return bool(self._queue) or (has_journal and may_write(self._route))
@@ -161,6 +232,7 @@ class Borrower:
         """Do what was left for later."""
         if self.ledger is not None:
             self.ledger.tick()
+        self.post.say_busy()
         if self.is_busy:
             self._go_on()
 
@@ -173,7 +245,7 @@ class Borrower:
     def _go_on(self) -> None:
         self._is_woken = False
         route, store = self._route, self.post.roster.store
-        if self.ledger is not None and not self.ledger.is_valid:
+        if self.ledger is not None and not self.ledger.goes_on():
             self.ledger = None
             store.unpin([self.post.journal])
         if not route.is_primary:
@@ -201,6 +273,8 @@ class Borrower:
         if isinstance(one, Job):
             if now_s >= one.deadline_s:
                 one.expire()
+            elif one.is_extended and one.is_unheard:  # its client has an error, and may go on
+                one.done(NOT_BORROWED)
             return one.is_waiting
         is_late = now_s - one.since_s > self.post.deadlines.patience_s
         if is_late:
@@ -212,26 +286,43 @@ class Borrower:
     def _serve(self, ledger: Ledger) -> None:
         """Run what can run, in order, then commit it and call the lenders."""
         queue, self._queue = deque(self._queue), []
-        behind, names = set[bytes](), set[bytes]()
+        behind, names, collecting = set[bytes](), set[bytes](), list[Job]()
         done: list[tuple[Waiter, Level, Run]] = []
         recall_s = max(_RECALL_S, min(_RECALL_CALLS * ledger.call_s, self.post.deadlines.patience_s / 2))
         while queue:
             if not self._still_waits(one := queue.popleft()):
                 continue
-            is_first = behind.isdisjoint(one.keys)
             if isinstance(one, Job):
-                is_over = is_first and one.after not in names and self._run(ledger, one, queue, done)
+                is_first = not one.is_collecting and one.after not in names and behind.isdisjoint(one.keys)
+                is_over = is_first and self._run(ledger, one, queue, done)
+                is_over = is_over or (one.is_collecting and self._collect(ledger, one))
                 if not is_over:
                     names.add(one.name)
             else:
-                is_due = is_first or self.router.turn.mono_s - one.since_s > recall_s
+                if one.only_changed:
+                    one.keys, one.only_changed = dict.fromkeys(ledger.changed(one.keys)), False
+                is_due = behind.isdisjoint(one.keys) or self.router.turn.mono_s - one.since_s > recall_s
                 is_over = is_due and ledger.give_back(one.keys, one.answer)
             if not is_over:
                 self._queue.append(one)
+                if isinstance(one, Job) and one.is_collecting:
+                    collecting.append(one)
+                    if one.collections == 1:
+                        continue
                 behind.update(one.keys)
         if done or ledger.has_news:
             ledger.commit(partial(self._committed, done))
-        ledger.call_lenders(self._numbers, behind)
+        self._window = WINDOW // (len(collecting) or 1) or 1
+        ledger.call_lenders(self._numbers, Needed(behind, collecting) if collecting else behind)
+
+    def _collect(self, ledger: Ledger, job: Job) -> bool:
+        """Borrow the next keys of a request that lacks very many. Return whether it is refused."""
+        job.collect(ledger, self._window)
+        if not job.is_collecting:
+            self.wake()
+        elif (refusal := ledger.refusal(job.asked)) is not None:
+            job.done(refusal)
+        return not job.is_waiting
 
     def _run(
         self, ledger: Ledger, job: Job, later: Iterable[Job | Recalled], done: list[tuple[Waiter, Level, Run]]
@@ -240,9 +331,9 @@ class Borrower:
         if job.after and job.after not in self.router.keyspace.passed:
             job.done(BEHIND)
             return True
-        route = ledger.journal.route
-        if route.write_shortfall[job.write_level] is not None or not ledger.has(job.keys, job.number):
-            refusal = ledger.refusal(job.keys) or self._why_not(job.keys, job.write_level)
+        lacking = job.borrow(ledger)
+        if lacking or ledger.journal.route.write_shortfall[job.write_level] is not None:
+            refusal = ledger.refusal(lacking) or self._why_not(lacking, job.write_level)
             if refusal is not None:
                 job.done(refusal)
             return refusal is not None
@@ -258,31 +349,44 @@ class Borrower:
 
         def are_lent(keys: Iterable[bytes]) -> bool:
             job.keys |= dict.fromkeys(keys)
-            return len(job.keys) == known or ledger.has(job.keys, job.number)
+            self._stay_alive(job)
+            return len(job.keys) == known or (len(job.keys) <= KEYS_MAX and not job.borrow(ledger))
 
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
         eviction.lenders_are_full = is_full
         run = ledger.copies.run((row, args), job.resp, job.draw, are_lent, look_ahead)
         eviction.lenders_are_full = None
+        self._stay_alive(job)
         if run is None:
             self._tried(job)
-            return False
+            return not job.is_waiting
         if isinstance(run, bytes):
             job.done(run)
             return True
         ledger.add(run)
         note_passed(self.router.keyspace, job.name)
         done.append((job.wait(), job.write_level, run))
-        job.args = []  # its deadline keeps this object for a while
+        self._stay_alive(job)
+        job.args, job.keys = [], {}  # its deadline keeps this object for a while
         return True
+
+    def _stay_alive(self, job: Job) -> None:
+        """Send heartbeats between the long steps around a script on very many keys, as its clock does."""
+        if len(job.keys) > WINDOW:
+            self.router.keyspace.scripts.clock()
+            self.post.note_progress(job.since_s)
 
     def _look_ahead(self, ledger: Ledger, tried: Job, later: Iterable[Job | Recalled]) -> None:
         """Borrow what the requests that wait for a trial will probably need, such as a queue's next jobs.
 
         A wrong guess costs a loan or another trial: each request runs only on keys that are borrowed."""
+        if tried.is_collecting:  # they pass it, or wait for long
+            return
         keys = set(tried.keys)
         for job in islice(later, _AHEAD):
-            if isinstance(job, Recalled) or not job.is_waiting or keys.isdisjoint(job.keys):
+            if isinstance(job, Recalled) or not job.is_waiting or job.is_collecting:
+                continue
+            if keys.isdisjoint(job.keys):
                 continue
             if job.foreseen == _FORESEEN_MAX:
                 return
@@ -290,7 +394,7 @@ class Borrower:
             self.load.counters.trials += 1
             found, is_long = ledger.copies.foresee(*inner_of(job.args[1:]), job.resp)
             job.keys |= found
-            ledger.has(job.keys, job.number)
+            job.borrow(ledger)
             if is_long:
                 job.foreseen = _FORESEEN_MAX
                 return
@@ -300,7 +404,9 @@ class Borrower:
         """Count a trial. If a script finds other keys again, time and chance stand still for it."""
         job.trials += 1
         self.load.counters.trials += 1
-        if job.trials == 2:
+        if len(job.keys) > KEYS_MAX:
+            job.done(_TOO_MANY)
+        elif job.trials == 2:
             keyspace = self.router.keyspace
             job.draw = Draw(keyspace.now_ms, keyspace.rng.randrange(1 << 31))
 
@@ -318,14 +424,21 @@ class Borrower:
                 and run.keys
                 and self._route.remote
             ):
-                compared = ReplyTo(partial(_compared, waiter, run.reply))
-                ask(self.router, COMPARE, [COMPARE.name.encode(), *run.keys], (level, level), compared)
+                self._compare(waiter, level, run.reply, list(run.keys), self.router.turn.mono_s)
             else:
                 waiter.done(run.reply)
 
+    def _compare(self, waiter: Waiter, level: Level, reply: bytes, keys: list[bytes], since_s: float) -> None:
+        """Answer a request when its keys were given back, and compared at its level."""
 
-def _compared(waiter: Waiter, reply: bytes, outcome: bytes) -> None:
-    """Answer a request whose keys were given back, and compared at its level."""
-    if is_error(outcome):
-        reply = error(f"UNKNOWN {outcome[1:-2].decode().partition(' ')[2]}; this datacenter has the write")
-    waiter.done(reply)
+        def compared(outcome: bytes) -> None:
+            if is_error(outcome):
+                reason = outcome[1:-2].decode().partition(" ")[2]
+                waiter.done(error(f"UNKNOWN {reason}; this datacenter has the write"))
+            elif len(keys) > WINDOW:
+                self.post.note_progress(since_s)
+                self._compare(waiter, level, reply, keys[WINDOW:], since_s)
+            else:
+                waiter.done(reply)
+
+        ask(self.router, COMPARE, [COMPARE.name.encode(), *keys[:WINDOW]], (level, level), ReplyTo(compared))

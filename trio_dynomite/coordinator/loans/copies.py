@@ -9,6 +9,7 @@ stopped when it finds no more.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import cached_property
 from typing import TYPE_CHECKING, Any
 
 import xxhash
@@ -33,6 +34,8 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.protocol.calls import Copy
 
+KEYS_MAX = 100_000
+"""The most keys that one request may borrow."""
 KEPT_S = 30.0
 _KEPT_BYTES = 256 << 20
 """How long the copy of a large value stays after its loan, and how much memory all of these take at most."""
@@ -69,6 +72,11 @@ class Run:
     events: list[Callable[[], object]] = field(factory=list)
     """Each publishes an event or a message."""
 
+    @cached_property
+    def written(self) -> set[bytes]:
+        """The keys of its effects, once it has ended."""
+        return {effect[2] for effect in self.effects}
+
 
 @define(eq=False)
 class Watch:
@@ -83,8 +91,10 @@ class Watch:
     """How many keys it had when all of them were known to be lent."""
 
     def is_futile(self, seconds: float) -> bool:
-        """Whether it lacks keys, and has found no new one in the second half of its time."""
-        if (keys := len(self.run.keys)) != self._keys:
+        """Whether it lacks keys, and has found no new one in the second half of its time; or has too many."""
+        if (keys := len(self.run.keys)) > KEYS_MAX:
+            return True
+        if keys != self._keys:
             self._keys, self._found_s = keys, seconds
         if keys == self._checked or seconds < self._found_s + max(self._found_s, _GUESS_S):
             return False
@@ -284,7 +294,7 @@ class Copies:
 
     def _expired(self, run: Run, name: str, key: bytes) -> None:
         """Report the expiry of a key that a request overwrites. Its lender reports any other."""
-        if name == "expired" and any([effect[2] == key for effect in run.effects]):
+        if name == "expired" and key in run.written:
             self.own.keyspace.event(name, key)
 
     def _replace_patches(self, run: Run) -> None:

@@ -7,13 +7,15 @@ begins with what the journal has.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Container, Iterable
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.loans.messages import Effect, Outcome, bodies_of
+from trio_dynomite.coordinator.loans.messages import WINDOW, Effect, Outcome, bodies_of
+from trio_dynomite.coordinator.loans.term import Term
 from trio_dynomite.data.stamp import STAMP_BYTES, pack, unpack
 from trio_dynomite.protocol.calls import Applied, Apply, Borrow, GiveBack, Lent
 from trio_dynomite.protocol.replies import error
@@ -73,7 +75,7 @@ class Ledger:
     """Whether a majority has the journal as this term has found it."""
     call_s: float = 0.0
     """How long the slower of the recent calls that were served took."""
-    _term: int = field(init=False)
+    _term: Term = field(init=False)
     _has_failed: bool = False
     _epoch: bytes = field(init=False)
     """The first part of its tickets."""
@@ -92,9 +94,16 @@ class Ledger:
     """Keys that a recall waits for."""
     _failed: list[bytes] = field(factory=list)
     _wave_s: float = 0.0
+    _unseen: list[bytes] = field(factory=list)
+    """The keys that the next waves look at."""
+    _in_waves: int = 0
+    """How many keys the calls of waves have under way."""
+    _borrowed: int = 0
+    """How many keys were asked for since the last wave."""
 
     def __attrs_post_init__(self) -> None:
-        self._term, self._epoch = self.journal.route.term, pack(self.post.roster.keyspace.clock.next())
+        roster = self.post.roster
+        self._term, self._epoch = Term(self.journal.route, roster.own), pack(roster.keyspace.clock.next())
         for effect in self.journal.take_over(self._opened):
             loan = self._loan(effect[1][2])
             loan.effects.append(effect)
@@ -107,11 +116,13 @@ class Ledger:
             self.wake()
 
     @property
-    def is_valid(self) -> bool:
-        """Whether nobody else can have written the journal since this term began, and no write of it is
-        open."""
-        route = self.journal.route
-        return route.is_ready and route.term == self._term and not self._has_failed
+    def is_idle(self) -> bool:
+        """Whether it has no loans, and `goes_on` would find nothing new."""
+        return not (self.loans or self._has_failed) and self._term.is_current
+
+    def goes_on(self) -> bool:
+        """Whether its term lasts, and no write of the journal has failed."""
+        return not self._has_failed and self._term.goes_on()
 
     @property
     def _now_s(self) -> float:
@@ -131,11 +142,21 @@ class Ledger:
             if not ((loan := self._loan(key)).serves or loan.is_busy):
                 self._wanted[key] = None
 
-    def has(self, keys: Iterable[bytes], number: int) -> bool:
-        """Whether the request with this number may use these keys. If not, they are borrowed."""
-        lacking = [key for key in keys if self._loan(key).serves < number]
-        self._wanted.update(dict.fromkeys(lacking))
-        return not lacking
+    def lacking(self, keys: Iterable[bytes], number: int) -> list[bytes]:
+        """Return those of some keys that the request with this number may not use yet."""
+        loans = self.loans
+        return [key for key in keys if key not in loans or loans[key].serves < number]
+
+    def want(self, keys: Iterable[bytes]) -> None:
+        """Borrow keys that a request lacks."""
+        loans = self.loans
+        for key in keys:
+            if not (loan := loans.get(key) or self._loan(key)).is_busy or loan.effects:
+                self._wanted[key] = None
+
+    def changed(self, keys: Iterable[bytes]) -> list[bytes]:
+        """Return those of some lent keys that have effects. The others are returned when they are idle."""
+        return [key for key in keys if self._loan(key).effects]
 
     def refusal(self, keys: Iterable[bytes]) -> bytes | None:
         """Return the error for a key that cannot exist."""
@@ -182,8 +203,8 @@ class Ledger:
         self.journal.commit(new, self._count, needed, written)
 
     def _committed(self, effects: list[Effect]) -> None:
-        for _, (_, _, key, *_) in effects:
-            loan = self.loans[key]
+        for _, effect in effects:
+            loan = self.loans[key := effect[2]]
             loan.committed += 1
             if loan.is_awaited:
                 self._urgent[key] = None
@@ -193,6 +214,8 @@ class Ledger:
     def give_back(self, keys: Collection[bytes], answer: Reply) -> bool:
         """Return recalled keys, and answer when their lenders have them. False: they must wait for their
         effects, and no request may use them meanwhile."""
+        if not keys:
+            answer(True)
         loans = [self._loan(key) for key in keys]
         for loan in loans:
             loan.serves = 0
@@ -220,7 +243,7 @@ class Ledger:
             self.loans[key].is_busy = False
         self.copies.tidy(self._now_s)
 
-    def call_lenders(self, number: int, needed: set[bytes]) -> None:
+    def call_lenders(self, number: int, needed: Container[bytes]) -> None:
         """Send what is due. `number` is that of the last request; `needed` has the keys of waiting ones."""
         wanted = [key for key in self._wanted if key in needed and key not in self._leaving]
         self._urgent.update({key: None for key in wanted if self._loan(key).effects})
@@ -229,27 +252,40 @@ class Ledger:
             [key for key in wanted if not (loans[key].effects or loans[key].refusal)]
         ):
             self._borrow(route, keys, number)
-        is_wave = self._now_s >= self._wave_s
-        due = [key for key in (loans if is_wave else self._urgent) if key in loans and loans[key].committed]
+        due = [key for key in self._urgent if key in loans and loans[key].committed]
         for route, keys in self._groups(due):
             self._apply(route, keys)
         self._urgent = {key: None for key in self._urgent if key in loans and loans[key].effects}
         self._wanted, self._leaving = {}, set()
-        if is_wave:
+        if self._now_s >= self._wave_s:
             self._wave(number, needed)
 
-    def _wave(self, number: int, needed: set[bytes]) -> None:
-        now_s, idle = self._now_s, []
-        self._wave_s = now_s + _WAVE_S
-        for key, loan in self.loans.items():
+    def _wave(self, number: int, needed: Container[bytes]) -> None:
+        """Look at the next loans: apply their effects, or return them if they are idle."""
+        now_s, due, idle = self._now_s, [], []
+        # Each new loan needs two calls. So waves keep up with any number of requests.
+        room = max(0, WINDOW - self._in_waves) + 2 * self._borrowed
+        self._wave_s, self._borrowed = now_s + _WAVE_S, 0
+        unseen = self._unseen or list(self.loans)
+        self._unseen = unseen[room:]
+        for key in unseen[:room]:
+            if (loan := self.loans.get(key)) is None:
+                continue
+            if loan.committed:
+                due.append(key)
             if now_s - loan.used_s > _IDLE_S and not loan.effects and key not in needed:
                 idle.append(key)
             elif loan.serves > number and now_s - loan.since_s > _RENEW_S:
                 loan.serves = number
-        for route, keys in self._groups(idle):
-            self._give_back(route, keys)
+        for send, some in ((self._apply, due), (self._give_back, idle)):
+            for route, keys in self._groups(some):
+                self._in_waves += len(keys)
+                send(route, keys, partial(self._wave_answered, len(keys)))
         if not (self.loans or self._commits) and self.post.journal in self.post.roster.store.hidden.records:
             self.journal.clear(self._cleared)
+
+    def _wave_answered(self, count: int, answer: object) -> None:
+        self._in_waves -= count
 
     def _cleared(self, failure: bytes) -> None:
         self._has_failed |= bool(failure)
@@ -312,10 +348,11 @@ class Ledger:
         for key in keys:
             self.loans[key].serves = 0
             self.copies.need(key)
+        self._borrowed += len(keys)
         call = Borrow(self._ticket(), keys, [self.copies.digest_of(key) for key in keys])
         self._call(route, call, lent)
 
-    def _apply(self, route: Route, keys: list[bytes]) -> None:
+    def _apply(self, route: Route, keys: list[bytes], also: Reply | None = None) -> None:
         counts = [self.loans[key].committed for key in keys]
 
         def applied(answer: Applied) -> None:
@@ -337,7 +374,7 @@ class Ledger:
         effects = [
             one for key, count in zip(keys, counts, strict=True) for one in self.loans[key].effects[:count]
         ]
-        self._call(route, Apply(keys, bodies_of(effects)), applied)
+        self._call(route, Apply(keys, bodies_of(effects)), applied, also)
 
     def _give_back(self, route: Route, keys: list[bytes], also: Reply | None = None) -> None:
         def given(answer: object) -> None:

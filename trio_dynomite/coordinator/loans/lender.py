@@ -76,9 +76,9 @@ class Lender:
     def _write_loan(self, slot: int, key: bytes, ticket: bytes | None) -> None:
         """As a whole record, so that the index of hidden records sees it on every replica."""
         keyspace, name = self.post.roster.keyspace, self.recalls.prefix + key
-        record = written(keyspace.clock.next(), ticket)
-        keyspace.store.set(slot, name, record)
-        keyspace.add_effect(RECORD, slot, name, record[STAMP] >> NODE_BITS, pack_record(record), 0)
+        stamp = keyspace.clock.next()
+        keyspace.store.put(slot, name, stamp, ticket, 0)
+        keyspace.add_effect(RECORD, slot, name, stamp >> NODE_BITS, pack_record(written(stamp, ticket)), 0)
 
     def _lend(self, call: Borrow, answer: Reply) -> None:
         route = self._route(call.keys, answer, partial(self._lend, call, answer))
@@ -167,5 +167,5 @@ class Lender:
 
         if keys:
             self._flushes[route] += 1
-            self.recalls.recall(keys, recalled)
+            self.recalls.recall_many(keys, recalled)
         return not keys

@@ -35,6 +35,10 @@ Effect = tuple[int, Flat]
 Outcome = Callable[[bytes], None]
 """Called with b"" when a majority has a write, or with the error."""
 
+WINDOW = 1000
+"""Very many keys are borrowed, applied and returned so many at a time. More would make long turns."""
+_STALL = 2
+"""Such work stands still for at most so many request timeouts, for example while a lender is replaced."""
 _SLOW_S = 0.1
 """A replica beyond the majority is awaited for this long at most."""
 
@@ -71,6 +75,8 @@ class Post:
     journal: bytes = field(init=False)
     """The name of this datacenter's journal."""
     _listeners: dict[type[NodeCall], Callable[[Any, Reply], None]] = field(factory=dict)
+    _busy_s: float = 0.0
+    """Until when this node says that it is busy."""
 
     def __attrs_post_init__(self) -> None:
         self.journal = journal_of(self.roster.node.datacenter)
@@ -90,6 +96,17 @@ class Post:
             self.roster.broadcasts.send(primary, call, lambda value: answer(None if value is LOST else value))
         else:
             soon(partial(answer, None))
+
+    def note_progress(self, since_s: float) -> None:
+        """Note that work on very many keys has advanced. It may now stand still as long as it has lasted."""
+        now_s = max(self.roster.turn.mono_s, self.roster.busy_s)  # this turn may have had a long script
+        self._busy_s = max(self._busy_s, now_s + min(now_s - since_s, _STALL * self.deadlines.patience_s))
+
+    def say_busy(self) -> None:
+        """Have all nodes extend their deadlines while such work advances."""
+        roster = self.roster
+        if roster.busy_s + roster.settings.heartbeat_s <= roster.turn.mono_s < self._busy_s:
+            roster.say_busy(roster.turn.mono_s)
 
     def by_route(self, keys: Iterable[bytes]) -> dict[Route, list[bytes]]:
         """Group keys by route."""

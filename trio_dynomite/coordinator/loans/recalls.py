@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
 from itertools import islice
 from typing import TYPE_CHECKING, Any
 
@@ -16,6 +17,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.link import NO_LANE
 from trio_dynomite.coordinator.forwarding.group import Group
+from trio_dynomite.coordinator.loans.messages import WINDOW
 from trio_dynomite.data.databases import hidden_prefix
 from trio_dynomite.protocol.calls import Recall
 from trio_dynomite.storage.watched import Watched, count_down, count_up
@@ -30,7 +32,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
 
 _STRAY_S = 3.0
-"""A loan that was not written for this long is one that the borrower does not know."""
+"""A loan that was not written for this long may be one that the borrower does not know."""
 _AHEAD = 500
 """The keys of this many requests behind a waiting one are recalled with its own."""
 
@@ -68,6 +70,9 @@ class Recalls:
     _recalling: set[Route] = field(factory=set)
     _returned: dict[bytes, float] = field(factory=dict)
     """For keys whose loans have ended lately, when that was; the oldest first."""
+    _strays: list[bytes] = field(factory=list)
+    """The keys of old loans, of which the next ticks remind the borrower."""
+    _is_reminding: bool = False
     _is_waking: bool = False
     _next_s: float = 0.0
 
@@ -220,14 +225,26 @@ class Recalls:
     def recall(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
         """Have the borrower return keys, with all effects committed so far. `then` is called afterwards, or
         a moment after this has failed. The keys may be lent again by then."""
+        self._call(Recall([*dict.fromkeys(keys)]), then, then)
 
+    def recall_many(self, keys: list[bytes], then: Callable[[], None], *, only_changed: bool = False) -> None:
+        """Like `recall`, a window at a time. `only_changed`: as in `Recall`."""
+        size = 10 * WINDOW if only_changed else WINDOW  # most of them stay
+        rest = partial(self.recall_many, keys[size:], then, only_changed=only_changed)
+        self._call(Recall(keys[:size], only_changed), rest if len(keys) > size else then, then)
+
+    def recall_some(self, keys: list[bytes]) -> None:
+        """Recall one window of keys, for a request that asks again."""
+        self.recall(keys[:WINDOW], lambda: None)
+
+    def _call(self, call: Recall, served: Callable[[], None], failed: Callable[[], None]) -> None:
         def answered(answer: Any) -> None:
             if answer is None:
-                self.forwarder.parking.call(then)
+                self.forwarder.parking.call(failed)
             else:
-                then()
+                served()
 
-        self.post.call(self.post.table.of_key(self.post.journal), Recall([*dict.fromkeys(keys)]), answered)
+        self.post.call(self.post.table.of_key(self.post.journal), call, answered)
 
     def between(self, first: int, last: int) -> list[bytes]:
         """Return the lent keys in the slots `first` to `last`."""
@@ -240,17 +257,22 @@ class Recalls:
         return bool(self._waits or self.loans)
 
     def tick(self) -> None:
-        """Let go what has waited too long, and recall the loans that the borrower has forgotten."""
+        """Let go what has waited too long, and remind the borrower of loans that it may have forgotten."""
         for route in list(self._waits):
             self.wake(route)
         now_s, returned = self.post.roster.turn.mono_s, self._returned
-        if now_s < self._next_s:
-            return
-        self._next_s = now_s + _STRAY_S / 5
-        oldest_s = now_s - 2 * self.post.deadlines.patience_s
-        self._returned = {key: since_s for key, since_s in returned.items() if since_s > oldest_s}
-        of_key = self.post.table.of_key
-        if strays := [
-            key for key, at_s in self.loans.items() if now_s - at_s > _STRAY_S and of_key(key).is_ready
-        ]:
-            self.recall(strays, lambda: None)
+        if now_s >= self._next_s:
+            self._next_s = now_s + _STRAY_S / 5
+            oldest_s = now_s - 2 * self.post.deadlines.patience_s
+            self._returned = {key: since_s for key, since_s in returned.items() if since_s > oldest_s}
+            if not self._strays:
+                self._strays = [key for key, at_s in self.loans.items() if now_s - at_s > _STRAY_S]
+        if self._strays and not self._is_reminding:
+            some, self._strays = self._strays[-WINDOW:], self._strays[:-WINDOW]
+            of_key = self.post.table.of_key
+            if strays := [key for key in some if key in self.loans and of_key(key).is_ready]:
+                self._is_reminding = True
+                self.recall_many(strays, self._reminded, only_changed=True)
+
+    def _reminded(self) -> None:
+        self._is_reminding = False

@@ -1,0 +1,122 @@
+"""Scripts that borrow very many keys, with small windows and limits."""
+
+import pytest
+
+from tests.sim.spanning import QUORUM, Client, Cluster, started
+from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
+from trio_dynomite.coordinator.loans.messages import Post
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.calls import Apply, Borrow, GiveBack, Recall
+
+JOBS, WINDOW = 60, 8
+CLEAN = [
+    "EVAL",
+    """local ids = redis.call('LRANGE', KEYS[1], 0, -1)
+    for _, id in ipairs(ids) do redis.call('DEL', 'job:' .. id, 'job:' .. id .. ':logs') end
+    redis.call('DEL', KEYS[1])
+    redis.call('INCR', KEYS[2])
+    return #ids""",
+    *("2", "jobs", "events"),
+]
+EXISTS = ["EXISTS", "jobs", *[f"job:{at}" for at in range(JOBS)]]
+
+
+@pytest.fixture(autouse=True)
+def small_window(monkeypatch: pytest.MonkeyPatch) -> None:
+    for module in (borrower, ledger, recalls):
+        monkeypatch.setattr(module, "WINDOW", WINDOW)
+
+
+def with_jobs(*racks: list[int]) -> tuple[Cluster, Client]:
+    """Return a cluster with jobs, and a client of another node than the borrower."""
+    cluster = started(*racks)
+    client = cluster.client(next(name for name in cluster.names if name != cluster.borrower), QUORUM)
+    client(*[f"SET job:{at} 1" for at in range(JOBS)], ["RPUSH", "jobs", *map(str, range(JOBS))])
+    return cluster, client
+
+
+@pytest.mark.parametrize("racks", [[2, 2, 2], [1] * 5])
+def test_script_borrows_for_longer_than_any_timeout_while_others_are_served(
+    racks: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster, client = with_jobs(racks)
+    simulation, call, borrowed = cluster.simulation, Post.call, list[bytes]()
+
+    def slowly(post: Post, route: object, sent: Borrow | Apply | GiveBack | Recall, answer: object) -> None:
+        assert isinstance(sent, Recall) or len(sent.keys) <= 3 * WINDOW
+        is_slow = isinstance(sent, Borrow) and sent.keys[0].startswith(b"job:")
+        borrowed.extend(sent.keys if is_slow else ())
+        node = simulation.nodes[post.roster.node.name]
+        simulation.timeline.after(0.4 * is_slow, lambda: node.turn(lambda: call(post, route, sent, answer)))  # type: ignore[arg-type]
+
+    monkeypatch.setattr(Post, "call", slowly)
+    began_s, simulation.notes[:] = simulation.timeline.now_s, []
+    replies = client.send(CLEAN)
+    simulation.run_for(3.5)
+    other = cluster.client(level=QUORUM)
+    assert other("MULTI", "INCR events", "INCR $a", "EXEC") == [1, 1]
+    assert (other("INCR events"), other("DBSIZE"), replies) == (2, JOBS + 3, [])
+
+    cluster.run_until(lambda: replies, 10)
+    assert simulation.timeline.now_s > began_s + 5
+    assert (replies, cluster.count("trials") <= 3, len(borrowed)) == ([JOBS], True, 2 * JOBS)
+    cluster.run_until(lambda: not cluster.has_loans)
+    assert other.all(EXISTS, "GET events") == [0, b"3"]
+    assert [note for note in simulation.notes if "peer.down" in note] == []
+
+
+@pytest.mark.parametrize("victim", ["borrower", "lender"])
+@pytest.mark.parametrize("moment", ["borrowing", "applying"])
+def test_script_is_whole_or_absent_after_a_kill(victim: str, moment: str) -> None:
+    cluster, client = with_jobs([2, 2, 2])
+    replies = client.send(CLEAN)
+    cluster.run_until(lambda: replies if moment == "applying" else cluster.count("borrowed") > JOBS)
+    lenders = {cluster.primary(b"job:%d" % at) for at in range(JOBS)} - {cluster.borrower}
+    assert client.connection.node.name != max(lenders)
+    cluster.simulation.crash(cluster.borrower if victim == "borrower" else max(lenders))
+
+    cluster.run_until(lambda: replies and not cluster.has_loans, 15)
+    is_lost = (victim, moment) == ("borrower", "borrowing")
+    assert replies[0].startswith("UNKNOWN") if is_lost else replies == [JOBS]
+    assert client(EXISTS) == (JOBS + 1 if is_lost else 0)
+
+
+def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() -> None:
+    cluster, client = with_jobs([1, 1, 1])
+    network, node = cluster.simulation.network, cluster.simulation.nodes[cluster.borrower]
+    network.delay_min_s = network.delay_max_s = 0.04
+    client.send(CLEAN)
+    cluster.run_until(lambda: cluster.count("borrowed") > 2 * JOBS - WINDOW)
+    (acceptor,) = [one for one in node.engine.roster.acceptors if one.name == client.connection.node.name]
+    node.turn(lambda: acceptor.pipe.close("for the test"))
+
+    cluster.run_until(lambda: not cluster.has_loans, 15)
+    assert cluster.client(cluster.borrower)("LLEN jobs") == JOBS
+
+
+@pytest.mark.parametrize("request_", [CLEAN, ["MSETNX", *map(str, range(4 * JOBS))]])
+def test_request_on_too_many_keys_is_refused_before_it_borrows_them(
+    request_: list[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in (borrower, copies):
+        monkeypatch.setattr(module, "KEYS_MAX", JOBS)
+    cluster, client = with_jobs([1, 1, 1])
+    assert "needs more; nothing was written" in client(request_)
+    assert cluster.count("borrowed") <= 2
+    assert client.all(EXISTS, "DBSIZE") == [JOBS + 1] * 2
+
+
+def test_borrowing_has_a_limit_of_time(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(borrower, "_ROUNDS_MAX", 0.5)
+    cluster, client = with_jobs([1, 1, 1])
+    network = cluster.simulation.network
+    network.delay_min_s = network.delay_max_s = 0.08
+    assert "takes too long" in client(CLEAN)
+    cluster.run_until(lambda: not cluster.has_loans, 15)
+    assert client(EXISTS) == JOBS + 1
+
+
+def test_other_datacenter_reads_all_writes_of_a_script() -> None:
+    cluster, client = with_jobs([1, 1, 1], [1])
+    assert client(CLEAN) == JOBS
+    assert cluster.client("d2r1n1", Level.DC_EACH_SAFE_QUORUM)(EXISTS) == 0
