@@ -129,6 +129,19 @@ def test_evalsha_finds_the_script_of_an_eval_in_its_pipeline(
         assert cluster.client(name).all(["EVAL", source, "1", "$a"], *by_sha) == [run] * 3
 
 
+@pytest.mark.parametrize("more", [[], ["PING"]])
+def test_script_of_a_watching_transaction_is_kept_only_if_it_runs(more: list[str]) -> None:
+    cluster = started()
+    for run, name in enumerate(cluster.names, 1):
+        client, source = cluster.client(name), f"return redis.call('INCR', KEYS[1]) -- {name}"
+        sha = sha1(source.encode()).hexdigest()
+        pipeline = ("MULTI", ["EVAL", source, "1", "$a"], *more, "EXEC", f"EVALSHA {sha} 1 $b")
+        *_, aborted, missed = client.all("WATCH $c", "INCR $c", *pipeline)
+        assert (aborted, missed[:8]) == (None, "NOSCRIPT")
+        *_, ran, found = client.all("WATCH $c", *pipeline)
+        assert (ran[0], found) == (run, run)
+
+
 FIRST = [("MSETNX $a 1 $b 1", True), ("BLPOP $a $b 0", False), ("WAIT 9 0", False)]
 """Requests, and whether their replies have a deadline."""
 

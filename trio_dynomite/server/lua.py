@@ -143,14 +143,16 @@ def _learn(server: Server, change: Change) -> Entries:
     return [[name, pack(stamp), value] for name, value in change]
 
 
-def for_nodes(session: Session, row: Row, args: list[bytes], database: int) -> tuple[Row, list[bytes]]:
+def for_nodes(
+    session: Session, row: Row, args: list[bytes], database: int, *, shares: bool = True
+) -> tuple[Row, list[bytes]]:
     """Return a request as other nodes can run it: with names instead of keys, and for a script with its user
     and database. Raises CommandError.
 
-    All nodes get a new script from here, so that it arrives before an EVALSHA that follows its EVAL."""
+    `shares`: all nodes get a new script from here, so that it arrives before an EVALSHA behind its EVAL."""
     if row.name not in RUNS_SCRIPTS:
         return named(row, args, database, session.server.databases.number_of)
-    if session.server.scripts.is_new(row.name, args):
+    if shares and session.server.scripts.is_new(row.name, args):
         session.server.scripts.add(args)
     if database:
         row, args = IN, [IN.name.encode(), b"%d" % database, *args]

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
+from functools import partial
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -25,7 +26,7 @@ from trio_dynomite.protocol.arrays import elements
 from trio_dynomite.protocol.replies import array, error, is_error
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server import permission
-from trio_dynomite.server.deferred import intercept
+from trio_dynomite.server.deferred import intercept, reply_of
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MULTI
 
@@ -110,19 +111,44 @@ def _submit(
         for row, args in requests:
             session.server.tracking.remember(session, row, args)
     started = perf_counter()
-    commands = [_for_nodes(session, *request) for request in zip(requests, databases, strict=True)]
-    reply = atomic.submit_transaction(session.server.engine, commands, watched, session)
+    commands = [
+        _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
+    ]
+    submit = partial(atomic.submit_transaction, session.server.engine, commands, watched, session)
+    if watched and (new := [args for row, args in requests if session.server.scripts.is_new(row.name, args)]):
+        reply = reply_of(session, partial(_share_after, session, submit, new), stalls=True)
+    else:
+        reply = submit()
     if reply is None:
         session.unanswered.add_requests(session.server.engine, requests)
     _count(session, requests, perf_counter() - started)
     return reply
 
 
-def _for_nodes(session: Session, request: Request, database: int) -> tuple[Row | None, list[bytes] | bytes]:
+def _share_after(
+    session: Session,
+    submit: Callable[[], bytes | None],
+    evals: list[list[bytes]],
+    done: Callable[[bytes], None],
+) -> None:
+    """Run a transaction, and then give all nodes its new scripts, unless a watched key has aborted it."""
+
+    def then(reply: bytes) -> None:
+        for args in () if reply in _NULLS else evals:
+            session.server.scripts.add(args)
+        done(reply)
+
+    if (reply := intercept(session, submit, then)) is not None:
+        then(reply)
+
+
+def _for_nodes(
+    session: Session, request: Request, database: int, *, shares: bool
+) -> tuple[Row | None, list[bytes] | bytes]:
     """Return a request as it is sent to nodes, or without a row the reply that is already known."""
     row, args = request
     try:
-        return for_nodes(session, row, args, database)
+        return for_nodes(session, row, args, database, shares=shares)
     except CommandError as refusal:
         session.server.statistics.tallies.failed(row.name, str(refusal))
         return None, error(str(refusal))

@@ -131,14 +131,16 @@ class ScriptHost:
         return command in _WITH_SOURCE and not self.scripts.is_compiled(args[1])
 
     def add(self, args: list[bytes]) -> None:
-        """Keep the script of an EVAL without running it. Its run reports any error."""
+        """Keep the script of an EVAL without running it. Its run reports any error.
+
+        It counts as new even if another node has sent it, since others may not have it yet."""
         with suppress(CommandError):
             _key_count(args)
-            self._of_source(args[1])
+            self._of_source(args[1], is_added=True)
 
-    def _of_source(self, source: bytes) -> Script:
+    def _of_source(self, source: bytes, *, is_added: bool = False) -> Script:
         script, is_new = self.scripts.of_source(source)
-        if is_new:
+        if is_new or is_added:
             self.on_new_script([(RECENT + script.sha, script.source)])
         return script
 
