@@ -167,6 +167,16 @@ def test_a_new_rack_waits_also_after_a_cancelled_attempt() -> None:
     assert changes.join(cancelled, "b", ("dc2", "rack1")).moves() == []
 
 
+def test_a_cancel_restores_the_weights_of_racks_that_have_not_switched() -> None:
+    before = with_pairs()
+    changing = changes.rebalance(changes.rebalance(before, {"second0": 5}), {"second0": 1, "second1": 1})
+
+    assert changes.cancel(changing) == before
+    cancelled = finished(changes.cancel(stepped(changing)))
+    assert [one.weight for one in cancelled.shares if one.name.startswith("second")] == [1, 3, 3]
+    assert not changes.rebalance(cancelled, {}).is_moving
+
+
 def test_a_node_that_replaces_a_leaving_one_gets_its_weight() -> None:
     plan = changes.take_place(changes.remove(with_pairs(), ["second0"]), "a", PLACES[0], "second0")
 

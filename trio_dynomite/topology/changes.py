@@ -30,7 +30,7 @@ def join(
     share = replace(share or Share(name, place), is_leaving=False)
     if all([one.is_leaving and not one.tokens for one in plan.racks().get(place, [])]):
         plan = replace(plan, incomplete=tuple(sorted({*plan.incomplete, place})))
-    plan = plan.with_shares([replace(share, weight=_checked(weight or share.weight))])
+    plan = plan.with_shares([_with_weight(share, weight or share.weight)])
     if rack_size is not None and len(_staying(plan.racks()[place])) >= rack_size:
         plan = replace(plan, incomplete=tuple([one for one in plan.incomplete if one != place]))
     return balanced(_without_needless_waits(plan), [place])
@@ -73,13 +73,14 @@ def rebalance(plan: Plan, weights: Mapping[str, int]) -> Plan:
     """Make the shares of all racks equal, with these new weights. New racks no longer wait for nodes."""
     if unknown := sorted(weights.keys() - {share.name for share in plan.shares}):
         raise PlanError(f"{', '.join(unknown)} has no share of the ring")
-    shares = [replace(one, weight=_checked(weights.get(one.name, one.weight))) for one in plan.shares]
+    shares = [_with_weight(one, weights.get(one.name, one.weight)) for one in plan.shares]
     return balanced(replace(plan.with_shares(shares), incomplete=()), plan.racks())
 
 
 def cancel(plan: Plan) -> Plan:
-    """Leave all slots with their present owners. Nodes that own none leave."""
-    shares = [replace(share, target=share.tokens, is_leaving=not share.tokens) for share in plan.shares]
+    """Leave all slots with their present owners, and the weights that go with them. Other nodes leave."""
+    shares = [_with_weight(share, share.former_weight or share.weight) for share in plan.shares]
+    shares = [replace(share, target=share.tokens, is_leaving=not share.tokens) for share in shares]
     return replace(plan.with_shares(shares), incomplete=())
 
 
@@ -107,7 +108,8 @@ def _staying(shares: Iterable[Share]) -> list[Share]:
     return [share for share in shares if not share.is_leaving]
 
 
-def _checked(weight: int) -> int:
+def _with_weight(share: Share, weight: int) -> Share:
     if not 1 <= weight <= WEIGHT_MAX:
         raise PlanError(f"a weight must be from 1 to {WEIGHT_MAX}, not {weight}")
-    return weight
+    former = share.former_weight or share.weight
+    return replace(share, weight=weight, former_weight=former if share.tokens and former != weight else 0)

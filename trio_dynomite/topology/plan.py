@@ -42,6 +42,8 @@ class Share(msgspec.Struct, array_like=True, frozen=True):
     former: Tokens = ()
     """Those that it owned before the last switch; equal to `tokens` once the new owners have taken over."""
     is_leaving: bool = False
+    former_weight: Annotated[int, msgspec.Meta(ge=0, le=WEIGHT_MAX)] = 0
+    """If its weight has changed and its rack has not switched yet, the weight before; otherwise 0."""
 
 
 Layout = Callable[[Share], tuple[int, ...]]

@@ -47,7 +47,7 @@ def with_even_shares(nodes: Sequence[Node], weights: Mapping[str, int]) -> list[
 def with_target(plan: Plan, rack: Sequence[Share], target: Owners) -> Plan:
     """Return the plan with this target for a rack. If no slot moves, the tokens stay as they are."""
     if target == owners_of(rack, OWNED):
-        return plan.with_shares([replace(share, target=share.tokens) for share in rack])
+        return plan.with_shares([replace(share, target=share.tokens, former_weight=0) for share in rack])
     tokens: dict[str, list[int]] = {share.name: [] for share in rack}
     for slot, (name, following) in enumerate(zip(target, [*target[1:], _NOBODY], strict=True)):
         if name != following:

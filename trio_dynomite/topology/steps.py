@@ -48,7 +48,8 @@ def next_step(plan: Plan, progress: Mapping[str, Progress], down: Collection[str
     for place in _moving(plan):
         takers = _takers(plan, place, OWNED, TARGET)
         if all([name in progress and progress[name].has_copied for name in takers]):
-            return Step(plan.with_shares([replace(one, tokens=one.target) for one in plan.racks()[place]]))
+            rack = plan.racks()[place]
+            return Step(plan.with_shares([replace(one, tokens=one.target, former_weight=0) for one in rack]))
         awaited += takers
     return Step(obstacle=_obstacle([*awaited, *leavers], progress) or _why_incomplete(plan))
 
