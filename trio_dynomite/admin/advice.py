@@ -41,8 +41,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} waits for data that it lacks",
             "{reason}",
-            "Start the nodes that have it. If it is lost, start {name} once without it:",
-            "trio-dynomite cluster.toml --node {name} --set storage.accept_loss=true",
+            "Start the nodes that have it. If it is lost, restart {name} once with this option added:",
+            "--set storage.accept_loss=true",
         ),
         "no_quorum": Advice(
             WARNING,

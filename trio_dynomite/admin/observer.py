@@ -73,7 +73,9 @@ class Observer:
         if others := document.with_other_users(engine.node.name, reports):
             differ = Trouble("users_differ", result["time"], others)
             troubles[engine.node.name] = [*troubles[engine.node.name], differ]
-        result["problems"] = find_problems(result, troubles, Settings(server.settings.hints.max_window))
+        listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
+        settings = Settings(server.settings.hints.max_window, listed)
+        result["problems"] = find_problems(result, troubles, settings)
         result["status"] = status_of(result["problems"])
         return result
 

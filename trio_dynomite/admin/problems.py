@@ -48,6 +48,8 @@ class Settings:
 
     hint_window_s: float = 0.0
     """How long hints are kept for a node that is down; 0 keeps them forever."""
+    listed: frozenset[str] = frozenset()
+    """The nodes that the cluster's file is known to list. Others may have their own, from `join`."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -190,7 +192,10 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     advice = "Start it under the same name, and it syncs with its peers:"
     if len(names) > 1:
         advice = "Start them under the same names, and they sync with their peers:"
-    command = f"trio-dynomite cluster.toml --node {names[0]}"
+    file = "cluster.toml" if names[0] in settings.listed else "FILE"
+    if file == "FILE":
+        advice = f"{advice[:-1]}. FILE is cluster.toml, or the file that join or replace wrote:"
+    command = f"trio-dynomite {file} --node {names[0]}"
     return _problem("node_down", WARNING, names, since, text, " ".join(reasons), advice, command)
 
 

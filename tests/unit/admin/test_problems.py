@@ -9,7 +9,7 @@ from trio_dynomite.admin.problems import Settings, find_problems, status_of
 from trio_dynomite.server.report.troubles import Trouble
 
 NOW = 1_797_560_764.0
-SETTINGS = Settings(hint_window_s=3 * 3600)
+SETTINGS = Settings(hint_window_s=3 * 3600, listed=frozenset({"a1", "b1", "c1"}))
 
 
 def node(name: str, rack: str, **changed: Any) -> dict[str, Any]:
@@ -98,6 +98,12 @@ def test_a_node_that_is_down_and_what_is_kept_for_it() -> None:
     assert problem["detail"] == "Connection refused. 33,688 hints are kept for it until 05:11."
     assert problem["command"] == "trio-dynomite cluster.toml --node b1"
     assert status_of([problem]) == "warning"
+
+
+def test_a_node_that_has_joined_is_not_started_with_the_file_of_the_others() -> None:
+    problem = only(find_problems(document([node("a1", "a"), down("d1", "d")]), {}, SETTINGS), "node_down")
+    assert problem["command"] == "trio-dynomite FILE --node d1"
+    assert problem["advice"].endswith("or the file that join or replace wrote:")
 
 
 def test_a_whole_rack_is_one_problem() -> None:
