@@ -23,8 +23,8 @@ from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
+from trio_dynomite.node.leftovers import is_cache, leftovers_of
 from trio_dynomite.storage import last_run
-from trio_dynomite.storage.folder import has_data, other_data
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -50,25 +50,16 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     """Return a function that makes the store of node `name`. Raises ConfigError if its directory cannot be
     used, or has the only copy of the data in the files of another engine."""
     path, engine = folder_of(settings, name), settings.storage.engine
-    is_cache = settings.is_passthrough or engine == kinds.MEMCACHED
-    has_snapshots = bool(settings.storage.snapshot_every)
-    is_checked = not (is_cache or settings.storage.accept_loss)
-    other = other_data(path, engine, has_snapshots=has_snapshots) if is_checked else ""
-    has_own = has_data(path, engine) and (has_snapshots or engine != kinds.MEMORY)
-    is_single = len(settings.nodes) == 1 and settings.cluster.seeds is None
-    is_external = engine == kinds.REDIS and settings.redis.address is not None
-    last = last_run.read_last_run(path)
-    is_superseded = bool(other and last and last.engine != engine and has_data(path, last.engine))
-    if other and is_single and not is_external and (is_superseded or not has_own):
-        problem = f"{other}: change the setting back, or move the directory away to start empty"
-        setting = "storage.snapshot_every" if has_data(path, engine) and not has_own else "storage.engine"
-        raise ConfigError(str(path), (ConfigProblem(setting, problem),))
+    files, last = leftovers_of(settings, name), last_run.read_last_run(path)
+    if files.need_replica and len(settings.nodes) == 1 and settings.cluster.seeds is None:
+        problem = f"{files.text}: change the setting back, or move the directory away to start empty"
+        raise ConfigError(str(path), (ConfigProblem(files.setting, problem),))
     make = _engine_maker(settings, path)
 
     def make_store(partitioner: Partitioner) -> Store:
         store = make(partitioner)
-        store.other_data, store.is_superseded = other, is_superseded
-        if last is not None and not is_cache:
+        store.other_data, store.is_superseded = files.text, files.are_newer
+        if last is not None and not is_cache(settings):
             store.may_lack_writes |= last.may_lack_writes(engine, last_run.boot_id())
         return store
 

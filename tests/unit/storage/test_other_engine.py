@@ -7,6 +7,7 @@ from attrs import evolve
 
 from trio_dynomite.config.settings import Settings, Storage
 from trio_dynomite.errors import ConfigError
+from trio_dynomite.node.leftovers import problem_of_all
 from trio_dynomite.node.store_factory import note_run, store_maker
 from trio_dynomite.storage import last_run
 from trio_dynomite.testing.layouts import layout
@@ -33,6 +34,17 @@ def test_single_node_refuses_to_start_beside_a_snapshot(tmp_path: Path, engine: 
 
     with pytest.raises(ConfigError, match=f"holds a snapshot, which {problem}"):
         store_maker(with_storage(1, Storage(engine=engine, path=str(tmp_path))), NODE)
+
+
+def test_cluster_gets_advice_if_no_node_can_read_its_files(tmp_path: Path) -> None:
+    settings = with_storage(3, Storage(engine="rocksdb", path=str(tmp_path)))
+    for node in settings.nodes:
+        assert problem_of_all(settings) is None
+        (tmp_path / node.name).mkdir()
+        (tmp_path / node.name / "snapshot").touch()
+
+    assert "--set storage.path=" in str(problem_of_all(settings))
+    assert problem_of_all(with_storage(3, Storage(path=str(tmp_path), snapshot_every=1.0))) is None
 
 
 @pytest.mark.parametrize(("racks", "accept_loss"), [(3, False), (1, True)])

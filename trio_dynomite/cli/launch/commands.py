@@ -149,6 +149,8 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
             file=sys.stderr,
         )
         return exits.MISUSE
+    if len(local) == len(settings.nodes):
+        _check_leftovers(settings, options.file)
     begin_log()
     warn_of_open_peer_ports(settings, local)
     say(f"Starting {', '.join([node.name for node in local])}. -v shows the log. Ctrl-C stops.")
@@ -175,6 +177,18 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
         again = shlex.join([*options.typed, "--port", "7100"])
         say(f"If another program has the ports, take others:  {program.typed()} {again}")
     return code
+
+
+def _check_leftovers(settings: Settings, file: str) -> None:
+    """Raise ConfigError if the nodes would wait for each other forever. With seeds, there may be others."""
+    from trio_dynomite.node.leftovers import problem_of_all
+
+    if (problem := problem_of_all(settings)) is None:
+        return
+    if settings.cluster.seeds is None:
+        raise ConfigError(file, (problem,))
+    if all([node.may_be_first for node in settings.nodes]):
+        print(f"{file}: {problem}\nThe nodes wait for a replica that is not in this file.", file=sys.stderr)
 
 
 def warn_of_open_peer_ports(settings: Settings, nodes: Sequence[NodeSettings]) -> None:

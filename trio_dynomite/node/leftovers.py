@@ -1,0 +1,56 @@
+"""Files in a node's directory that its storage engine does not read, after a change of the settings."""
+
+from pathlib import Path
+
+from attrs import frozen
+
+from trio_dynomite.config import Settings, kinds
+from trio_dynomite.errors import ConfigProblem
+from trio_dynomite.storage.folder import has_data, other_data
+from trio_dynomite.storage.last_run import read_last_run
+
+
+@frozen
+class Leftovers:
+    """What such files mean for a node's start."""
+
+    text: str
+    """Describes them; "" if there are none."""
+    setting: str
+    """The setting whose change has left them."""
+    are_newer: bool
+    """Whether they were written after the files of the node's engine."""
+    need_replica: bool
+    """Whether the node can get their data only from another replica."""
+
+
+def is_cache(settings: Settings) -> bool:
+    """Whether the node's engine may lose any key, so that it waits for none."""
+    return settings.is_passthrough or settings.storage.engine == kinds.MEMCACHED
+
+
+def leftovers_of(settings: Settings, name: str) -> Leftovers:
+    """Look into the directory of node `name`, whose own settings these are."""
+    path, engine = Path(settings.storage.path, name), settings.storage.engine
+    has_snapshots = bool(settings.storage.snapshot_every)
+    is_checked = not (is_cache(settings) or settings.storage.accept_loss)
+    text = other_data(path, engine, has_snapshots=has_snapshots) if is_checked else ""
+    has_own = has_data(path, engine) and (has_snapshots or engine != kinds.MEMORY)
+    is_external = engine == kinds.REDIS and settings.redis.address is not None
+    last = read_last_run(path)
+    are_newer = bool(text and last and last.engine != engine and has_data(path, last.engine))
+    setting = "storage.snapshot_every" if has_data(path, engine) and not has_own else "storage.engine"
+    return Leftovers(text, setting, are_newer, bool(text) and not is_external and (are_newer or not has_own))
+
+
+def problem_of_all(settings: Settings) -> ConfigProblem | None:
+    """Say what to do if no node of the file can serve before another one does."""
+    found = [leftovers_of(settings.of_node(node.name), node.name) for node in settings.nodes]
+    if not all([files.need_replica for files in found]):
+        return None
+    return ConfigProblem(
+        found[0].setting,
+        f"{found[0].text}, and no node of this file has data that the others can copy. To keep the data,"
+        " change the setting back, and then change one rack at a time (docs/storage.md). To start empty"
+        " beside it, add --set storage.path=data-new",
+    )
