@@ -64,10 +64,9 @@ def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
         why = "memcached keeps strings only, and others could not rely on it: all nodes use it, or none"
         yield ("storage", "engine"), why
     if storage.snapshot_every and not in_memory:
-        yield (
-            ("storage", "snapshot_every"),
-            f"must be 0 with storage.engine {storage.engine!r}: snapshots are of what is in memory",
-        )
+        used = " and ".join(map(repr, sorted(engines)))
+        why = f"must be 0 with storage.engine {used}: snapshots are of what is in memory"
+        yield ("storage", "snapshot_every"), why
 
 
 def _engines(storage: Storage, nodes: Numbered) -> set[str]:

@@ -26,6 +26,7 @@ if TYPE_CHECKING:
 PATIENCE_S = 10.0
 _PAUSE_S = 0.3
 """The longest pause between two attempts. It differs between nodes, so that they do not keep colliding."""
+_NOT_DECIDED = "the voters were too slow, or other changes of the ring came first; try again"
 HAS_TOKENS = "the ring has configured tokens: hand it to the planner with `trio-dynomite rebalance --adopt`"
 
 
@@ -154,7 +155,7 @@ class Proposals:
         )
 
     def _lost(self, proposal: Proposal, base: Plan) -> None:
-        reason = why_no_majority(self.voting, base) or "other changes of the ring came first; try again"
+        reason = why_no_majority(self.voting, base) or _NOT_DECIDED
         self._failed(proposal, f"{reason} (the change may still take effect)")
 
     def _failed(self, proposal: Proposal, reason: str) -> None:
