@@ -10,6 +10,16 @@ Everything happens inside a turn. For each slot the store keeps:
   write that is as old.
 
 `absent_at` has the higher of floor and cutoff.
+
+These hold after every call, and `tests/conformance/test_contract.py` checks them for each engine:
+
+* A record is the merge of everything written to its key, by commands (`put`), effects (`apply`) and replicas
+  (`merge`). `apply` returns the keys with a gap, and leaves these unchanged.
+* Equal data gives equal digests, so racks can have different engines.
+* Iterating a slot returns each key once, as it was at the start, even during writes.
+* Deleted data stays deleted: late arrivals below the floor or the cutoff are dropped.
+* A turn is written as a whole by `commit`. After a crash, at most the last turn is missing. If writes are
+  confirmed later, the store has a `gate` that holds replies back.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence

@@ -1,8 +1,8 @@
 """`python -m trio_dynomite.testing SEED [COUNT [KIND [FORM]]]`: run storms of random faults in a simulator.
 
-FORM is `long`, `short`, or `full` for a long storm with all 16384 slots. The first storm that breaks a
-guarantee is printed with its log. At the end stands how long the replicas took to converge after the last
-fault, in simulated seconds.
+FORM is `long`, `short`, or `full` for a long storm with 16384 slots instead of 64. The first storm that
+breaks a guarantee is printed with its log. The last line says how long the replicas took to converge after
+the last fault, in simulated seconds.
 """
 
 import sys
@@ -17,12 +17,16 @@ from trio_dynomite.testing.storms.storm import Storm
 
 def main(arguments: list[str]) -> int:
     """Run some storms of a kind. Returns 1 if a guarantee was broken."""
+    kinds = [f"  {name:<12} {(kind.__doc__ or name).splitlines()[0]}" for name, kind in STORMS.items()]
     parser = ArgumentParser(
-        "python -m trio_dynomite.testing", description=__doc__, formatter_class=RawDescriptionHelpFormatter
+        "python -m trio_dynomite.testing",
+        description=__doc__,
+        epilog="\n".join(["kinds:", *kinds]),
+        formatter_class=RawDescriptionHelpFormatter,
     )
     parser.add_argument("seed", type=int, help="of the first storm")
     parser.add_argument("count", type=int, nargs="?", default=1)
-    parser.add_argument("kind", choices=STORMS, nargs="?", default="storm")
+    parser.add_argument("kind", choices=STORMS, nargs="?", default="storm", metavar="kind", help="see below")
     parser.add_argument("form", choices=["long", "short", "full"], nargs="?", default="long")
     asked = parser.parse_args(arguments)
     if asked.count < 1:

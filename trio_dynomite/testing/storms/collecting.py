@@ -16,8 +16,7 @@ _HASTY = Repair(interval=0.1, tombstone_grace=0.3)
 
 @define(eq=False)
 class CollectingStorm(Storm):
-    """Collects tombstones within seconds, between faults. Deleted data must stay deleted, and counts
-    exact."""
+    """Tombstones are collected within seconds. Deleted data must stay deleted, and counts exact."""
 
     kind: ClassVar[str] = "collecting"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (

@@ -127,7 +127,9 @@ class Deleter(Program):
 
 @define(eq=False)
 class EvictingStorm(Storm):
-    """Deleted keys must not return, keys that may not be evicted must stay, and tombstones must go."""
+    """A full cache collects tombstones without its down replicas.
+
+    Deleted keys must not return, keys that may not be evicted must stay, and tombstones must go."""
 
     kind: ClassVar[str] = "evicting"
     few: ClassVar[tuple[Callable[[], Settings], ...]] = (

@@ -28,7 +28,9 @@ _COLLECTING = evolve(_SLOWLY, interval=0.3, tombstone_grace=2.0)
 
 @define(eq=False)
 class MovingStorm(GrowingStorm):
-    """Changes are asked of any node, and the next fault does not wait for them."""
+    """Nodes join, leave and replace each other by a plan.
+
+    Changes are asked of any node, and the next fault does not wait for them."""
 
     kind: ClassVar[str] = "moving"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (

@@ -135,7 +135,9 @@ def _with_short_strings(layout: Callable[[], Settings]) -> Settings:
 
 @define(eq=False)
 class PipelinedStorm(Storm):
-    """Checks that every request is answered, in its order, and as if the requests had run in that order."""
+    """Clients send at any moment, and mix commands of the native core with others.
+
+    Checks that every request is answered, in its order, and as if the requests had run in that order."""
 
     kind: ClassVar[str] = "pipelined"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = tuple(

@@ -49,7 +49,7 @@ def start_clients(workload: Workload, nodes: list[str]) -> None:
 
 @define(eq=False)
 class SpanningStorm(TransactingStorm):
-    """Every fault strikes the borrower or a lender, and may move on to its successor."""
+    """Transactions across primaries. Every fault strikes the borrower or a lender, or its successor."""
 
     kind: ClassVar[str] = "spanning"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (

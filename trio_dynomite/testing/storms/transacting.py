@@ -199,7 +199,9 @@ CHECKERS: tuple[type[Shared], ...] = (Appends, Bank, Stages, Restarted)
 
 @define(eq=False)
 class TransactingStorm(Storm):
-    """Every fault strikes a primary, and may move on to its successor. Every other cluster has disks."""
+    """Transactions on one primary continue after UNKNOWN.
+
+    Every fault strikes a primary, and may move on to its successor. Every other cluster has disks."""
 
     kind: ClassVar[str] = "transacting"
     layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (
