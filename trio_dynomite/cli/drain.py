@@ -20,6 +20,8 @@ SUMMARY = "let other nodes take over, so that a node can be stopped safely"
 FIELDS = ("node", "state", "led_ratio", "clients", "is_safe")
 _SERVING, _DRAINED = "NORMAL", "STANDBY"
 _POLL_S = 0.3
+_TAKEOVER_S = 15.0
+"""How long other replicas get to become primary."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -63,7 +65,16 @@ def run(options: Namespace) -> int:
                 break
             progress.say(f"{options.node} is primary for {words.percent(node['led_ratio'])} of the keys")
             time.sleep(_POLL_S)
+    until_s = time.monotonic() + _TAKEOVER_S
+    while not options.undo and _is_taking_over(document) and time.monotonic() < until_s:
+        time.sleep(_POLL_S)
+        document = fetch(place, "/api/cluster")
     return _show(options, document)
+
+
+def _is_taking_over(document: Document) -> bool:
+    """Whether keys are unavailable although enough replicas serve them: they have no primary yet."""
+    return any([available_ratio(one) < 1 and one["spare_replicas"] >= 0 for one in document["datacenters"]])
 
 
 class BackgroundRequest:

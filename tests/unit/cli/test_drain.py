@@ -48,6 +48,22 @@ def test_a_node_drains_and_serves_again(typed: Typed, monkeypatch: pytest.Monkey
     ]
 
 
+def test_a_drain_waits_until_the_others_are_primary(typed: Typed) -> None:
+    with serving({}) as admin:
+        admin.answers |= answers(admin.port, node("n2", rack="b"), node("n3", rack="c"))
+        cluster, writable = admin.answers["/api/cluster"], [0.5] * 5
+
+        def slowly(body: Any) -> Any:
+            found = cluster(body)
+            if writable and not found["nodes"][0]["led_ratio"]:
+                found["datacenters"][0]["writable_ratio"] = writable.pop()
+            return found
+
+        admin.answers["/api/cluster"] = slowly
+        assert typed("drain", "n1", "--at", admin.at)[0] == 0
+    assert not writable
+
+
 def test_a_node_that_is_needed_is_not_safe_to_stop(typed: Typed) -> None:
     with serving({}) as admin:
         admin.answers |= answers(admin.port, node("n2", rack="b"), down("n3", rack="c"))
