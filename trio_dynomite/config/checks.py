@@ -64,9 +64,11 @@ def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
         why = "memcached keeps strings only, and others could not rely on it: all nodes use it, or none"
         yield ("storage", "engine"), why
     if storage.snapshot_every and not in_memory:
-        used = " and ".join(map(repr, sorted(engines)))
-        why = f"must be 0 with storage.engine {used}: snapshots are of what is in memory"
-        yield ("storage", "snapshot_every"), why
+        yield ("storage", "snapshot_every"), f"{_must_be_zero(engines)}: snapshots are of what is in memory"
+
+
+def _must_be_zero(engines: set[str]) -> str:
+    return f"must be 0 with storage.engine {' and '.join(map(repr, sorted(engines)))}"
 
 
 def _engines(storage: Storage, nodes: Numbered) -> set[str]:
@@ -146,12 +148,9 @@ def _installs(package: str) -> str:
 
 def check_memory(storage: Storage, limits: Limits, nodes: Numbered = ()) -> Iterator[Problem]:
     """Check that `max_memory` is only set for storage in memory."""
-    in_memory = any(ENGINES[engine].is_in_memory for engine in _engines(storage, nodes))
-    if limits.max_memory and not in_memory:
-        yield (
-            ("limits", "max_memory"),
-            f"must be 0 with storage.engine {storage.engine!r}: it is about data in a node's own memory",
-        )
+    engines = _engines(storage, nodes)
+    if limits.max_memory and not any(ENGINES[engine].is_in_memory for engine in engines):
+        yield ("limits", "max_memory"), f"{_must_be_zero(engines)}: it is about data in a node's own memory"
 
 
 def check_repair(repair: Repair, storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:

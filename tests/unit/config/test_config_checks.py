@@ -148,6 +148,12 @@ def test_an_empty_list_of_tokens_is_refused() -> None:
     assert [place for place, _ in problems] == [("nodes", 0, "tokens")]
 
 
+def test_a_refused_setting_names_the_engine_of_the_nodes() -> None:
+    ((_, why),) = checks.check_storage(Storage(snapshot_every=60.0), numbered(node("a", 1, storage="redis")))
+
+    assert why.startswith("must be 0 with storage.engine 'redis'")
+
+
 def test_reads_are_compared_afterwards_where_records_are_at_hand() -> None:
     some = Repair(read_chance=0.5)
     assert list(checks.check_repair(some, Storage(engine="rocksdb"))) == []
