@@ -196,6 +196,28 @@ def test_a_former_owner_deletes_in_steps(monkeypatch: pytest.MonkeyPatch, is_col
     assert set(owner.store.records[slot]) == set(KEYS[is_collected:])
 
 
+@pytest.mark.parametrize("is_budget_spent", [False, True])
+def test_a_former_owner_keeps_the_keys_whose_hints_were_dropped(is_budget_spent: bool) -> None:
+    simulation, keys = Simulation(layout([2]), seed=1), KEYS[:STEP]
+    simulation.start()
+    write(simulation, b"MSET", *sorted(keys * 2))
+    slot = simulation.nodes[min(simulation.nodes)].engine.store.slot_of(keys[0])
+    former, owner = sorted(
+        [node.engine for node in simulation.nodes.values()], key=lambda one: len(one.store.records[slot])
+    )
+    former.replica.merge_records(owner.replica.records_of(keys))
+    for key in keys:
+        owner.store.forget(slot, key)
+    if is_budget_spent:
+        former.roster.hints.bytes_max = 0
+    else:
+        former.roster.peers[owner.node.name].hints.bytes_max = 2000
+
+    simulation.run_for(10.0)
+
+    assert (len(former.store.records[slot]), set(owner.store.records[slot])) == (0, set(keys))
+
+
 def test_tombstones_go_in_steps_and_newer_writes_stay(simulation: Simulation) -> None:
     write(simulation, b"DEL", *KEYS[1:])
     simulation.run_for(1.0)

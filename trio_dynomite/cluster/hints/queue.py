@@ -25,6 +25,8 @@ _PARTS_MAX = 1000
 """The most collections of which single elements are remembered."""
 _PART_BYTES = 4096
 """The most bytes for the names of those elements, for each collection."""
+_RESERVE_BYTES = 256 << 10
+"""What repair may queue for a peer although the hints for others have used up the budget."""
 _MARK_MS = 1000
 """The precision of the time at which a key was first missed."""
 
@@ -151,9 +153,9 @@ class HintQueue:
     def add_whole(self, key: bytes) -> None:
         """Add a hint for `key`, of which the replica may have missed anything."""
         self._parts.pop(key, None)
-        self.add(key)
+        self.add(key, _RESERVE_BYTES)
 
-    def add(self, key: bytes) -> None:
+    def add(self, key: bytes, reserve: int = 0) -> None:
         """Add a hint for `key`."""
         if key in self._keys or key in self._first:
             return
@@ -161,7 +163,8 @@ class HintQueue:
             self.expired += 1
             return
         size = len(key) + _ENTRY_BYTES
-        if self.used + size > self.bytes_max or self.budget.used + size > self.budget.bytes_max:
+        is_spent = self.budget.used + size > self.budget.bytes_max and self.used + size > reserve
+        if is_spent or self.used + size > self.bytes_max:
             self.refused += 1
             self.is_incomplete = True
             return

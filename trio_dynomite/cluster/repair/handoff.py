@@ -44,6 +44,8 @@ class Handoff:
     _comparison: Comparison | None = None
     _compared: Comparison | None = None
     """A completed comparison whose peer may still lack some records."""
+    _refused: int = 0
+    """How many hints for its peer had been dropped when the comparison began."""
     _leaving: list[int] = field(factory=list)
     """Slots whose records are being deleted."""
     _keys: Iterator[bytes] | None = None
@@ -180,16 +182,19 @@ class Handoff:
                 break
         self._hold_links()
         if peer is not None and peer.link is not None:
+            self._refused = peer.hints.refused
             self._comparison = Comparison(self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False)
             self._comparison.start()
 
     def _wait_for(self, compared: Comparison) -> None:
-        """Wait until the peer has all records that it lacked."""
+        """Wait until the peer has all records that it lacked. If hints were dropped, compare again."""
         peer = compared.peer
         if peer.link is not compared.link or self._lagging(self._holders):
             self._compared = None
         elif not peer.hints and not peer.is_delivering:
-            self._compared, self._leaving = None, list(compared.slots)
+            self._compared = None
+            if peer.hints.refused == self._refused:
+                self._leaving = list(compared.slots)
 
     def _forget(self) -> None:
         store, gone = self.roster.store, 0
