@@ -42,6 +42,10 @@ class TakenError(DynomiteError):
     """Another process has this node's ports, data or name."""
 
 
+class UnsentError(DynomiteError):
+    """A node without storage has stopped before its peers had all its data."""
+
+
 class ProtocolError(DynomiteError):
     """The other side broke the protocol; its connection cannot go on. The text is Redis's own."""
 

@@ -6,6 +6,7 @@ Where nodes have no other timeouts, a stop that ends has waited for nothing long
 import random
 import re
 import signal
+import socket
 import time
 from pathlib import Path
 
@@ -14,7 +15,7 @@ import pytest
 from tests.clusters import NO_TIMEOUTS
 from tests.integration.cluster import QUORUM, Writers, assert_kept, wait_converged
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
+from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -93,10 +94,23 @@ def test_all_nodes_stop_at_once_under_load(make_cluster: MakeCluster) -> None:
             assert "Traceback" not in node.log_text()
 
 
-def test_the_last_node_of_a_frozen_cluster_stops(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(sections=NO_TIMEOUTS)
-    with Writers([cluster["node1"]], QUORUM) as writers:
-        writers.wait_more(50)
-        cluster["node2"].freeze()
-        cluster["node3"].freeze()
-        assert_stops(cluster["node1"], signal.SIGTERM)
+@pytest.mark.parametrize("is_interrupted", [False, True])
+def test_the_last_node_of_a_frozen_cluster_stops_and_fails_for_its_unsent_writes(
+    make_cluster: MakeCluster, is_interrupted: bool
+) -> None:
+    timeouts = {**NO_TIMEOUTS["timeouts"], "stop": "1h" if is_interrupted else "1s"}
+    cluster = make_cluster(sections={"timeouts": timeouts})
+    node = cluster["node1"]
+    cluster.wait_stable()
+    assert node.command("DEL", *range(30)) == 0, "all primaries are ready"
+    cluster["node2"].freeze()
+    cluster["node3"].freeze()
+    with socket.create_connection((HOST, node.port)) as connection:
+        connection.sendall(b"MSET %b\r\n" % b" ".join([b"%d v" % number for number in range(30)]))
+        wait_until(lambda: b"db0:" in node.command("INFO", "keyspace"), "it has written its own keys")
+        if is_interrupted:
+            node.send_signal(signal.SIGTERM)
+            wait_until(lambda: "state=STANDBY" in node.log_text(), "it drains")
+        assert node.stop(signal.SIGINT) == 1, node.log_text()[-3000:]
+    assert "stop.unsent peers=node2,node3" in node.log_text()
+    assert "Traceback" not in node.log_text()

@@ -1,13 +1,105 @@
 """A node is drained only when its connected peers have all of its writes."""
 
-import pytest
-from attrs import evolve
+from collections.abc import Callable
 
-from trio_dynomite.admin.draining import hurry_repair, is_drained, left_behind, to_repair
+import pytest
+import trio
+from attrs import evolve
+from trio.testing import MockClock
+
+from trio_dynomite.admin.draining import drain, hurry_repair, is_drained, left_behind, to_repair
 from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
+
+KEYS = [b"%d" % number for number in range(100)]
+
+
+def with_keys(*racks: list[int]) -> Simulation:
+    simulation = Simulation(layout(*racks), seed=1)
+    simulation.start()
+    assert simulation.ask(min(simulation.nodes), Level.DC_QUORUM, b"MSET", *sorted(KEYS * 2)) == b"+OK\r\n"
+    return simulation
+
+
+def drained(
+    simulation: Simulation, within_s: float, meanwhile: Callable[[], object] = lambda: None
+) -> list[str] | None:
+    """Drain the first node. Return the peers that it leaves behind, or None if it takes too long."""
+    node = simulation.nodes[min(simulation.nodes)]
+
+    async def simulate() -> None:
+        while True:
+            meanwhile()
+            simulation.run_for(0.05)
+            await trio.sleep(0.05)
+
+    async def main() -> list[str] | None:
+        peers = None
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(simulate)
+            with trio.move_on_after(within_s):
+                peers = await drain(node.engine, lambda act=lambda: None: node.turn(act))
+            nursery.cancel_scope.cancel()
+        return peers
+
+    return trio.run(main, clock=MockClock(autojump_threshold=0))
+
+
+def test_a_drain_ends_although_clients_keep_the_node_busy() -> None:
+    simulation = with_keys([1, 1, 1])
+    here = min(simulation.nodes)
+    simulation.network.delay_min_s = simulation.network.delay_max_s = 0.04
+
+    def write() -> None:
+        simulation.call(here, Level.DC_QUORUM, [b"SET", b"key", b"value"], lambda reply: None)
+
+    assert drained(simulation, 5, write) == []
+    assert simulation.nodes[here].engine.load.in_flight
+
+
+def test_a_drain_waits_for_a_starting_peer_if_no_other_has_the_data() -> None:
+    simulation = with_keys([1, 1])
+    here, there = simulation.nodes
+    simulation.crash(there)
+    simulation.run_for(1)
+    simulation.restart(there)
+    while not simulation.nodes[here].engine.roster.peers[there].is_open:
+        simulation.run_for(0.001)
+    simulation.network.delay_min_s = simulation.network.delay_max_s = 0.04
+    assert left_behind(simulation.nodes[here].engine) == [there]
+
+    assert drained(simulation, 20) == []
+    assert [simulation.nodes[there].engine.keyspace.get(key) for key in KEYS] == KEYS
+
+
+@pytest.mark.parametrize(("racks", "ends"), [([1, 1, 1], True), ([1, 1], False)])
+def test_an_endless_comparison_holds_up_a_drain_only_for_the_last_copy(racks: list[int], ends: bool) -> None:
+    simulation = with_keys(racks)
+    engine, there = simulation.nodes[min(simulation.nodes)].engine, max(simulation.nodes)
+    simulation.run_for(0.1)
+    store = simulation.nodes[there].engine.store
+    store.forget(store.slot_of(KEYS[0]), KEYS[0])
+    engine.roster.peers[there].hints.is_incomplete = True
+    engine.repair.rate = 1
+
+    assert drained(simulation, 12) == ([] if ends else None)
+    assert left_behind(engine) == ([] if ends else [there])
+
+
+def test_a_drain_does_not_wait_for_a_peer_with_a_full_disk() -> None:
+    simulation = with_keys([1, 1, 1])
+    here, _, there = simulation.nodes
+    store = simulation.nodes[there].engine.store
+    store.failure, store.has_unstored = "No space left on device", True
+    simulation.run_for(2)
+    assert simulation.ask(here, Level.DC_QUORUM, b"DEL", *KEYS) == b":100\r\n"
+
+    assert drained(simulation, 2) == []
+    link = simulation.nodes[here].engine.roster.peers[there].link
+    assert link is not None
+    assert link.unacked_bytes
 
 
 @pytest.mark.parametrize("are_in_files", [False, True])
@@ -49,18 +141,17 @@ def test_a_node_in_memory_repairs_a_peer_whose_hints_were_dropped(peer_syncs: bo
     engine = simulation.nodes[here].engine
     peer = engine.roster.peers[there]
     peer.hints.bytes_max = 3000
-    keys = [b"%d" % number for number in range(100)]
     if peer_syncs:
         simulation.isolate([there])
         simulation.run_for(4)
-    assert simulation.ask(here, Level.DC_ONE, b"MSET", *sorted(keys * 2)) == b"+OK\r\n"
+    assert simulation.ask(here, Level.DC_ONE, b"MSET", *sorted(KEYS * 2)) == b"+OK\r\n"
     other = simulation.nodes[there].engine
     if peer_syncs:
         assert to_repair(engine) == [], "a peer that is down is not waited for"
         simulation.network.heal()
     else:  # then the hints of the comparison overflow, too
         simulation.run_for(0.5)
-        for key in keys:
+        for key in KEYS:
             slot = other.store.slot_of(key)
             other.store.forget(slot, key)
         peer.hints.is_incomplete = True
@@ -73,4 +164,4 @@ def test_a_node_in_memory_repairs_a_peer_whose_hints_were_dropped(peer_syncs: bo
         simulation.nodes[here].turn(lambda: hurry_repair(engine))
         simulation.run_for(0.1)
     assert to_repair(engine) == left_behind(engine) == []
-    assert [other.keyspace.get(key) for key in keys] == keys
+    assert [other.keyspace.get(key) for key in KEYS] == KEYS

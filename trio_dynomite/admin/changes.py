@@ -9,6 +9,7 @@ import trio
 from trio_dynomite import logs
 from trio_dynomite.admin.bodies import given
 from trio_dynomite.admin.console import ask
+from trio_dynomite.admin.draining import left_behind
 from trio_dynomite.admin.endpoint import Endpoint, Field
 from trio_dynomite.admin.replies import RefusedError, json_reply
 from trio_dynomite.admin.states import STATES, enter
@@ -33,11 +34,17 @@ async def drain(site: Site, request: Request) -> Response:
     """Let other nodes become primary, and wait until running requests have finished."""
     await given(request, ())
     _refuse_if_stopping(site)
-    with trio.move_on_after(DRAIN_S) as limit:
-        await site.task.drain()
-    engine = site.engine
-    reply = {"state": engine.own.state.name, "drained": not limit.cancelled_caught}
-    return json_reply(reply | {"requests_in_flight": engine.load.in_flight})
+    engine, peers = site.engine, None
+    with trio.move_on_after(DRAIN_S):
+        peers = await site.task.drain()
+    return json_reply(
+        {
+            "state": engine.own.state.name,
+            "drained": peers is not None,
+            "requests_in_flight": engine.load.in_flight,
+            "unsent_to": left_behind(engine) if peers is None else peers,
+        }
+    )
 
 
 async def state(site: Site, request: Request) -> Response:

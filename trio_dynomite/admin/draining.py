@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
 import trio
 
 from trio_dynomite.model import NodeState
+from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
@@ -17,16 +19,20 @@ if TYPE_CHECKING:
 _POLL_S, _REPAIR_POLL_S = 0.01, 0.1
 _FAREWELL_S = 0.6
 """How long to wait until every peer has learned that we leave and has nothing more on its way."""
+_PATIENCE_S = 10.0
+"""How long to wait for what is not needed, such as the repair of a peer if another replica has all."""
 
 
-async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float = inf) -> None:
+async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float = inf) -> list[str]:
     """Enter STANDBY, and wait until `is_drained`. Requests of connected clients are then forwarded.
 
-    Peers do not sync with a node in STANDBY. So it first waits up to `repair_s` for those `to_repair`."""
-    if peers := to_repair(engine):
-        engine.log("drain.waiting", peers=[peer.name for peer in peers], reason="hints were dropped")
+    Peers do not sync with a node in STANDBY. So it first waits up to `repair_s` for those `to_serve`.
+    Returns the peers that are `left_behind` all the same."""
+    if peers := dict.fromkeys([*to_serve(engine), *to_repair(engine)]):
+        engine.log("drain.waiting", peers=[peer.name for peer in peers], reason="they may lack data")
+    patient_until_s = trio.current_time() + _PATIENCE_S
     with trio.move_on_after(repair_s):
-        while to_repair(engine):
+        while to_serve(engine) or (to_repair(engine) and trio.current_time() < patient_until_s):
             turn(lambda: hurry_repair(engine))
             await trio.sleep(_REPAIR_POLL_S)
     turn(lambda: engine.set_state(NodeState.STANDBY))
@@ -34,9 +40,27 @@ async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float 
     with trio.move_on_after(_FAREWELL_S):
         while not engine.roster.have_heard_since(start_s):
             await trio.sleep(_POLL_S)  # the hub has no event for it
-    while not is_drained(engine):
+    request_s, drained_s = engine.deadlines.patience_s, (engine.turn.now_ms - engine.own.state_ms) / 1000
+    with trio.move_on_after(
+        max(request_s - drained_s, min(request_s, _PATIENCE_S))
+    ):  # it may be a repetition
+        while not is_drained(engine):
+            await trio.sleep(_POLL_S)
+    # A busy node may never be idle. By now, it only passes on new requests and the writes of other nodes.
+    gate, start_s = engine.store.gate, engine.turn.mono_s
+    made = 0 if gate is None else gate.made
+    while (gate is not None and gate.safe < made) or _awaited(engine, start_s):
         await trio.sleep(_POLL_S)
     turn()
+    return left_behind(engine, start_s)
+
+
+def to_serve(engine: Engine) -> list[Peer]:
+    """Return the peers that need this node in service to get data of which it may have the only copy."""
+    if engine.own.state is not NodeState.NORMAL:
+        return []
+    peers, repaired = _successors(engine, partial(_lacks_data, engine)), to_repair(engine)
+    return [peer for peer in peers if peer.state.is_warming or peer in repaired]
 
 
 def to_repair(engine: Engine) -> list[Peer]:
@@ -57,23 +81,55 @@ def hurry_repair(engine: Engine) -> None:
 def is_drained(engine: Engine) -> bool:
     """Whether requests have ended, the storage has confirmed them, and connected peers have all writes."""
     gate = engine.store.gate
-    if engine.load.in_flight or (gate is not None and gate.made != gate.safe):
-        return False
-    return not any(_awaits_writes(engine, peer) for peer in engine.roster.peers.values())
+    return not (engine.load.in_flight or (gate is not None and gate.made != gate.safe) or _awaited(engine))
 
 
-def left_behind(engine: Engine) -> list[str]:
-    """Return the names of the connected peers that may lack writes which end with this node."""
-    if engine.roster.identity.is_durable:
+def left_behind(engine: Engine, before_s: float = inf) -> list[str]:
+    """Return the names of the connected peers that may lack data of which the only copy ends with this node.
+
+    Writes that were sent after `before_s` do not count."""
+
+    def lacks(peer: Peer) -> bool:
+        return _awaits_writes(engine, peer, before_s) or _lacks_data(engine, peer)
+
+    return [peer.name for peer in _successors(engine, lacks)]
+
+
+def _successors(engine: Engine, lacks: Callable[[Peer], bool]) -> list[Peer]:
+    """Return the peers that lack something, of the routes on which no connected replica has everything."""
+    roster, here = engine.roster, engine.node.datacenter
+    if roster.identity.is_durable:
         return []
-    peers = engine.roster.peers.values()
-    return [peer.name for peer in peers if _awaits_writes(engine, peer) or _lost_hints(engine, peer)]
+    behind = [peer for peer in roster.peers.values() if peer.is_open and lacks(peer)]
+    found: set[Peer] = set()
+    for route in engine.table.routes if behind else ():
+        if route.is_replica:
+            peers = [peer for peer in route.everywhere() if peer.is_open]
+            # Another datacenter gets its writes through one of its nodes.
+            far = {peer.node.datacenter for peer in peers if _awaits_writes(engine, peer) and peer in behind}
+            if all([peer in behind or peer.node.datacenter in far - {here} for peer in peers]):
+                found.update(peers)
+    return [peer for peer in behind if peer in found]
 
 
-def _awaits_writes(engine: Engine, peer: Peer) -> bool:
+def _awaited(engine: Engine, before_s: float = inf) -> list[Peer]:
+    """Return the peers that must still acknowledge writes. One with a full disk counts only as last copy."""
+    peers = [peer for peer in engine.roster.peers.values() if _awaits_writes(engine, peer, before_s)]
+    return [peer for peer in peers if peer.acknowledges or peer.name in left_behind(engine, before_s)]
+
+
+def _awaits_writes(engine: Engine, peer: Peer, before_s: float = inf) -> bool:
     if peer.link is None or not peer.link.is_open:
         return False
-    return bool(peer.link.unacked_bytes or (peer.hints and not engine.roster.delivery.outlasts_stop(peer)))
+    if peer.link.unacked_bytes and peer.link.lag_s(before_s) >= 0:
+        return True
+    return bool(peer.hints and not engine.roster.delivery.outlasts_stop(peer))
+
+
+def _lacks_data(engine: Engine, peer: Peer) -> bool:
+    """Whether a peer may lack data that only a sync or a repair brings."""
+    is_copying = engine.own.has_all_data and not peer.has_all_data
+    return _lost_hints(engine, peer) or (is_copying and engine.store.key_count(0, SLOTS - 1) > 0)
 
 
 def _lost_hints(engine: Engine, peer: Peer) -> bool:

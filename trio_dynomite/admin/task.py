@@ -44,8 +44,8 @@ class AdminTask:
     """Serves HTTP on `admin_port` and `admin_tls_port`. Whatever goes wrong here, the node goes on."""
 
     observer: Observer
-    drain: Callable[[], Awaitable[None]]
-    """Lets other nodes become primary; returns when running requests have finished."""
+    drain: Callable[[], Awaitable[list[str]]]
+    """Lets other nodes become primary. When running requests have finished, returns the peers left behind."""
     certificates: Certificates | None = None
     """Needed for ports with TLS."""
     is_stopping: bool = False

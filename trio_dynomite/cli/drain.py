@@ -19,7 +19,7 @@ SUMMARY = "let other nodes take over, so that a node can be stopped safely"
 
 FIELDS = ("node", "state", "led_ratio", "clients", "is_safe")
 _SERVING, _DRAINED = "NORMAL", "STANDBY"
-_POLL_S = 0.3
+_POLL_S, _LOG_S = 0.3, 30.0
 _TAKEOVER_S = 15.0
 """How long other replicas get to become primary."""
 
@@ -63,13 +63,16 @@ def run(options: Namespace) -> int:
             node = nodes_by_name(document)[options.node]
             if is_over and node["state"] == wanted and (options.undo or not node["led_ratio"]):
                 break
-            progress.say(f"{options.node} is primary for {words.percent(node['led_ratio'])} of the keys")
+            if request.unsent_to:
+                progress.say(lacking(options.node, request.unsent_to), logged_every_s=_LOG_S)
+            else:
+                progress.say(f"{options.node} is primary for {words.percent(node['led_ratio'])} of the keys")
             time.sleep(_POLL_S)
     until_s = time.monotonic() + _TAKEOVER_S
     while not options.undo and _is_taking_over(document) and time.monotonic() < until_s:
         time.sleep(_POLL_S)
         document = fetch(place, "/api/cluster")
-    return _show(options, document)
+    return _show(options, document, request.unsent_to)
 
 
 def _is_taking_over(document: Document) -> bool:
@@ -82,11 +85,15 @@ class BackgroundRequest:
 
     def __init__(self, place: AdminPort, path: str, body: dict[str, str], secret: str | None) -> None:
         self._failure: RefusedError | None = None
+        self.unsent_to: Sequence[str] = ()
 
         def go() -> None:
             try:
-                while fetch(place, path, body, secret).get("drained") is False:
-                    pass  # requests are still under way: the node waits for them once more
+                while True:  # until the node has no more to wait for
+                    reply = fetch(place, path, body, secret)
+                    self.unsent_to = reply.get("unsent_to", ())
+                    if reply.get("drained") is not False:
+                        break
             except RefusedError as refusal:
                 self._failure = refusal
 
@@ -140,13 +147,13 @@ def is_safe(document: Document, name: str) -> bool:
     return bool(others) and all(available_ratio(datacenter) == 1 for datacenter in document["datacenters"])
 
 
-def _show(options: Namespace, document: Document) -> int:
-    node, can_stop = nodes_by_name(document)[options.node], is_safe(document, options.node)
+def _show(options: Namespace, document: Document, unsent_to: Sequence[str]) -> int:
+    node, can_stop = nodes_by_name(document)[options.node], is_safe(document, options.node) and not unsent_to
     facts = {**{name: node.get(name) for name in FIELDS}, "node": options.node, "is_safe": can_stop}
     if options.json:
         _options.write_json({"time": document["time"], **facts})
     elif _options.is_for_people(options):
-        said = served(options.node) if options.undo else drained(document, options.node)
+        said = served(options.node) if options.undo else drained(document, options.node, unsent_to)
         _options.write(lines(said, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, [facts])
@@ -158,9 +165,16 @@ def served(name: str) -> Sequence[str]:
     return SERVES, f"{name} is serving again.", ""
 
 
-def drained(document: Document, name: str) -> Sequence[str]:
+def lacking(name: str, peers: Sequence[str]) -> str:
+    """Say which peers a node must not leave yet."""
+    return f"{name} may have the only copy of data that has not reached {', '.join(peers)}"
+
+
+def drained(document: Document, name: str, unsent_to: Sequence[str] = ()) -> Sequence[str]:
     """The sign, message and next command after a drain."""
     undo = f"trio-dynomite drain {name} --undo"
+    if unsent_to:
+        return BUSY, f"{lacking(name, unsent_to)}. Return it to service, and drain it again:", undo
     if is_safe(document, name):
         text = f"{name} is drained. It is safe to stop it now."
         return SERVES, f"{text} To return it to service instead:", undo

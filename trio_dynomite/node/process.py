@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import random
 import secrets
+import sys
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
@@ -26,7 +27,7 @@ from trio_dynomite.cluster.hints.task import HintTask
 from trio_dynomite.cluster.peers.security import Security
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.errors import NoRoomError, TakenError
+from trio_dynomite.errors import NoRoomError, TakenError, UnsentError
 from trio_dynomite.logs import get_logger
 from trio_dynomite.model import NodeState
 from trio_dynomite.network.calling import Caller
@@ -57,6 +58,8 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.tidying import Tidying
     from trio_dynomite.storage.servers.managed import ManagedServer
     from trio_dynomite.storage.snapshotter import Snapshotter
+
+_LOOK_S = 0.05
 
 log = get_logger()
 
@@ -98,6 +101,8 @@ class NodeProcess:
     _has_plan: trio.Event = field(factory=trio.Event, init=False)
     """Set by the next change of the plan."""
     is_normal: trio.Event = field(factory=trio.Event)
+    _left_behind: list[str] = field(factory=list, init=False)
+    """The peers that lack data which ends with this process."""
 
     def __attrs_post_init__(self) -> None:
         self.raw = raw = assemble(
@@ -193,7 +198,9 @@ class NodeProcess:
     # Tasks
 
     async def run(self, stop: trio.Event, task_status: trio.TaskStatus[None]) -> None:
-        """Start all services, serve until `stop`, and end in order. It has started when it serves clients."""
+        """Start all services, serve until `stop`, and end in order. It has started when it serves clients.
+
+        Raises UnsentError if it may have had the only copy of data that connected peers lack."""
         log.info("starting", version=__version__, core=core_of(self.server))
         pauses = collector.tune(self.engine.store.freeze)
         self.server.statistics.more = self._statistics(pauses)
@@ -216,6 +223,10 @@ class NodeProcess:
                 self.keeper.commit()
             self.engine.store.close()
             collector.forget(pauses)
+            if self._left_behind:
+                log_event("stop.unsent", peers=self._left_behind)
+                if not isinstance(sys.exc_info()[1], Exception):  # do not hide a crash
+                    raise UnsentError("the node has stopped, and data that only it had may be lost")
         if stop.is_set() and self.engine.roster.has_served and not self.engine.store.has_unstored:
             await self._note_run(has_stopped=True)
 
@@ -318,16 +329,24 @@ class NodeProcess:
     async def _drain(self) -> None:
         """Take no more, finish what clients wait for, and say goodbye."""
         self.admin.is_stopping = True
+        self.services.start_soon("unsent data", self._watch_unsent)
         await self.services.stop("client listener")
         await self.services.stop("read repair")
         stop_s = self.settings.timeouts.stop
-        with trio.move_on_after(stop_s) as limit:  # the last snapshot follows anyway
-            await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3)
-        if peers := left_behind(self.engine):
-            log_event("stop.unsent", peers=peers, told="writes that only this node has are lost")
-        if limit.cancelled_caught:
+        peers = None
+        with trio.move_on_after(stop_s):  # the last snapshot follows anyway
+            peers = await drain(self.engine, self.hub.turn, repair_s=stop_s * 2 / 3)
+        await self.services.stop("unsent data")
+        if peers is None:
             log.warning("stopped before it had finished")
+        self._left_behind = left_behind(self.engine) if peers is None else peers
         self.hub.turn(self.raw.gossip.leave)
+
+    async def _watch_unsent(self) -> None:
+        """Keep `_left_behind` up to date: if the stop is cancelled, the links are gone before it can look."""
+        while True:
+            self._left_behind = left_behind(self.engine)
+            await trio.sleep(_LOOK_S)
 
     def _statistics(self, pauses: collector.Pauses) -> Mapping[str, object]:
         return {

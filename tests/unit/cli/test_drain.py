@@ -76,6 +76,16 @@ def test_a_node_that_is_needed_is_not_safe_to_stop(typed: Typed) -> None:
     assert "it is needed: no key can be read or written." in output.replace("\n ", "")
 
 
+def test_a_node_with_the_only_copy_of_writes_is_not_safe_to_stop(typed: Typed) -> None:
+    with serving({}) as admin:
+        admin.answers |= answers(admin.port, node("n2", rack="b"), node("n3", rack="c"))
+        become = admin.answers["/api/drain"]
+        admin.answers["/api/drain"] = lambda body: become(body) | {"unsent_to": ["n2", "n3"]}
+        code, output, _ = typed("drain", "n1", "--at", admin.at, "--color", "always")
+    assert code == 1
+    assert "data that has not reached n2, n3" in " ".join(output.split())
+
+
 def test_refusals_are_said(typed: Typed) -> None:
     with serving({}) as admin:
         admin.answers |= answers(

@@ -3,7 +3,7 @@
 CLEAN = 0
 """It stopped in order, on request."""
 FAILED = 1
-"""A node crashed too often, did not stop in time, or could not write its last snapshot."""
+"""A node crashed too often, did not stop in time, could not write its last snapshot, or took data with it."""
 NO_ROOM = 3
 """A disk was full at the start. A restart succeeds once there is space."""
 MISUSE = 2
