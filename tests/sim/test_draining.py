@@ -88,6 +88,19 @@ def test_an_endless_comparison_holds_up_a_drain_only_for_the_last_copy(racks: li
     assert left_behind(engine) == ([] if ends else [there])
 
 
+@pytest.mark.parametrize("has_ended", [False, True])
+def test_an_unreachable_peer_is_left_behind_unless_it_has_ended(has_ended: bool) -> None:
+    simulation = with_keys([1], [1])
+    here, there = simulation.nodes
+    if has_ended:
+        simulation.crash(there)
+    else:
+        simulation.isolate([there])
+    assert simulation.ask(here, Level.DC_ONE, b"SET", b"key", b"value") == b"+OK\r\n"
+
+    assert drained(simulation, 5) == ([] if has_ended else [there])
+
+
 def test_a_drain_does_not_wait_for_a_peer_with_a_full_disk() -> None:
     simulation = with_keys([1, 1, 1])
     here, _, there = simulation.nodes

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
@@ -41,9 +41,8 @@ async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float 
         while not engine.roster.have_heard_since(start_s):
             await trio.sleep(_POLL_S)  # the hub has no event for it
     request_s, drained_s = engine.deadlines.patience_s, (engine.turn.now_ms - engine.own.state_ms) / 1000
-    with trio.move_on_after(
-        max(request_s - drained_s, min(request_s, _PATIENCE_S))
-    ):  # it may be a repetition
+    # A repeated drain does not wait for a long request timeout anew.
+    with trio.move_on_after(max(request_s - drained_s, min(request_s, _PATIENCE_S))):
         while not is_drained(engine):
             await trio.sleep(_POLL_S)
     # A busy node may never be idle. By now, it only passes on new requests and the writes of other nodes.
@@ -85,14 +84,27 @@ def is_drained(engine: Engine) -> bool:
 
 
 def left_behind(engine: Engine, before_s: float = inf) -> list[str]:
-    """Return the names of the connected peers that may lack data of which the only copy ends with this node.
+    """Return the names of the peers that may lack data of which the only copy ends with this node.
 
     Writes that were sent after `before_s` do not count."""
 
     def lacks(peer: Peer) -> bool:
         return _awaits_writes(engine, peer, before_s) or _lacks_data(engine, peer)
 
-    return [peer.name for peer in _successors(engine, lacks)]
+    return sorted({peer.name for peer in [*_successors(engine, lacks), *_cut_off(engine)]})
+
+
+def _cut_off(engine: Engine) -> Iterator[Peer]:
+    """Yield the replicas of the routes on which all that may be running are unreachable and lack writes."""
+    for route in () if engine.roster.identity.is_durable else engine.table.routes:
+        peers = [peer for peer in route.everywhere() if peer.is_open or not _has_ended(peer)]
+        behind = [peer for peer in peers if not peer.is_open and (peer.hints or peer.hints.is_incomplete)]
+        if route.is_replica and behind == peers:
+            yield from peers
+
+
+def _has_ended(peer: Peer) -> bool:
+    return peer.was_refused or peer.is_unnamed or peer.state is NodeState.STANDBY
 
 
 def _successors(engine: Engine, lacks: Callable[[Peer], bool]) -> list[Peer]:

@@ -200,7 +200,7 @@ class NodeProcess:
     async def run(self, stop: trio.Event, task_status: trio.TaskStatus[None]) -> None:
         """Start all services, serve until `stop`, and end in order. It has started when it serves clients.
 
-        Raises UnsentError if it may have had the only copy of data that connected peers lack."""
+        Raises UnsentError if it may have had the only copy of data that running peers lack."""
         log.info("starting", version=__version__, core=core_of(self.server))
         pauses = collector.tune(self.engine.store.freeze)
         self.server.statistics.more = self._statistics(pauses)
