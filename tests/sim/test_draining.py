@@ -178,3 +178,22 @@ def test_a_node_in_memory_repairs_a_peer_whose_hints_were_dropped(peer_syncs: bo
         simulation.run_for(0.1)
     assert to_repair(engine) == left_behind(engine) == []
     assert [other.keyspace.get(key) for key in KEYS] == KEYS
+
+
+@pytest.mark.parametrize("racks", [2, 3])
+def test_the_last_serving_replica_takes_writes_beside_a_drained_one(racks: int) -> None:
+    simulation = Simulation(layout([1] * racks), seed=1)
+    simulation.start()
+    first, *others, last = simulation.nodes
+    keys = [b"%d" % number for number in range(12)]
+    if others:
+        simulation.isolate(others)
+        simulation.run_for(4)
+    assert {simulation.ask(first, Level.DC_QUORUM, b"INCR", key) for key in keys} == {b":1\r\n"}
+
+    node = simulation.nodes[first]
+    node.turn(lambda: node.engine.set_state(NodeState.STANDBY))
+    simulation.run_for(1)
+
+    assert {simulation.ask(last, Level.DC_ONE, b"INCR", key) for key in keys} == {b":2\r\n"}
+    assert {simulation.ask(first, Level.DC_ONE, b"INCR", key) for key in keys} == {b":3\r\n"}

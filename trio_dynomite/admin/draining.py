@@ -26,7 +26,7 @@ _PATIENCE_S = 10.0
 async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float = inf) -> list[str]:
     """Enter STANDBY, and wait until `is_drained`. Requests of connected clients are then forwarded.
 
-    Peers do not sync with a node in STANDBY. So it first waits up to `repair_s` for those `to_serve`.
+    Peers rarely sync with a node in STANDBY. So it first waits up to `repair_s` for those `to_serve`.
     Returns the peers that are `left_behind` all the same."""
     if peers := dict.fromkeys([*to_serve(engine), *to_repair(engine)]):
         engine.log("drain.waiting", peers=[peer.name for peer in peers], reason="they may lack data")

@@ -458,6 +458,11 @@ class Engine:
             ]
         )
 
+    def needs_agreement_of(self, peer: Peer) -> bool:
+        """Whether this node cannot act as a primary without a peer that does not serve."""
+        routes = self.table.routes
+        return self.own.has_all_data and any([peer in one.copies and one.lacks_serving for one in routes])
+
     def synced(self) -> None:
         """Check which routes are ready, after a sync with a peer or a change of its agreement."""
         for route in self.table.routes:

@@ -36,6 +36,9 @@ class Coordinator(Protocol):
     def synced(self) -> None:
         """Check which routes are ready, after this node has learned all that a peer knows."""
 
+    def needs_agreement_of(self, peer: Peer) -> bool:
+        """Whether this node cannot act as a primary without a peer that does not serve."""
+
     def set_state(self, state: NodeState) -> None:
         """Change this node's state."""
 

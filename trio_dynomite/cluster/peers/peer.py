@@ -205,6 +205,12 @@ class Peer(Contact):
         """Whether this node should sync with it now."""
         return self.is_neighbour and not self.synced and self.is_serving and self.has_same_ring
 
+    @property
+    def is_drained_and_unread(self) -> bool:
+        """Whether it is in STANDBY with all its data, and this node could sync with it."""
+        is_drained = self.state == NodeState.STANDBY and self.is_open and self.has_all_data
+        return is_drained and not self.synced and self.has_same_ring
+
     def lag_s(self, now_s: float) -> float:
         """The age of the oldest write that it has not acknowledged to this node."""
         return max(self.hints.age_s, 0.0 if self.link is None else self.link.lag_s(now_s))

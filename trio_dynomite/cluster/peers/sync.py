@@ -298,7 +298,9 @@ class Syncs:
         return len(self.under_way)
 
     def _wanted(self) -> list[Peer]:
-        return [peer for peer in self.roster.awake if peer.needs_sync]
+        """Return the peers to sync with. A drained one is read only if a primary cannot begin without it."""
+        awake, needs = self.roster.awake, self.roster.coordinator.needs_agreement_of
+        return [peer for peer in awake if peer.needs_sync or (peer.is_drained_and_unread and needs(peer))]
 
     def is_catching_up(self) -> bool:
         """Whether this node reads a peer of its datacenter, or is about to."""

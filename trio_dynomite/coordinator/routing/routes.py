@@ -222,6 +222,14 @@ class Route:
             self.batch.is_urgent = True  # under the agreement that it was made under
         self.note()
 
+    @property
+    def lacks_serving(self) -> bool:
+        """Whether this node is a primary that is not ready, and too few replicas serve to make it so."""
+        if self.is_ready or not self.is_primary:
+            return False
+        serving = sum([peer.counts_for_quorums and peer.is_serving for peer in self.copies])
+        return serving < quorum(self.racks[self.local]) - 1
+
     def note(self) -> None:
         """Update what is read by code that runs many requests together."""
         primary = self.primary
