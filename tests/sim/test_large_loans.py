@@ -7,6 +7,7 @@ from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
 from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Apply, Borrow, GiveBack, Recall
+from trio_dynomite.storage import undo
 
 JOBS, WINDOW = 60, 8
 CLEAN = [
@@ -120,3 +121,13 @@ def test_other_datacenter_reads_all_writes_of_a_script() -> None:
     cluster, client = with_jobs([1, 1, 1], [1])
     assert client(CLEAN) == JOBS
     assert cluster.client("d2r1n1", Level.DC_EACH_SAFE_QUORUM)(EXISTS) == 0
+
+
+def test_undoing_many_writes_reads_the_clock_that_sends_heartbeats(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(undo, "_KEYS_A_LOOK", 10)
+    keyspace, looks = started([1]).simulation.nodes["d1r1n1"].engine.keyspace, list[None]()
+    keyspace.scripts.clock = lambda: looks.append(None)
+    writes = undo.Undo(keyspace)
+    writes.keep([b"%d" % at for at in range(50)])
+    writes.roll_back()
+    assert len(looks) == 5

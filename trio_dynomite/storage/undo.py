@@ -7,7 +7,7 @@ it costs as much as the writes do, whatever the size of the collections.
 A request that may have to run again has an undo around those of its scripts, which takes theirs over.
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from typing import Any
 
@@ -19,6 +19,8 @@ from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import COUNTS
 from trio_dynomite.storage.inverses import Replaced
 from trio_dynomite.storage.keyspace import StoreKeyspace
+
+_KEYS_A_LOOK = 2000
 
 
 @define(eq=False)
@@ -81,13 +83,13 @@ class Undo:
         self._end()
         if self._outer is None:
             return [publish for publish, _ in self._held]
-        for key, replaced in self._replaced.items():
+        for key, replaced in self._each():
             self._outer._replaced.setdefault(key, replaced).add(replaced)
         return []
 
     def roll_back(self) -> None:
         """Restore all records, and drop the effects and events."""
-        for key, replaced in self._replaced.items():
+        for key, replaced in self._each():
             self._restore(key, replaced)
         if self.keyspace.effects is not None:
             cut(self.keyspace.effects, self._effects)
@@ -95,6 +97,13 @@ class Undo:
         self._held[self._first_held :] = [one for one in self._held[self._first_held :] if one[1]]
         for publish, _ in self._held if self._outer is None else ():
             publish()
+
+    def _each(self) -> Iterator[tuple[bytes, Replaced]]:
+        """Iterate over the written keys. If they are many, the scripts' clock sends heartbeats meanwhile."""
+        for count, item in enumerate(self._replaced.items(), 1):
+            if not count % _KEYS_A_LOOK:
+                self.keyspace.scripts.clock()
+            yield item
 
     def _restore(self, key: bytes, replaced: Replaced) -> None:
         store, slot, record = self.keyspace.store, replaced.slot, replaced.record
