@@ -135,7 +135,7 @@ class RequestReader:
             return
         if len(line) > 1 and line[-1] == 13:
             line = line[:-1]
-        if b"\0" in line:
+        if 0 in line:
             line = line[: line.index(b"\0")]
         words = line.split(b" ")
         if b"" in words:

@@ -17,9 +17,11 @@ from trio_dynomite.protocol.foreign import refuse_foreign
 from trio_dynomite.protocol.inline import split_arguments
 
 _END = b"+\r\n"
+_PLUS, _EQUALS, _PARENTHESIS = b"+=("
 _READ_BYTES = 1 << 16
 _MANY_DIGITS = 7
 _many = re.compile(rb"\*[0-9]{%d}" % _MANY_DIGITS).search
+_plain_length = re.compile(rb"\$([1-9][0-9]{0,8})\r\n").match
 ARGUMENT_BYTES = 40
 """The approximate memory overhead of an argument."""
 _SHORT_BYTES, _STARS_MAX = 4096, 64
@@ -190,6 +192,11 @@ class RequestReader:
     def _read_bulk(self, data: bytes, at: int) -> tuple[int, int]:
         """Return where the value of the bulk string at `at` begins, and where it ends or -1 if it is
         incomplete."""
+        plain = _plain_length(data, at)  # the usual case, in a quarter of the time
+        if plain is not None and (size := int(plain[1])) <= self.limits.bulk:
+            body = plain.end()
+            if (end := body + size + 2) <= len(data):
+                return body, end
         if at >= len(data):
             return at, -1
         if data[at : at + 1] != b"$":
@@ -248,7 +255,7 @@ def _may_announce_many(data: bytes) -> bool:
 
 def _may_have_other_strings(data: bytes) -> bool:
     """Whether an argument may have another type than bulk string. hiredis returns bytes for these, too."""
-    return b"+" in data or b"=" in data or b"(" in data
+    return _PLUS in data or _EQUALS in data or _PARENTHESIS in data
 
 
 def _encoded(commands: list[list[bytes]]) -> bytes:

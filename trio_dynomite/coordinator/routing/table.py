@@ -15,6 +15,7 @@ from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, first_of
 from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
+from trio_dynomite.topology.partitioner import BRACE
 from trio_dynomite.topology.view import Placement, View
 
 
@@ -208,7 +209,7 @@ def _locator(
         return of_key(key)
 
     def locate(key: bytes) -> Route:
-        keyspace.slot = slot = slot_of(key) if b"{" in key else crc_hqx(key, 0) & mask
+        keyspace.slot = slot = slot_of(key) if BRACE in key else crc_hqx(key, 0) & mask
         keyspace.key = key
         return by_slot[slot]
 

@@ -102,7 +102,7 @@ class Group(Place):
         if self.replicated:
             self._replicate(replies)
         reply = b"".join(replies)
-        if b"-" in reply:
+        if reply.find(b"-") >= 0:
             self._count_errors(replies)
         self._answer(reply)
 
