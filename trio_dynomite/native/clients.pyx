@@ -336,8 +336,13 @@ cdef class Client:
         rest, self.rest = self.rest, None
         return rest
 
+    def keep_back(self, bytes data not None) -> None:
+        """Keep bytes until `go_on` is called."""
+        self.is_waiting = True
+        self.keep(data)
+
     def go_on(self) -> None:
-        """End the wait for storage."""
+        """End the wait for storage, or that of `keep_back`."""
         self.is_waiting = False
         self.resumed.append(self)
 

@@ -90,6 +90,14 @@ cdef class Tallies:
             self.waited_ns += max(now_ns - client.asked_ns, 0) * client.asked
             client.asked = 0
 
+    def has_any(self) -> bool:
+        """Whether any `take` method would return something."""
+        cdef int at
+        for at in range(BUCKETS):
+            if self.waits[at]:
+                return True
+        return bool(self.received or self.sent or self.active or self.used or self.errors)
+
     def take_clients(self) -> list[tuple]:
         """Return (session, requests, name of the last command) of each client."""
         cdef Client client

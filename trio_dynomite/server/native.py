@@ -91,8 +91,10 @@ class NativeServer:
             session.pipe.hold(True)
             return
         client.is_free = False
-        if len(data) >= STREAM_BYTES:  # such pieces rarely end with a request
-            data = session.take_start(len(data)) + data
+        if len(data) >= STREAM_BYTES:  # such pieces rarely end with a request or a transaction
+            data = session.finish_transaction(session.take_start(len(data)) + data)
+            if not data:
+                return
         # Python delays the requests of a client that does not read its replies.
         if session.is_plain and session.pipe.unsent < TURN_BYTES and self._learn_modes():
             turn = self.server.engine.turn
@@ -224,10 +226,14 @@ class NativeServer:
     def catch_up(self) -> None:
         """Count what the core has run since the last time."""
         server, ran, strings = self.server, self.core.tallies, self.core.keyspace
-        statistics, keyspace = server.statistics, server.engine.keyspace
+        if strings.hits or strings.misses:
+            keyspace = server.engine.keyspace
+            keyspace.hits, keyspace.misses = keyspace.hits + strings.hits, keyspace.misses + strings.misses
+            strings.hits = strings.misses = 0
+        if not ran.has_any():  # each PING of a pipeline comes here
+            return
+        statistics = server.statistics
         tallies, traffic = statistics.tallies, statistics.traffic
-        keyspace.hits, keyspace.misses = keyspace.hits + strings.hits, keyspace.misses + strings.misses
-        strings.hits = strings.misses = 0
         received, sent = ran.take_traffic()
         traffic.received, traffic.sent = traffic.received + received, traffic.sent + sent
         statistics.durations.learn(*ran.take_waits())

@@ -71,6 +71,8 @@ class Paced(Outbox):
     """The last place whose reply had no deadline."""
     _streams: bool = field(default=False, init=False)
     """Whether Python has run a long piece of the client's bytes, and the native core is to get the next."""
+    _keeps_back: bool = field(default=False, init=False)
+    """Whether the core has bytes that wait for the delayed commands."""
 
     def received(self, data: bytes) -> None:
         """Run every command in bytes from the client."""
@@ -98,6 +100,25 @@ class Paced(Outbox):
     def take_start(self, most: int) -> bytes:
         """Take the beginning of an incomplete request out of the reader, unless it is larger than `most`."""
         raise NotImplementedError
+
+    def end_of_transaction(self, data: bytes) -> int:
+        """Return where a transaction that Python has begun seems to end in these bytes; 0 if none does."""
+        return 0
+
+    def finish_transaction(self, data: bytes) -> bytes:
+        """Run the rest of a transaction that Python has begun. Return the other bytes, unless they wait."""
+        end = 0 if self._is_put_off else self.end_of_transaction(data)
+        if self.client is None or not 0 < end < len(data):
+            return data
+        self._streams = True
+        self.parse(data[:end])
+        if self.is_closing or self._last_words is not None:
+            return b""
+        if not self._is_put_off:
+            return data[end:]
+        self._keeps_back = True
+        self.client.keep_back(data[end:])
+        return b""
 
     def describe(self, client: Client) -> None:
         """Tell the native core the terms of its requests."""
@@ -203,6 +224,9 @@ class Paced(Outbox):
             self._run_fetched(commands)
         self._end_piece()
         self._end_in_error()
+        if self._keeps_back and not self._is_put_off and self.client is not None:
+            self._keeps_back = False
+            self.client.go_on()
 
     def drained(self) -> None:
         """Called when the client has read its output."""

@@ -6,6 +6,7 @@ node takes a place in the queue, and everything behind it waits for its turn.
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Callable
 from time import perf_counter
@@ -44,6 +45,7 @@ _HALF_CLOSE_S = 0.25
 """A client that closes later than this after a blocking command has given up, and must take nothing."""
 _LONG = 256
 """Shorter replies are not counted: a turn reads 64 KB of commands, which cannot make too many of them."""
+_find_end_of_transaction = re.compile(rb"\*1\r\n\$(?:4\r\nexec|7\r\ndiscard)\r\n", re.IGNORECASE).search
 
 
 @define(eq=False)
@@ -170,6 +172,11 @@ class Session(Paced):
     def take_start(self, most: int) -> bytes:
         """As in `Paced`."""
         return self.reader.take_start(most)
+
+    def end_of_transaction(self, data: bytes) -> int:
+        """As in `Paced`."""
+        found = None if self.transaction is None else _find_end_of_transaction(data)
+        return 0 if found is None else found.end()
 
     @property
     def _is_late(self) -> bool:

@@ -88,6 +88,8 @@ class Durations:
 
     def catch_up(self) -> None:
         """Count the replies that are only remembered so far."""
+        if not self._singles_s:
+            return
         singles_s, self._singles_s = sorted(self._singles_s), []
         self.total_s += sum(singles_s)
         at = 0
