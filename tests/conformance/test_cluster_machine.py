@@ -190,7 +190,7 @@ def connected_to(path: str, resp: int) -> Iterator[Connection]:
         yield connection
 
 
-def test_two_clients_of_both_are_told_the_same(
+def test_two_clients_get_the_same_replies_from_both(
     whole_cluster: LocalCluster, valkey: Connection, server_path: str, resp: int
 ) -> None:
     stage = Stage()

@@ -188,7 +188,7 @@ def test_who_has_collected_as_much_is_believed(here: Replica, there: Replica, ki
 
 
 @pytest.mark.parametrize("kind", EFFECTS)
-def test_who_has_not_collected_as_much_tells_of_what_is_dead(
+def test_a_store_that_has_collected_less_sends_its_tombstones(
     here: Replica, there: Replica, kind: str
 ) -> None:
     add, take = EFFECTS[kind]

@@ -50,7 +50,7 @@ def contents(engine: Engine, store: Store) -> dict[bytes, Any]:
 
 
 @pytest.mark.parametrize("name", LISTING)
-def test_stores_that_are_told_the_same_know_the_same(name: str) -> None:
+def test_stores_that_receive_the_same_hold_the_same(name: str) -> None:
     @histories(name if name in ON_SERVERS else "slow")
     @given(seed=st.integers(0, 2**20), order=st.randoms(use_true_random=False))
     def check(seed: int, order: Random) -> None:

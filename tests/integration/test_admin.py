@@ -124,7 +124,7 @@ def test_changes_do_what_the_commands_do(own_cluster: LocalCluster) -> None:
         ("/livez", {}, 405, "/api/openapi.json"),
     ],
 )
-def test_a_wrong_request_is_told_what_is_right(
+def test_a_wrong_request_gets_an_error_with_the_remedy(
     cluster: LocalCluster, path: str, body: object, status: int, said: str
 ) -> None:
     reply = post(cluster["node1"], path, body)

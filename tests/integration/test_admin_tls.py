@@ -50,7 +50,7 @@ def test_dyno_learns_the_tls_port(beside: Beside) -> None:
     assert node["secure_port"] == cluster["node1"].variables["TRIO_DYNOMITE__NODES__NODE1__CLIENT_TLS_PORT"]
 
 
-def test_who_speaks_plain_text_is_told(beside: Beside) -> None:
+def test_a_plain_text_request_gets_an_error(beside: Beside) -> None:
     reply = httpx.get(f"http://{HOST}:{beside[1]}/readyz", timeout=20)
     assert (reply.status_code, "https://" in reply.json()["error"]) == (400, True)
 

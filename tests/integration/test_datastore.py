@@ -205,7 +205,7 @@ async def test_an_external_server_with_tls_and_a_password(
     assert told[0] == "up"
 
 
-async def test_a_server_that_is_not_trusted_is_told_nothing(
+async def test_an_untrusted_server_gets_nothing(
     hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes, told: list[str]
 ) -> None:
     redis = Redis(address=secured, password=b"hush", tls=True)
@@ -220,7 +220,7 @@ async def test_a_server_that_is_not_trusted_is_told_nothing(
     assert facts_of(store.connection, store.managed)["storage_server_up"] == 0
 
 
-async def test_a_wrong_password_is_told(hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes) -> None:
+async def test_a_wrong_password_is_named(hub: Hub, tmp_path: Path, secured: Endpoint, wishes: Wishes) -> None:
     redis = Redis(address=secured, password=b"guess", tls=True, tls_verify=False)
     store = datastore_of(Settings(storage=ON_REDIS, redis=redis, nodes=()), tmp_path, hub, wishes)
 

@@ -217,7 +217,7 @@ def test_garbage_ends_a_handshake(subject: Subject) -> None:
     wait_until(lambda: subject.fact("waiting") == 0, "nobody is waited for")
 
 
-def test_plain_text_is_told_so(subject: Subject) -> None:
+def test_plain_text_gets_an_error(subject: Subject) -> None:
     with subject.unharmed():
         for said in (PING, b"GET / HTTP/1.1\r\n\r\n", b"\0"):
             with closing(call(subject.node)) as sock:

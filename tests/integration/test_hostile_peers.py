@@ -218,7 +218,7 @@ def test_what_breaks_off_leaves_nothing_behind(guarded: LocalCluster) -> None:
                 assert heard(wire) == b""
 
 
-def test_who_proves_nothing_is_told_what_is_missing(guarded: LocalCluster, secure: LocalCluster) -> None:
+def test_a_refusal_names_the_missing_proof(guarded: LocalCluster, secure: LocalCluster) -> None:
     for cluster, setting in ((guarded, "peers.secret"), (secure, "peers.tls")):
         node, other = cluster["node1"], cluster["node2"]
         with unharmed(cluster):

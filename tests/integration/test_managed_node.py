@@ -41,7 +41,7 @@ def node(tmp_path: Path, engine: str, settings: dict[str, object]) -> Iterator[L
 
 
 @pytest.mark.parametrize("engine", ["memcached", "redis"])
-def test_a_crashed_server_is_told_and_replaced(node: LocalNode, engine: str) -> None:
+def test_a_crashed_server_is_reported_and_replaced(node: LocalNode, engine: str) -> None:
     assert node.command("SET", "key", "value") == b"OK"
     first = kill_server(node)
     wait_replaced(node, first)

@@ -136,7 +136,7 @@ def test_a_client_over_all_nodes(cluster: LocalCluster, clients: list[Client]) -
     over.close()
 
 
-def test_the_nodes_are_told_as_elasticache_does(cluster: LocalCluster) -> None:
+def test_the_nodes_are_listed_as_elasticache_does(cluster: LocalCluster) -> None:
     told = raw(cluster["node1"], b"config get cluster\r\n").split(b"\n")
     wanted = [f"{node.host}|{node.host}|{node.memcached_port}" for node in cluster]
     assert told[2].decode().split() == wanted

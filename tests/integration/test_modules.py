@@ -193,7 +193,7 @@ def test_what_has_no_key_is_asked_of_the_own_server(cluster: LocalCluster) -> No
     assert all(type(count) is int and count > 0 for count in counts)
 
 
-def test_the_table_tells_of_it(cluster: LocalCluster) -> None:
+def test_the_command_table_lists_it(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     (told,) = node.command("COMMAND", "INFO", "PROBE.MOVE")
     assert told[0] == b"probe.move"
@@ -237,7 +237,7 @@ def test_a_pipeline_is_answered_as_if_one_ran_after_the_other(cluster: LocalClus
         assert said == [reply for round_ in wanted for reply in round_]
 
 
-def test_events_are_told_of_it(own_cluster: LocalCluster) -> None:
+def test_its_events_are_published(own_cluster: LocalCluster) -> None:
     node = primary_of(own_cluster, "heard")
     with client(node) as connected, client(node) as listener:
         connected.config_set("notify-keyspace-events", "EA")

@@ -147,7 +147,7 @@ def test_an_expired_key_is_gone_from_every_copy_without_a_word(cluster: LocalClu
             assert reader.exists("fleeting") == 0
 
 
-def test_client_and_server_are_told(connected: Any, cluster: LocalCluster) -> None:
+def test_client_and_server_are_described(connected: Any, cluster: LocalCluster) -> None:
     connected.client_setname("tester")
     assert connected.client_getname() in ("tester", b"tester")
     assert [it["name"] for it in connected.client_list() if it["name"]] == ["tester"]

@@ -91,7 +91,7 @@ def test_what_a_full_server_refuses_ends_no_life(node: LocalNode) -> None:
     wait_until(lambda: _told(node, *events) == [1, 1, 1], "it is told")
 
 
-def test_somebody_elses_data_is_told_and_what_takes_no_writes_is_read(tmp_path: Path) -> None:
+def test_foreign_data_is_reported_and_a_read_only_server_is_read(tmp_path: Path) -> None:
     path = tmp_path / "socket"
     command = [str(program("redis")), "--port", "0", "--unixsocket", str(path), "--save", ""]
     with subprocess.Popen(command, cwd=tmp_path, stdout=subprocess.DEVNULL) as server:

@@ -142,7 +142,7 @@ def test_scheduled_backups_are_imported_into_a_cluster_of_another_size(
         assert new.command(*request) == expected, request
 
 
-def test_what_cannot_be_backed_up_is_told(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_an_impossible_backup_is_reported(make_cluster: MakeCluster, tmp_path: Path) -> None:
     (tmp_path / "backups").write_bytes(b"in the way")
     (node,) = make_cluster({"dc1": [1]}, sections(tmp_path))
     with client(node) as connected, pytest.raises(Exception, match=r"File exists|Not a directory"):

@@ -84,7 +84,7 @@ def test_a_seeds_file_may_come_later(seeded: SeededNodes) -> None:
     assert whole_log(seeded["node2"]).count("seeds.txt cannot be read") == 1
 
 
-def test_clients_are_told_the_address_that_is_announced(seeded: SeededNodes) -> None:
+def test_clients_get_the_announced_address(seeded: SeededNodes) -> None:
     for name in NAMES:
         seeded.lay_out(name, f"rack-{name}")
     for name in NAMES:

@@ -127,7 +127,7 @@ async def test_a_killed_server_is_started_again(kind: str, tmp_path: Path) -> No
         assert kept == (b"EN\r\n" if kind == MEMCACHED else GET[kind][1])
 
 
-async def test_one_that_keeps_crashing_is_told_and_started_all_the_same(tmp_path: Path) -> None:
+async def test_a_server_that_keeps_crashing_is_logged_and_restarted(tmp_path: Path) -> None:
     async with running(REDIS, tmp_path) as it:
         for life in range(2, 6):
             pid = it.server.pid

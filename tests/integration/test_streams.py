@@ -72,7 +72,7 @@ def test_a_read_waits_for_an_entry_that_is_added_elsewhere(nodes: Any, reader: i
     assert entries[0][0] in added
 
 
-def test_a_consumer_that_waits_is_told_when_the_group_goes(nodes: Any) -> None:
+def test_a_blocked_consumer_gets_an_error_when_the_group_goes(nodes: Any) -> None:
     nodes[0].xgroup_create("jobs", "workers", "$", mkstream=True)
     thread, told = later(lambda: nodes[1].xreadgroup("workers", "me", {"jobs": ">"}, block=0))
     wait_until(lambda: nodes[0].xinfo_consumers("jobs", "workers") != [], "the consumer waits")

@@ -115,7 +115,7 @@ def test_memcached_clients_connect(make_cluster: MakeCluster) -> None:
         assert wire.recv(100) == b"SERVER_ERROR this port speaks TLS only\r\n"
 
 
-def test_who_speaks_plain_text_to_a_port_with_tls_is_told(secure: tuple[LocalCluster, str]) -> None:
+def test_plain_text_at_a_tls_port_gets_an_error(secure: tuple[LocalCluster, str]) -> None:
     with socket.create_connection((secure[0]["node1"].host, secure[0]["node1"].tls_port), PATIENCE_S) as wire:
         wire.sendall(b"*1\r\n$4\r\nPING\r\n")
         assert wire.recv(100) == b"-ERR this port speaks TLS only\r\n"

@@ -40,7 +40,7 @@ def test_clients_for_python(cluster: LocalCluster) -> None:
 
 
 @pytest.mark.skipif(which("redis-cli") is None, reason="redis-cli is not installed")
-def test_redis_cli_tells_how_many_keys_the_cluster_has(cluster: LocalCluster) -> None:
+def test_redis_cli_reports_how_many_keys_the_cluster_has(cluster: LocalCluster) -> None:
     for port in (cluster["node2"].port, cluster["node2"].shard_port):
         command = ["redis-cli", "--cluster", "info", f"127.0.0.1:{port}"]
         said = subprocess.run(command, capture_output=True, text=True, timeout=30, check=True).stdout

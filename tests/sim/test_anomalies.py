@@ -192,7 +192,7 @@ def test_lost_replies_and_hints_that_come_twice_count_once(kind: str, seed: int)
     assert acked > 20
 
 
-def test_a_deadline_that_is_told_twice_stays_where_it_is() -> None:
+def test_an_expiry_time_that_is_sent_twice_stays_the_same() -> None:
     simulation = a_cluster()
     simulation.ask(A, QUORUM, b"SET", b"key", b"v")
     simulation.ask(A, QUORUM, b"PEXPIRE", b"key", b"60000")

@@ -109,7 +109,7 @@ def test_nothing_is_forgotten_before_a_replica_that_is_away_has_heard_of_it(faul
         assert [record for records in node.engine.keyspace.store.records for record in records] == [b"n"]
 
 
-def test_a_replica_that_was_told_nothing_adopts_the_cutoff_when_it_is_compared_with() -> None:
+def test_a_replica_that_missed_the_cutoff_adopts_it_in_a_comparison() -> None:
     simulation = a_cluster([1, 1, 1])
     do(simulation, *[[b"SET", key, b"v"] for key in KEYS])
     do(simulation, *[[b"DEL", key] for key in KEYS])

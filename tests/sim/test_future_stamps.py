@@ -121,7 +121,7 @@ def test_one_that_comes_with_an_old_snapshot_is_overruled(victim: str) -> None:
     check_all(simulation)
 
 
-def test_a_cutoff_that_a_peer_tells_is_older_than_whatever_comes() -> None:
+def test_a_cutoff_from_a_peer_is_older_than_all_later_writes() -> None:
     simulation = a_cluster()
     victim = simulation.nodes["d1r2n1"]
     store = victim.engine.keyspace.store

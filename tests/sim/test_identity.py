@@ -139,7 +139,7 @@ def second_run(simulation: Simulation, name: str) -> tuple[SimNode, list[str]]:
 
 
 @pytest.mark.parametrize("racks", [2, 3])
-def test_the_second_of_two_nodes_with_one_name_is_told_to_end(racks: int) -> None:
+def test_the_second_of_two_nodes_with_one_name_is_asked_to_end(racks: int) -> None:
     simulation = Simulation(layout([1] * racks), seed=1)
     simulation.start()
     simulation.run_for(1.0)

@@ -48,7 +48,7 @@ def assert_alike(simulation: Simulation, kind: str) -> None:
 
 
 @pytest.mark.parametrize("kind", FILL)
-def test_who_comes_back_is_told_the_elements_that_it_missed(kind: str) -> None:
+def test_a_returning_replica_is_sent_the_elements_that_it_missed(kind: str) -> None:
     simulation = a_cluster(kind)
     simulation.isolate([AWAY])
     simulation.run_for(2.0)
@@ -61,7 +61,7 @@ def test_who_comes_back_is_told_the_elements_that_it_missed(kind: str) -> None:
 
 
 @pytest.mark.parametrize("change", [[b"PERSIST", b"k"], [b"EXPIRE", b"k", b"100"]])
-def test_who_took_it_for_expired_is_told_all(change: list[bytes]) -> None:
+def test_a_replica_where_it_has_expired_is_sent_the_whole(change: list[bytes]) -> None:
     simulation = a_cluster("hash")
     simulation.ask(ASKED, Level.DC_QUORUM, b"EXPIRE", b"k", b"3")
     simulation.isolate([AWAY])

@@ -67,7 +67,7 @@ def test_who_keeps_hints_dies_and_who_was_away_gets_them() -> None:
     assert values(simulation, AWAY) == [b"$1\r\n3\r\n", b":3\r\n"] * len(KEYS)
 
 
-def test_logs_that_are_told_twice_count_nothing_twice() -> None:
+def test_logs_that_are_delivered_twice_count_nothing_twice() -> None:
     simulation = a_cluster()
     simulation.crash(AWAY)
     simulation.run_for(2.0)

@@ -305,7 +305,7 @@ def test_a_message_right_after_the_confirmation_arrives(where: str) -> None:
     assert second.next() == [b"pmessage", b"n*", b"news", b"text"]
 
 
-def test_a_message_arrives_although_the_subscriber_could_not_tell_of_itself() -> None:
+def test_a_message_arrives_although_the_subscription_was_not_announced() -> None:
     simulation = idle()
     publisher, subscriber = Client(simulation), Client(simulation, BESIDE)
     beside = simulation.nodes[BESIDE]

@@ -52,7 +52,7 @@ def test_nothing_is_written_where_a_part_cannot_be(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", WRITES)
-def test_a_part_that_was_written_is_told(name: str) -> None:
+def test_a_part_that_was_written_is_reported(name: str) -> None:
     seen = set()
     for after_ms in range(0, 24, 3):
         simulation, asked, lost = made()

@@ -17,7 +17,7 @@ REQUESTS = {
 
 @pytest.mark.parametrize("name", REQUESTS)
 @pytest.mark.parametrize("after_ms", [0, 1, 300])
-def test_a_resumed_primary_tells_nothing_that_was_replaced(name: str, after_ms: int) -> None:
+def test_a_resumed_primary_returns_no_replaced_value(name: str, after_ms: int) -> None:
     simulation = Simulation(layout([1, 1, 1]), 1)
     simulation.start()
     primary = next(node for node in simulation.nodes.values() if node.engine.table.of_key(b"key").is_primary)

@@ -33,7 +33,7 @@ def replicas(simulation: Simulation) -> list[str]:
 @pytest.mark.parametrize("is_cut", [True, False], ids=["the others are cut off", "the others answer"])
 @pytest.mark.parametrize("level", [QUORUM, SAFE], ids=lambda level: level.name)
 @pytest.mark.parametrize("case", CASES)
-def test_a_write_that_changes_nothing_waits_for_what_it_tells(
+def test_a_write_that_changes_nothing_waits_for_what_it_returns(
     cluster: Simulation, case: str, level: Level, is_cut: bool
 ) -> None:
     writes, tells, reply = CASES[case]

@@ -72,7 +72,7 @@ def test_it_copies_from_its_own_datacenter() -> None:
 
 
 @pytest.mark.parametrize("is_restored", [False, True])
-def test_its_state_tells_what_it_does_and_meanwhile_it_serves_no_reads(is_restored: bool) -> None:
+def test_a_syncing_node_reports_its_state_and_serves_no_reads(is_restored: bool) -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=5)
     simulation.start()
     fill(simulation, 6000)

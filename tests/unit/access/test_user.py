@@ -44,7 +44,7 @@ def refusal(rules: str, request: str) -> str | None:
         ("skip-sanitize-payload", "off resetchannels -@all"),
     ],
 )  # fmt: skip
-def test_rules_are_told_as_they_were_understood(rules: str, told: str) -> None:
+def test_rules_are_listed_as_they_were_parsed(rules: str, told: str) -> None:
     assert user(rules).describe() == told.encode()
 
 
@@ -137,7 +137,7 @@ def test_what_may_be_done(rules: str, request_line: str, why: str | None) -> Non
     assert refusal(rules, request_line) == why
 
 
-def test_an_administrator_is_told_which_key() -> None:
+def test_an_administrator_sees_which_key_was_refused() -> None:
     def words(rules: str, request: str) -> str:
         args = request.split()
         denial = user(rules).denial(lookup([arg.encode() for arg in args]), [arg.encode() for arg in args])

@@ -66,7 +66,7 @@ def test_a_password_or_its_hash() -> None:
     assert "secret" not in str(caught.value)
 
 
-def test_the_configuration_is_the_same_everywhere_and_is_not_told() -> None:
+def test_the_configuration_is_the_same_everywhere_and_is_not_sent() -> None:
     users = Users()
     users.configure([(b"alice", [b"on", b">a", b"+get"]), (b"default", [b"on", b">d", b"+@all"])])
     assert [user.name for user in users.everybody()] == [b"alice", b"default"]
@@ -124,7 +124,7 @@ def test_the_default_user_cannot_be_deleted() -> None:
     assert users.default.is_all
 
 
-def test_a_definition_of_another_version_lets_nobody_in_and_is_told_on() -> None:
+def test_a_definition_of_another_version_refuses_logins_and_is_relayed() -> None:
     users = Users()
     users.change(b"alice", [b"on", b"nopass", b"+@all"], 1)
     newer = (b"alice", (2).to_bytes(12, "big"), [[b"on", b"nopass"], [b"+@all", b"-@invented"]])

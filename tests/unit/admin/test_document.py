@@ -58,7 +58,7 @@ def test_a_healthy_cluster() -> None:
     assert sum(node["led_ratio"] for node in document["nodes"]) == 1
 
 
-def test_what_others_have_not_told_is_not_known() -> None:
+def test_values_that_peers_have_not_reported_are_unknown() -> None:
     own, other, _ = document_of(make())["nodes"]
     assert own["heard_seconds"] == 0
     assert own["uptime_seconds"] == 5

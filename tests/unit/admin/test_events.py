@@ -10,7 +10,7 @@ from trio_dynomite.logs import Record
 from trio_dynomite.server.report.events import events_of
 
 
-def test_what_several_nodes_saw_at_once_is_told_once() -> None:
+def test_an_event_that_several_nodes_saw_is_listed_once() -> None:
     def seen(own: str, time_s: float) -> list[Record]:
         return [
             Record(time_s, "info", "peer.down", {"peer": "n3", "reason": "Connection refused", "hints": 0})

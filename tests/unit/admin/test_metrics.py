@@ -42,7 +42,7 @@ def test_requests_are_counted_by_how_long_they_took() -> None:
     assert buckets[(("le", "0.000512"),)] == buckets[(("le", "+Inf"),)] == 1
 
 
-def test_a_node_down_is_a_problem_and_hints_are_told_by_peer() -> None:
+def test_a_node_down_is_a_problem_and_hints_are_reported_by_peer() -> None:
     subject = make()
     subject.down("n2")
     agree(subject)

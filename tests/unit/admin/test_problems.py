@@ -168,7 +168,7 @@ TROUBLES = [
 
 
 @pytest.mark.parametrize(("trouble", "severity", "text"), TROUBLES, ids=[each[0].kind for each in TROUBLES])
-def test_what_a_node_tells_of_itself(trouble: Trouble, severity: str, text: str) -> None:
+def test_a_node_reports_its_own_problems(trouble: Trouble, severity: str, text: str) -> None:
     (problem,) = find_problems(document(), {"a1": [trouble]}, SETTINGS)
     assert (problem["kind"], problem["severity"], problem["text"]) == (trouble.kind, severity, text)
     assert problem["since"] == trouble.since
@@ -180,7 +180,7 @@ def test_trouble_that_has_just_begun_is_shown_although_the_time_is_rounded_down(
     assert find_problems(document(), {"a1": [Trouble("disk_full", NOW + 0.04)]}, SETTINGS)
 
 
-def test_what_passes_soon_is_not_told() -> None:
+def test_brief_problems_are_not_reported() -> None:
     troubles = [Trouble("rings_differ", NOW - 20, ["b1"]), Trouble("tombstones_held", NOW - 80_000, ["b1"])]
     assert find_problems(document(), {"a1": troubles}, SETTINGS) == []
 
@@ -193,7 +193,7 @@ def test_both_sides_of_a_difference_are_one_problem() -> None:
     assert len(find_problems(document(), troubles, SETTINGS)) == 1
 
 
-def test_failing_requests_are_not_told_twice() -> None:
+def test_failing_requests_are_not_reported_twice() -> None:
     told = document(is_readable=False, is_writable=False, serving=1)
     found = find_problems(told, {"a1": [Trouble("requests_fail", NOW - 60, figure=0.5)]}, SETTINGS)
     assert [problem["kind"] for problem in found] == ["keys_unavailable"]

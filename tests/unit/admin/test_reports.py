@@ -56,7 +56,7 @@ def nothing() -> None:
     pass
 
 
-def test_what_others_tell_is_in_the_document() -> None:
+def test_reports_of_peers_are_in_the_document() -> None:
     subject = make()
     told = report_of(subject.server)
     told.keys = 4711

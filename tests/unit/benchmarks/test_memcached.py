@@ -20,7 +20,7 @@ def test_keys_share_a_tag_and_are_as_long_as_each_other() -> None:
     assert work.batch == 16 * CONNECTIONS
 
 
-def test_the_table_tells_the_medians() -> None:
+def test_the_table_shows_the_medians() -> None:
     rounds = (
         Round(sample(10.0), sample(20.0, 5.0)),
         Round(sample(10.0), sample(30.0, 5.0)),

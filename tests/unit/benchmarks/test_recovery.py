@@ -20,7 +20,7 @@ def test_a_warm_up_lasts_from_joining_to_normal() -> None:
     assert _joining_s(LOG) == 2.5
 
 
-def test_findings_are_told_with_their_targets() -> None:
+def test_findings_are_reported_with_their_targets() -> None:
     assert cells(FOUND)[1:] == [
         ["free", "12,346", "keys a second", "-", "-"],
         ["good", "5.00", "percent", "≤ 5", "yes"],

@@ -11,7 +11,7 @@ def test_every_command_is_asked_at_every_depth_under_tagged_keys() -> None:
     assert all(work.words[1].startswith("{t}:") for _, work in found)
 
 
-def test_the_table_tells_the_node_from_its_server() -> None:
+def test_the_table_separates_the_node_from_its_server() -> None:
     rounds = (Round(sample(10.0), sample(20.0, 5.0)), Round(sample(10.0), sample(30.0, 7.0)))
     rows = [Stored(storage="redis", racks=1, op="SET", in_flight=1, rounds=rounds)]
     assert cells(rows) == [

@@ -142,7 +142,7 @@ def test_a_command_with_a_wrong_letter_is_no_file(typed: Typed) -> None:
     assert "no command 'statsu', and no such file; did you mean 'status'?" in typed("statsu")[2]
 
 
-def test_a_single_node_is_told_that_it_is_alone(typed: Typed) -> None:
+def test_init_says_that_a_single_node_is_alone(typed: Typed) -> None:
     assert typed("init", "--nodes", "1", "--port", "7100")[0] == 0
     settings = load("cluster.toml", {})
 

@@ -78,7 +78,7 @@ def test_whatever_there_is_fits(width: int, height: int) -> None:
         assert "✕ a-name" in seen, "what is down stays"
 
 
-def test_a_node_alone_tells_what_is_known() -> None:
+def test_a_single_node_shows_what_is_known() -> None:
     gone = down("n2", rack="b", version=None, keys=None, clients=None)
     seen = "\n".join(screen(document(node("n1"), gone), View(marked="n2", is_open=True), 80, 24, PLAIN))
     assert "trio-dynomite cluster.toml --node n2" in seen

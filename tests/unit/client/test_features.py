@@ -305,7 +305,7 @@ def test_a_closed_client_connects_again_when_it_is_used(cluster: FakeCluster) ->
     asyncio.run(twice())
 
 
-def test_who_waited_in_vain_is_told_for_what() -> None:
+def test_a_wait_that_times_out_names_its_object() -> None:
     with FakeCluster(1) as alone, Dynomite.from_url(alone.url, timeout=1.5) as db:
         assert db.set("k", 1)
         alone.pause("node1")

@@ -81,7 +81,7 @@ def test_bitop_of_redis_8_wants_two_sources(run: Run, operation: str) -> None:
     assert run("BITOP ONE to x") == b":0\r\n"
 
 
-def test_bitop_tells_what_became_of_its_target(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_bitop_reports_what_became_of_its_target(ks: StoreKeyspace, run: Run, events: Events) -> None:
     run("SET x a")
     run("SET to v EX 10")
     events.clear()

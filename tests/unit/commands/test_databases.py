@@ -51,7 +51,7 @@ def test_the_keys_of_a_named_request_are_names(row: object) -> None:
     assert after == [name_of(1, key) for key in before]
 
 
-def test_a_key_of_database_0_that_looks_like_a_name_is_told_apart() -> None:
+def test_a_key_of_database_0_that_looks_like_a_name_stays_distinct() -> None:
     assert named(lookup([b"GET", K]), [b"GET", K], 0, int)[1] == [b"GET", b"\xff{db0}" + K]
 
 

@@ -114,7 +114,7 @@ def test_a_damaged_payload_leaves_the_old_value(ks: StoreKeyspace, run: Run) -> 
     assert (ks.get(b"key"), ks.expires_ms(b"key")) == (b"old", ks.now_ms + 100_000)
 
 
-def test_restore_tells_what_happened(run: Run, events: Events) -> None:
+def test_restore_reports_what_happened(run: Run, events: Events) -> None:
     payload = payload_of(b"value")
     run("RESTORE key 0", payload)
     run("RESTORE key 1", payload, b"REPLACE", b"ABSTTL")

@@ -46,7 +46,7 @@ def test_a_raised_register_is_the_one_that_is_read(ranks: dict[int, int]) -> Non
     assert unpack(bytes(dense)) == registers(sparse.joined()) == expected
 
 
-def test_one_element_of_a_dense_one_is_told_as_two_bytes(ks: StoreKeyspace, run: Run) -> None:
+def test_one_element_of_a_dense_one_is_replicated_as_two_bytes(ks: StoreKeyspace, run: Run) -> None:
     run("PFADD key a b c")
     run("EXPIRE key 10")
     assert run("PFDEBUG TODENSE key") == b":1\r\n"
@@ -65,7 +65,7 @@ def test_pfcount_reads_only(ks: StoreKeyspace, run: Run) -> None:
     assert ks.get(b"key") == value
 
 
-def test_events_tell_of_changes_alone(run: Run, events: Events) -> None:
+def test_only_changes_publish_events(run: Run, events: Events) -> None:
     run("PFADD key")
     run("PFADD key a")
     run("PFADD key a")
@@ -85,7 +85,7 @@ def test_a_damaged_one_is_refused_and_kept(run: Run, line: str) -> None:
     assert run(line) == b"-WRONGTYPE Key is not a valid HyperLogLog string value."
 
 
-def test_a_string_that_tells_too_many_registers_is_refused_soon(run: Run) -> None:
+def test_a_string_that_claims_too_many_registers_is_refused_soon(run: Run) -> None:
     run("SET k", EMPTY[:15] + b"\x80" + b"\x7f\xff" * 1_000_000)
     assert run("PFCOUNT k") == b"-INVALIDOBJ Corrupted HLL object detected"
 

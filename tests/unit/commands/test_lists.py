@@ -51,7 +51,7 @@ def test_a_list_from_both_ends(run: Run) -> None:
         ("LMPOP 1 k RIGHT COUNT 2", [("rpop", b"k")]),
     ],
 )
-def test_the_listeners_are_told(run: Run, events: Events, line: str, expected: Events) -> None:
+def test_the_listeners_are_notified(run: Run, events: Events, line: str, expected: Events) -> None:
     run("RPUSH k a b c")
     run("RPUSH one a")
     events.clear()

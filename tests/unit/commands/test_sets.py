@@ -30,7 +30,7 @@ def test_sets_are_of_the_clients_protocol(ks: StoreKeyspace, run: Run, resp: int
     assert run("SRANDMEMBER key 1") == b"*1\r\n$1\r\na\r\n"
 
 
-def test_pop_takes_what_it_answers_and_tells_of_it(run: Run, events: Events) -> None:
+def test_pop_removes_what_it_returns_and_reports_it(run: Run, events: Events) -> None:
     run("SADD key a b c d")
     events.clear()
     popped = members(run("SPOP key 3"))

@@ -49,7 +49,7 @@ def test_scores_are_pairs_in_resp3(ks: StoreKeyspace, run: Run) -> None:
         "ZPOPMIN k 0",
     ],
 )
-def test_what_changes_nothing_writes_nothing_and_tells_nobody(
+def test_a_command_that_changes_nothing_writes_and_publishes_nothing(
     ks: StoreKeyspace, run: Run, events: Events, line: str
 ) -> None:
     run("ZADD k 1 a inf top")
@@ -192,7 +192,7 @@ def test_a_stored_result_replaces_what_was_there(
     assert events == [("del", b"to")]
 
 
-def test_aggregate_count_tells_in_how_many_a_member_is(run: Run) -> None:
+def test_aggregate_count_returns_in_how_many_sets_a_member_is(run: Run) -> None:
     """The example of Redis 8.8's documentation."""
     run("ZADD a 1 foo 1 bar")
     run("ZADD b 2 foo 2 bar")

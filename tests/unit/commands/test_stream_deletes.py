@@ -96,7 +96,7 @@ def test_delref_cleans_up_after_what_is_gone(filled: Run) -> None:
     assert not is_pending(filled, "h")
 
 
-def test_the_deletion_is_told(filled: Run, events: Events) -> None:
+def test_the_deletion_is_reported(filled: Run, events: Events) -> None:
     events.clear()
     filled("XACKDEL s g ACKED IDS 1 1-0")
     assert events == []

@@ -162,7 +162,7 @@ def test_a_consumer_that_waits_gets_what_comes(run: Run) -> None:
 
 
 @pytest.mark.parametrize("end", ["XGROUP DESTROY s g", "DEL s"])
-def test_a_consumer_that_waits_is_told_when_its_group_has_gone(run: Run, end: str) -> None:
+def test_a_blocked_consumer_gets_an_error_when_its_group_has_gone(run: Run, end: str) -> None:
     run("XGROUP CREATE s g $ MKSTREAM")
     request = "XREADGROUP GROUP g c BLOCK 0 STREAMS s >"
     assert run(request) == BLOCKED
@@ -243,7 +243,7 @@ def test_idle_entries_are_claimed_when_their_time_has_come(ks: StoreKeyspace, ru
         ("XSETID s 1-1", []),
     ],
 )
-def test_replicas_are_told_what_changed_and_nothing_else(
+def test_replicas_are_sent_only_what_changed(
     ks: StoreKeyspace, run: Run, line: str, operations: list[bytes]
 ) -> None:
     for number in (1, 2, 3, 4):

@@ -91,7 +91,7 @@ def test_rules_are_those_of_acl_setuser(file: File) -> None:
     assert users.newcomer() is users.default
 
 
-def test_every_mistake_is_told_at_its_place_and_no_password(file: File) -> None:
+def test_every_mistake_is_reported_with_its_path_and_no_password(file: File) -> None:
     text = """
     requirepass = "sha256:secret"
     allow_unprotected = "yes"
@@ -120,7 +120,7 @@ def test_every_mistake_is_told_at_its_place_and_no_password(file: File) -> None:
     ]
 
 
-def test_every_wrong_rule_is_told(file: File) -> None:
+def test_every_wrong_rule_is_reported(file: File) -> None:
     text = """
     requirepass = "secret"
     [[access.users]]

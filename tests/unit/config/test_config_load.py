@@ -159,7 +159,7 @@ def test_the_error_reads_as_a_list(file: File) -> None:
         ("cluster = []", "cluster", "must be a table"),
     ],
 )
-def test_a_wrong_setting_is_told_with_what_is_right(file: File, text: str, path: str, hint: str) -> None:
+def test_a_wrong_setting_is_reported_with_the_remedy(file: File, text: str, path: str, hint: str) -> None:
     problems = file.problems(text + "\n" + node())
 
     assert list(problems) == [path]
@@ -195,7 +195,7 @@ def test_a_cluster_needs_a_node(file: File, text: str) -> None:
 
 
 @pytest.mark.parametrize("text", ["nodes = 3", "[nodes]\nname = 'a'"])
-def test_nodes_written_as_one_table_are_told_how(file: File, text: str) -> None:
+def test_nodes_written_as_one_table_get_an_error_with_the_remedy(file: File, text: str) -> None:
     assert file.problems(text) == {"nodes": "must be a list of tables: write [[nodes]] above each node"}
 
 

@@ -71,7 +71,7 @@ def test_seeds_may_come_from_the_environment(file: File) -> None:
         ('{ http = "ftp://x" }', "must be an address that begins with http:// or https://"),
     ],
 )
-def test_what_are_no_seeds_is_told(file: File, given: str, message: str) -> None:
+def test_invalid_seeds_are_reported(file: File, given: str, message: str) -> None:
     problems = file.problems(f"[cluster]\nseeds = {given}\n" + node())
 
     assert list(problems) == ["cluster.seeds"]

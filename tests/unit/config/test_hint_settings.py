@@ -14,7 +14,7 @@ from trio_dynomite.config.settings import Hints, Settings, Storage
         ("rocksdb", False, False),
     ],
 )
-def test_hints_are_as_durable_as_records_or_as_told(
+def test_hints_are_as_durable_as_records_or_as_configured(
     engine: str, durable: bool | None, expected: bool
 ) -> None:
     settings = Settings(storage=Storage(engine=engine), hints=Hints(durable=durable), nodes=())

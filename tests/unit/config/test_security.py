@@ -43,7 +43,7 @@ def test_certificates_are_those_of_the_node_beside_the_configuration(file: File)
     )
 
 
-def test_redis_clients_are_told_where_tls_is(file: File) -> None:
+def test_the_tls_port_is_announced_to_redis_clients(file: File) -> None:
     beside = file.load(node("a", client_port=7000, client_tls_port=7001)).members[0]
     assert (beside.client_tls_port, beside.shard_tls_port) == (7001, 17001)
     instead = file.load("[tls]\nports = ['client_port']\n" + node("a", client_port=7000)).members[0]

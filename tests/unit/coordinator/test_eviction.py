@@ -220,7 +220,7 @@ def test_a_key_that_does_not_expire_any_more_is_left_alone() -> None:
     assert lone.engine.eviction.evicted == evicted
 
 
-def test_evictions_are_told_to_who_listens() -> None:
+def test_evictions_are_published_to_subscribers() -> None:
     lone = lone_node()
     events: list[tuple[str, bytes]] = []
     keyspace = lone.engine.keyspace
@@ -241,7 +241,7 @@ def test_expired_keys_make_room_before_anything_is_refused() -> None:
     assert lone.ask(b"SET", b"third", VALUE).args[0] == OOM
 
 
-def test_frequency_is_told_while_a_policy_goes_by_it() -> None:
+def test_frequency_is_reported_while_a_policy_goes_by_it() -> None:
     lone = lone_node()
     lone.ask(b"SET", b"key", VALUE)
     assert (

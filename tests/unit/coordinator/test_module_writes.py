@@ -166,7 +166,7 @@ def test_a_key_that_the_server_lost_is_put_back_first(node: Node) -> None:
     assert node.record()[VALUE] == b"vw"
 
 
-def test_who_was_told_that_nobody_knows_is_told_nothing_more(node: Node) -> None:
+def test_a_client_that_got_unknown_gets_no_second_reply(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")
     node.lone.now_s += 60

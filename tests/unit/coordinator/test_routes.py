@@ -183,7 +183,7 @@ def test_the_number_of_the_view_grows_with_every_change_of_a_leader_and_only_the
 
 
 @pytest.mark.parametrize("key", [b"k", b"", b"{tag}k", b"k{tag}", b"{}k", b"{", b"\xff" * 50])
-def test_locating_a_key_tells_the_keyspace_its_slot(cluster: Cluster, key: bytes) -> None:
+def test_locating_a_key_gives_the_keyspace_its_slot(cluster: Cluster, key: bytes) -> None:
     table, keyspace = cluster.engine.table, cluster.engine.keyspace
 
     assert table.locate(key) is table.of_key(key) is table.of_position(redis_slot(key))

@@ -217,7 +217,7 @@ def test_any_number_is_a_cursor(cursor: bytes) -> None:
         ((b"NOSUCH", b"1"), "ERR syntax error"),
     ],
 )
-def test_mistakes_are_told_as_redis_does(options: tuple[bytes, ...], mistake: str) -> None:
+def test_mistakes_are_reported_as_redis_does(options: tuple[bytes, ...], mistake: str) -> None:
     assert str(lone_node().ask(b"SCAN", b"0", *options)) == mistake
 
 

@@ -109,7 +109,7 @@ def test_one_who_was_called_while_it_asked_elsewhere_takes_one_item(
     assert cluster.ask(leader, QUORUM, b"LRANGE", b"k", b"0", b"-1") == b"*1\r\n$1\r\ny\r\n"
 
 
-def test_one_who_was_served_elsewhere_takes_nothing_more_before_it_is_told(
+def test_a_client_served_elsewhere_takes_nothing_more_before_its_reply(
     cluster: Simulation, leader: str
 ) -> None:
     """Its node waits for the effects of the pop; the primary's own connection to it has just ended."""

@@ -47,7 +47,7 @@ def test_a_body_that_was_packed_is_the_same(kind: str, size: int) -> None:
 
 
 @pytest.mark.parametrize("sizes", [(10, 2000), (2000, 10), (1500, 2000), (5000, 5000)])
-def test_merging_tells_each_side_what_the_other_has(sizes: tuple[int, int]) -> None:
+def test_merging_gives_each_side_what_the_other_has(sizes: tuple[int, int]) -> None:
     mine, theirs = (a_body(SET, size, seed) for seed, size in enumerate(sizes))
     newest: dict[bytes, int] = {}
     for body in (mine, theirs):

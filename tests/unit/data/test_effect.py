@@ -51,7 +51,7 @@ def test_a_patch_is_done_at_its_parent_only() -> None:
     assert apply(SHELL, PATCH, S3, append, 0) is None
 
 
-def test_a_patch_keeps_the_deadline_that_the_primary_told() -> None:
+def test_a_patch_keeps_the_expiry_time_that_the_primary_sent() -> None:
     record: Record = (S1, b"a", S2, NOW + 7, None)
 
     assert apply(record, PATCH, S3, [pack(S1), b"append", b"b"], NOW + 7) == (

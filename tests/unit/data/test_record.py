@@ -122,7 +122,7 @@ def test_marks_are_no_count() -> None:
     assert (client_flags((OLD, b"v", 0, 0, None)), client_flags((OLD, b"v", 0, 0, ((NEW, 1, 1),)))) == (0, 0)
 
 
-def test_the_version_tells_values_apart_and_nothing_else() -> None:
+def test_the_version_distinguishes_values_and_nothing_else() -> None:
     first: Record = (OLD, b"v", 0, 0, None)
     same = [(OLD, b"v", NEW, NOW, None), (OLD, b"v", 0, 0, ((0, 2, 9),))]
     later: list[Record] = [

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from trio_dynomite.data.stamp import NODE_MASK, HybridClock, cutoff_at, milliseconds, pack, unpack
 
 
-def test_a_stamp_tells_its_time_and_its_node() -> None:
+def test_a_stamp_holds_its_time_and_its_node() -> None:
     clock = HybridClock(0xABCD)
     clock.advance(1_700_000_000_123)
 

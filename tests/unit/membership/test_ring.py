@@ -63,7 +63,7 @@ def test_what_a_forgotten_node_had_is_free() -> None:
         (member("a", tokens=(100, 5)), None),
     ],
 )
-def test_who_cannot_be_in_a_ring_is_told_why(newcomer: Member, reason: str | None) -> None:
+def test_a_member_that_cannot_be_in_a_ring_gets_the_reason(newcomer: Member, reason: str | None) -> None:
     told = why_not_beside(newcomer, [member("a")], RING)
 
     assert told is None if reason is None else told is not None and reason in told

@@ -6,14 +6,14 @@ NEWS = Rumour(b"x" * 30, is_member=False)
 PLENTY = 1000
 
 
-def test_a_rumour_is_told_so_often_and_no_more() -> None:
+def test_a_rumour_is_sent_a_limited_number_of_times() -> None:
     rumours = Rumours(PLENTY)
     rumours.put("a", NEWS)
     assert [len(rumours.take(PLENTY, 3)) for _ in range(5)] == [1, 1, 1, 0, 0]
     assert not len(rumours)
 
 
-def test_the_least_told_goes_first() -> None:
+def test_the_least_sent_rumour_goes_first() -> None:
     rumours = Rumours(PLENTY)
     old, new = Rumour(b"old" * 10, is_member=False), Rumour(b"new" * 10, is_member=False)
     rumours.put("a", old)
@@ -31,7 +31,7 @@ def test_newer_news_of_a_member_takes_the_place_of_older_and_starts_again() -> N
     assert [rumours.take(PLENTY, 2) for _ in range(3)] == [[newer], [newer], []]
 
 
-def test_only_what_has_room_is_told() -> None:
+def test_only_rumours_that_fit_are_sent() -> None:
     rumours = Rumours(PLENTY)
     for name in "abcdef":
         rumours.put(name, NEWS)
@@ -40,14 +40,14 @@ def test_only_what_has_room_is_told() -> None:
     assert len(rumours.take(12 + 30 * 4, 1)) == 2
 
 
-def test_nobody_is_told_of_itself() -> None:
+def test_no_member_is_sent_a_rumour_about_itself() -> None:
     rumours = Rumours(PLENTY)
     rumours.put("a", NEWS)
     assert rumours.take(PLENTY, 2, to="a") == []
     assert rumours.take(PLENTY, 2, to="b") == [NEWS]
 
 
-def test_what_is_dropped_is_told_no_more() -> None:
+def test_a_dropped_rumour_is_no_longer_sent() -> None:
     rumours = Rumours(PLENTY)
     rumours.put("a", NEWS)
     rumours.drop("a")

@@ -52,7 +52,7 @@ def test_health_has_bounds() -> None:
 
 
 @pytest.mark.parametrize(("members", "transmissions"), [(1, 2), (3, 2), (10, 4), (100, 7), (1000, 10)])
-def test_a_rumour_is_told_thrice_the_logarithm(members: int, transmissions: int) -> None:
+def test_a_rumour_is_sent_three_times_the_logarithm(members: int, transmissions: int) -> None:
     assert GossipSettings().transmissions(members) == transmissions
 
 

@@ -80,7 +80,7 @@ def test_what_a_client_library_packs_is_what_is_read(commands: list[list[bytes]]
         (b"a" * 70_000 + b"\r\n", "too big inline request"),
     ],
 )
-def test_mistakes_are_told_in_the_words_of_redis(data: bytes, mistake: str) -> None:
+def test_mistakes_are_reported_in_the_words_of_redis(data: bytes, mistake: str) -> None:
     before = packed(b"PING")
 
     assert outcome([data]) == ([], mistake)

@@ -47,7 +47,7 @@ def test_nobody_is_asked_for_a_password_unless_there_is_one(subject: Subject) ->
     assert client.text("ACL", "WHOAMI") == "default"
 
 
-def test_before_logging_in_nothing_is_told(subject: Subject, root: Client) -> None:
+def test_nothing_is_revealed_before_the_login(subject: Subject, root: Client) -> None:
     make(root, "default", ">secret")
     client = subject.client()
     for words in ("PING", "GET k", "GET", "NOSUCH", "CLIENT NOSUCH", "MULTI", "SUBSCRIBE c", "ACL WHOAMI"):
@@ -127,7 +127,7 @@ def test_who_may_not_listen_any_more_is_disconnected(subject: Subject, root: Cli
     assert [client.wire.closed_for is None for client in (one, two, three)] == [True, False, True]
 
 
-def test_what_another_node_tells_counts_for_the_sessions_here(subject: Subject, root: Client) -> None:
+def test_changes_from_another_node_apply_to_the_sessions_here(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +@all ~* &*")
     client, other = subject.client(), make_subject()
     client("AUTH", "alice", "x")
@@ -141,7 +141,7 @@ def test_what_another_node_tells_counts_for_the_sessions_here(subject: Subject, 
     assert client.wire.closed_for == "its user was deleted"
 
 
-def test_the_other_nodes_are_told_of_every_change(subject: Subject) -> None:
+def test_every_change_is_sent_to_the_other_nodes(subject: Subject) -> None:
     told: list[int] = []
 
     def share(then: Callable[[], None]) -> None:
@@ -185,7 +185,7 @@ def test_requirepass_is_the_default_users_password(subject: Subject, root: Clien
     assert subject.client()("GET", "k") is None
 
 
-def test_the_log_tells_who_was_refused_what(subject: Subject, root: Client) -> None:
+def test_the_log_names_the_user_and_what_was_refused(subject: Subject, root: Client) -> None:
     make(root, "alice", "on >a +@all -del ~a")
     client = subject.client("10.0.0.9:7")
     client.error("AUTH", "alice", "wrong")

@@ -20,7 +20,7 @@ def ids(reply: str) -> list[int]:
     return [int(fields(line)["id"]) for line in reply.splitlines()]
 
 
-def test_info_tells_who_the_client_is(subject: Subject, client: Client) -> None:
+def test_info_describes_the_client(subject: Subject, client: Client) -> None:
     subject.engine.begin(subject.engine.turn.now_ms, subject.engine.turn.mono_s + 7)
     client("CLIENT", "SETNAME", "bob")
     client("CLIENT", "SETINFO", "lib-name", "mine")
@@ -47,7 +47,7 @@ def test_a_name_that_would_spoil_the_list_is_refused(client: Client, name: str) 
     assert client.error("CLIENT", "SETINFO", "colour", "red") == "ERR Unrecognized option 'colour'"
 
 
-def test_list_tells_everybody_or_those_that_the_filters_mean(subject: Subject, client: Client) -> None:
+def test_list_returns_all_clients_or_those_that_match_the_filters(subject: Subject, client: Client) -> None:
     other, third = subject.client("10.0.0.9:5001"), subject.client("10.0.0.9:5002")
     one, two, three = client.session.id, other.session.id, third.session.id
     assert ids(client.text("CLIENT", "LIST")) == [one, two, three]
@@ -186,7 +186,7 @@ def test_who_leaves_while_blocked_takes_nothing(alone: Subject) -> None:
         ("MAXAGE 5 SKIPME yes", [2, 3]),
     ],
 )
-def test_filters_tell_clients_apart(words: str, expected: list[int]) -> None:
+def test_filters_distinguish_clients(words: str, expected: list[int]) -> None:
     subject = make_subject()
     me, bob, other = subject.client("10.0.0.9:1"), subject.client("10.0.0.9:2"), subject.client("10.0.0.8:3")
     bob("CLIENT", "SETNAME", "bob")

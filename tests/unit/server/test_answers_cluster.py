@@ -105,7 +105,7 @@ def test_a_dead_node_is_flagged_and_leads_nothing(subject: Subject, client: Clie
     assert lines["127.0.0.1:7003@8003"][2] == "master,fail?"
 
 
-def test_shards_have_one_master_each_and_tell_everybodys_health(subject: Subject, client: Client) -> None:
+def test_shards_have_one_master_each_and_report_each_nodes_health(subject: Subject, client: Client) -> None:
     client("HELLO", "3")
     shards = client("CLUSTER", "SHARDS")
     roles = [[node[b"role"] for node in shard[b"nodes"]] for shard in shards]
@@ -199,7 +199,7 @@ def test_a_hash_partitioner_has_no_cluster_commands(words: tuple[str, ...]) -> N
     assert client.error("CLUSTER", *words) == "ERR This instance has cluster support disabled"
 
 
-def test_repair_is_asked_for_and_tells_what_it_does(subject: Subject, client: Client) -> None:
+def test_repair_is_asked_for_and_reports_what_it_does(subject: Subject, client: Client) -> None:
     client("HELLO", "3")
     subject.down(*subject.engine.roster.peers)  # there is nobody at the other end of their links
     peers = len(subject.engine.roster.peers)

@@ -82,7 +82,7 @@ def test_keyspace_counts_this_nodes_copy(subject: Subject, client: Client) -> No
     assert facts(client.text("INFO", "keyspace"))["db0"] == "keys=1,expires=1,avg_ttl=100000"
 
 
-def test_dynomite_tells_of_every_peer_and_its_hints(subject: Subject, client: Client) -> None:
+def test_info_dynomite_lists_every_peer_and_its_hints(subject: Subject, client: Client) -> None:
     subject.down("n3")
     subject.peer("n3").hints.append(1, [PUT, 0, b"key", 5, b"value", 0])
     told = facts(client.text("INFO", "dynomite"))

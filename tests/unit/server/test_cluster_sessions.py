@@ -55,7 +55,7 @@ def test_pubsub_counts_over_all_nodes(cluster: Cluster) -> None:
     one.wire.close(), three.wire.close()
 
 
-def test_notifications_are_wanted_of_all_nodes_and_told_on_all(cluster: Cluster) -> None:
+def test_notifications_are_enabled_and_published_on_all_nodes(cluster: Cluster) -> None:
     cluster.client(ONE)("CONFIG", "SET", "notify-keyspace-events", "EA")
     assert cluster.client(THREE)("CONFIG", "GET", "notify-keyspace-events")[1] == b"AE"
     listener = cluster.client(TWO)
@@ -93,7 +93,7 @@ def test_what_all_nodes_have_in_common_reaches_one_that_was_down() -> None:
     assert cluster.servers[TWO].engine.keyspace.wants_events
 
 
-def test_new_keys_are_told_of_beside_all_classes_wherever_they_are_written(cluster: Cluster) -> None:
+def test_new_keys_are_published_beside_all_classes_on_any_node(cluster: Cluster) -> None:
     cluster.client(ONE)("CONFIG", "SET", "notify-keyspace-events", "EAn")
     listener = cluster.client(TWO)
     listener.raw("SUBSCRIBE", "__keyevent@0__:new")
@@ -107,7 +107,7 @@ def test_new_keys_are_told_of_beside_all_classes_wherever_they_are_written(clust
 
 
 @pytest.mark.parametrize("leader", [ONE, TWO, THREE])
-def test_a_tracked_key_is_told_of_wherever_it_was_written(cluster: Cluster, leader: str) -> None:
+def test_a_tracked_key_is_invalidated_wherever_it_was_written(cluster: Cluster, leader: str) -> None:
     key = cluster.key_led_by(leader)
     client, writer = cluster.client(TWO), cluster.client(ONE)
     client("HELLO", "3")
@@ -119,7 +119,7 @@ def test_a_tracked_key_is_told_of_wherever_it_was_written(cluster: Cluster, lead
     client.wire.close()
 
 
-def test_a_flush_is_told_everywhere(cluster: Cluster) -> None:
+def test_a_flush_invalidates_on_every_node(cluster: Cluster) -> None:
     clients = [cluster.client(name) for name in cluster.names]
     for client in clients:
         client("HELLO", "3")

@@ -10,7 +10,7 @@ from trio_dynomite.server.notifications import class_of
     ("letters", "told"),
     [("KEA", b"AKE"), ("", b""), ("KEg$lshzxetd", b"AKE"), ("nK", b"nK"), ("Em", b"Em"), ("AKEn", b"AKE")],
 )
-def test_letters_are_told_as_valkey_tells_them(client: Client, letters: str, told: bytes) -> None:
+def test_letters_are_returned_as_valkey_returns_them(client: Client, letters: str, told: bytes) -> None:
     assert client("CONFIG", "SET", "notify-keyspace-events", letters) == b"OK"
     assert client("CONFIG", "GET", "notify-keyspace-events") == [b"notify-keyspace-events", told]
 
@@ -36,7 +36,7 @@ def test_every_event_has_its_class(event: str, letter: str) -> None:
     assert class_of(event) == letter
 
 
-def test_a_change_is_told_by_key_and_by_event(subject: Subject, client: Client) -> None:
+def test_a_change_is_published_by_key_and_by_event(subject: Subject, client: Client) -> None:
     listener = subject.client()
     client("CONFIG", "SET", "notify-keyspace-events", "KE$")
     listener.raw("PSUBSCRIBE", "__key*")

@@ -37,7 +37,7 @@ def test_values_that_do_not_fit_are_refused(client: Client, name: str, value: st
     assert client.error("CONFIG", "SET", name, value).endswith(f") - {why}")
 
 
-def test_parameters_are_told_as_they_are_set(client: Client) -> None:
+def test_parameters_are_returned_as_they_are_set(client: Client) -> None:
     wanted = {"maxmemory": "1073741824", "maxmemory-policy": "allkeys-lfu", "maxmemory-samples": "10"}
     wanted |= {"lfu-log-factor": "3", "lfu-decay-time": "7"}
     words = [word for pair in wanted.items() for word in pair]
@@ -63,7 +63,7 @@ def test_a_store_on_disk_takes_no_limit(client: Client, monkeypatch: pytest.Monk
     assert client.session.server.engine.keyspace.store.usage is None
 
 
-def test_info_tells_what_keys_take_and_how_many_were_evicted(client: Client) -> None:
+def test_info_reports_what_keys_take_and_how_many_were_evicted(client: Client) -> None:
     key = "key"
     client.raw("SET", key, "v" * 1000)
     assert told(client, "memory")["used_memory_keys"] == "0"

@@ -162,7 +162,7 @@ class TestItems:
         alone.later(20)
         assert alone.say(b"get k\r\n") == b"END\r\n"
 
-    def test_hits_and_misses_are_told(self, alone: Alone) -> None:
+    def test_hits_and_misses_are_reported(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 1\r\nx\r\nget k none\r\nget k\r\n")
         stats = alone.say(b"stats\r\n")
         assert b"STAT get_hits 2\r\nSTAT get_misses 1\r\n" in stats
@@ -188,7 +188,7 @@ class TestLeases:
         won = alone.say(b"mg k N30 c\r\n").split()
         assert alone.say(b"ms k 1 C%b\r\nx\r\n" % won[1][1:]) == b"HD\r\n"
 
-    def test_h_tells_whether_it_was_read_before(self, alone: Alone) -> None:
+    def test_h_returns_whether_it_was_read_before(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 1\r\nx\r\n")
         assert alone.say(b"mg k h u\r\nmg k h\r\nmg k h\r\n") == b"HD h0\r\nHD h0\r\nHD h1\r\n"
         assert alone.say(b"set k 0 0 1\r\nx\r\nmg k h\r\n") == b"STORED\r\nHD h0\r\n"
@@ -336,7 +336,7 @@ def test_hidden_rows_are_nobody_elses(alone: Alone) -> None:
     assert not [name for name in redis(alone, "COMMAND", "LIST") if b"\0" in name]
 
 
-def test_config_get_cluster_tells_who_speaks_memcached(stage: MemcachedStage) -> None:
+def test_config_get_cluster_lists_the_nodes_that_speak_memcached(stage: MemcachedStage) -> None:
     assert stage.raw(b"config get cluster\r\n").split(b"\n")[2] == b""
     for peer in stage.subject.engine.roster.peers.values():
         peer.node = type(peer.node)(
@@ -366,7 +366,7 @@ def test_config_get_cluster_tells_who_speaks_memcached(stage: MemcachedStage) ->
     assert stage.raw(b"config get other\r\n") == b"ERROR\r\n"
 
 
-def test_events_tell_what_memcacheds_clients_do(alone: Alone) -> None:
+def test_memcached_commands_publish_events(alone: Alone) -> None:
     client = alone.subject.client()
     client("CONFIG", "SET", "notify-keyspace-events", "EA")
     client.raw("PSUBSCRIBE", "*")

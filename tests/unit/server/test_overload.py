@@ -97,7 +97,7 @@ def test_an_unfinished_command_beyond_the_limit_ends_its_client() -> None:
     assert (server.statistics.too_much_input, server.statistics.protocol_errors) == (1, 0)
 
 
-def test_the_limit_can_be_changed_and_is_told() -> None:
+def test_the_limit_can_be_changed_and_is_reported() -> None:
     stage = Stage()
     assert stage.say(("CONFIG", "SET", "client-query-buffer-limit", "2mb")) == b"+OK\r\n"
     assert b"2097152" in stage.say(("CONFIG", "GET", "client-query-buffer-limit"))

@@ -93,7 +93,7 @@ def test_replies_that_are_off_leave_messages_on(subject: Subject) -> None:
     assert heard(client).endswith(b"message\r\n$1\r\na\r\n$1\r\nx\r\n")
 
 
-def test_pubsub_tells_who_listens_to_what(subject: Subject, client: Client) -> None:
+def test_pubsub_reports_channels_and_subscribers(subject: Subject, client: Client) -> None:
     one, two = subject.client(), subject.client()
     one.raw("SUBSCRIBE", "a", "b")
     two.raw("SUBSCRIBE", "a")

@@ -67,7 +67,7 @@ async def test_a_failure_is_the_answer(subject: Subject, client: Client, tmp_pat
     assert facts(client, "persistence")["rdb_last_bgsave_status"] == "err"
 
 
-def test_durability_is_told_by_redis_names_and_cannot_change(subject: Subject, client: Client) -> None:
+def test_durability_is_reported_by_redis_names_and_cannot_change(subject: Subject, client: Client) -> None:
     assert client("CONFIG", "GET", "appendonly") == [b"appendonly", b"no"]
     rocksdb = RocksDB(durability="none")
     subject.server.settings = evolve(

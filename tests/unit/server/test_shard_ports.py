@@ -143,7 +143,7 @@ def test_slots_name_the_primary_at_its_port_and_everybody_as_replicas(cluster: C
         assert {node[2].decode() for node in row[3:]} == {node.cluster_id for node in nodes}
 
 
-def test_replicas_tell_that_there_is_something_to_read(cluster: Cluster) -> None:
+def test_replicas_report_that_there_is_something_to_read(cluster: Cluster) -> None:
     """Lettuce reads from no replica whose offset is 0."""
     client = cluster.client(cluster.names[1])
     told = ask(client, "INFO", "replication")

@@ -242,7 +242,7 @@ class TestDebug:
         told = facts(client, "latencystats")["latency_percentiles_usec_debug"]
         assert float(told.split("=")[-1]) >= 500_000
 
-    def test_object_tells_the_encoding(self, client: Client) -> None:
+    def test_object_returns_the_encoding(self, client: Client) -> None:
         client("SET", "k", "12")
         assert b" encoding:int serializedlength:" in client("DEBUG", "OBJECT", "k")
         assert client.error("DEBUG", "OBJECT", "nope") == "ERR no such key"

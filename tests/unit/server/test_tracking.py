@@ -44,7 +44,7 @@ def told(subject: Subject, client: Client) -> bytes:
     return heard(client)
 
 
-def test_a_key_that_was_read_is_told_of_once(subject: Subject, client: Client, writer: Client) -> None:
+def test_a_key_that_was_read_is_invalidated_once(subject: Subject, client: Client, writer: Client) -> None:
     client("CLIENT", "TRACKING", "ON")
     client("GET", "k")
     writer("SET", "k", "1")
@@ -65,7 +65,7 @@ def test_writing_is_not_reading(subject: Subject, client: Client, writer: Client
     assert told(subject, client) == b""
 
 
-def test_what_a_client_writes_itself_is_told_to_it_after_the_reply(subject: Subject, client: Client) -> None:
+def test_an_own_write_is_invalidated_after_the_reply(subject: Subject, client: Client) -> None:
     client("CLIENT", "TRACKING", "ON")
     client("GET", "k")
     assert client.raw("SET", "k", "1") == b"+OK\r\n"
@@ -85,7 +85,7 @@ def test_no_loop_spares_the_writer_and_nobody_else(subject: Subject, client: Cli
     assert told(subject, client) == invalid("k")
 
 
-def test_with_no_loop_anothers_write_in_the_same_turn_is_told(
+def test_no_loop_reports_anothers_write_in_the_same_turn(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CLIENT", "TRACKING", "ON", "BCAST", "NOLOOP")
@@ -96,7 +96,7 @@ def test_with_no_loop_anothers_write_in_the_same_turn_is_told(
     assert told(subject, client) == invalid("k")
 
 
-def test_broadcast_tells_of_every_key_with_a_prefix(subject: Subject, client: Client, writer: Client) -> None:
+def test_broadcast_invalidates_keys_with_a_prefix(subject: Subject, client: Client, writer: Client) -> None:
     client("CLIENT", "TRACKING", "ON", "BCAST", "PREFIX", "user:", "PREFIX", "x")
     writer("MSET", "user:1", "a", "x", "b", "user:2", "c", "y", "d")
     assert told(subject, client) == invalid("user:1", "user:2") + invalid("x")
@@ -110,7 +110,7 @@ def test_broadcast_tells_of_every_key_with_a_prefix(subject: Subject, client: Cl
     assert subject.server.tracking.prefixes == {}
 
 
-def test_broadcast_without_a_prefix_tells_of_every_key(
+def test_broadcast_without_a_prefix_invalidates_every_key(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CLIENT", "TRACKING", "ON", "BCAST")
@@ -179,7 +179,7 @@ def test_opt_out_remembers_all_but_the_command_after_caching_no(
     assert told(subject, client) == invalid("b")
 
 
-def test_another_connection_can_be_told_instead(subject: Subject, writer: Client) -> None:
+def test_invalidations_can_go_to_another_connection(subject: Subject, writer: Client) -> None:
     client, channel = subject.client(), subject.client()
     number = str(channel.session.id)
     channel.raw("SUBSCRIBE", "__redis__:invalidate")
@@ -192,7 +192,7 @@ def test_another_connection_can_be_told_instead(subject: Subject, writer: Client
     )
 
 
-def test_a_redirection_that_breaks_is_told_in_resp3(subject: Subject, client: Client, writer: Client) -> None:
+def test_a_broken_redirection_is_reported_in_resp3(subject: Subject, client: Client, writer: Client) -> None:
     channel = resp3(subject)
     client("CLIENT", "TRACKING", "ON", "REDIRECT", str(channel.session.id))
     client("GET", "k")
@@ -202,7 +202,7 @@ def test_a_redirection_that_breaks_is_told_in_resp3(subject: Subject, client: Cl
     assert b"broken_redirect" in client("CLIENT", "TRACKINGINFO")[b"flags"]
 
 
-def test_without_resp3_and_without_another_nobody_can_be_told(subject: Subject, writer: Client) -> None:
+def test_no_invalidation_is_sent_without_resp3_or_a_redirection(subject: Subject, writer: Client) -> None:
     client = subject.client()
     assert client("CLIENT", "TRACKING", "ON") == b"OK"
     client("GET", "k")
@@ -223,7 +223,7 @@ def test_a_script_that_reads_reads_all_the_keys_that_it_names(
     assert told(subject, client) == invalid("{t}a") + invalid("{t}b") + invalid("{t}c")
 
 
-def test_a_flush_is_told_to_whoever_remembers_keys(subject: Subject, client: Client, writer: Client) -> None:
+def test_a_flush_is_sent_to_every_tracking_client(subject: Subject, client: Client, writer: Client) -> None:
     client("CLIENT", "TRACKING", "ON")
     client("GET", "k")
     writer.raw("FLUSHALL")
@@ -235,7 +235,7 @@ def test_a_flush_is_told_to_whoever_remembers_keys(subject: Subject, client: Cli
     assert heard(client) == b"", "it remembers nothing"
 
 
-def test_in_broadcast_mode_a_flush_is_told_when_it_begins_and_when_it_is_over(
+def test_broadcast_sends_a_flush_when_it_begins_and_when_it_ends(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CLIENT", "TRACKING", "ON", "BCAST")
@@ -312,7 +312,7 @@ def test_modes_cannot_be_switched_while_tracking(client: Client) -> None:
     assert client.error("CLIENT", "TRACKING", "ON", "OPTOUT").startswith("ERR You can't switch OPTIN/OPTOUT")
 
 
-def test_trackinginfo_tells_the_mode(subject: Subject) -> None:
+def test_trackinginfo_returns_the_mode(subject: Subject) -> None:
     client = subject.client()
     assert client("CLIENT", "TRACKINGINFO") == [b"flags", [b"off"], b"redirect", -1, b"prefixes", []]
     assert client.error("CLIENT", "CACHING", "YES").startswith("ERR CLIENT CACHING can be called only")

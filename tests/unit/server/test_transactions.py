@@ -221,7 +221,7 @@ def test_reset_ends_a_transaction(client: Client, book: Book) -> None:
     assert client.raw("GET", "k") == b"$-1\r\n"
 
 
-def test_client_list_tells_of_a_transaction(subject: Subject, client: Client, book: Book) -> None:
+def test_client_list_shows_a_transaction(subject: Subject, client: Client, book: Book) -> None:
     client("WATCH", "a", "b")
     queue(client, "SET k 1")
     line = subject.client().text("CLIENT", "LIST", "ID", str(client.session.id))

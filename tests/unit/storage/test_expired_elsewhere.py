@@ -33,7 +33,7 @@ def replica_of(ks: StoreKeyspace) -> StoreKeyspace:
 
 
 @pytest.mark.parametrize("by", ["the key", "the field"])
-def test_a_count_told_to_a_node_where_it_has_expired_asks_for_the_whole(ks: StoreKeyspace, by: str) -> None:
+def test_a_count_sent_to_a_node_where_it_has_expired_asks_for_the_whole(ks: StoreKeyspace, by: str) -> None:
     ks.hash_at(b"k").put([(b"f", b"100"), (b"g", b"1")])
     if by == "the key":
         ks.expire(b"k", NOW + 10)

@@ -97,7 +97,7 @@ def test_a_patch_names_its_parent_and_keeps_the_deadline(ks: StoreKeyspace) -> N
     assert stamp_of(ks) > parent
 
 
-def test_a_patch_of_a_counted_number_tells_the_whole_value(ks: StoreKeyspace) -> None:
+def test_a_patch_of_a_counted_number_sends_the_whole_value(ks: StoreKeyspace) -> None:
     """A replica may have other counts under the same stamp."""
     ks.count(b"k", 5)
     ks.patch(b"k", b"append", b"1")
@@ -183,7 +183,7 @@ def test_a_copy_of_a_number_counts_on_by_itself(ks: StoreKeyspace) -> None:
     assert (ks.count(b"other", 10), ks.get(b"k")) == (15, b"6")
 
 
-def test_a_flush_deletes_its_slots_and_tells_it_once(ks: StoreKeyspace) -> None:
+def test_a_flush_deletes_its_slots_and_is_replicated_once(ks: StoreKeyspace) -> None:
     ks.put(b"k", b"v")
     ks.put(b"{k}2", b"v")
     ks.put(b"elsewhere", b"v")
@@ -220,7 +220,7 @@ def test_touching_is_nobody_elses_business_and_is_remembered_for_a_bounded_numbe
     assert len(ks.touched) == 4096
 
 
-def test_with_nobody_to_tell_nothing_is_collected(ks: StoreKeyspace) -> None:
+def test_without_replicas_no_effects_are_collected(ks: StoreKeyspace) -> None:
     ks.effects = None
     ks.put(b"k", b"1", NOW + 100)
     ks.count(b"k", 1)

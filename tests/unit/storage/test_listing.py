@@ -35,7 +35,7 @@ def fill(store: Store, seed: int = 1, first: int = 1) -> dict[int, tuple[int, in
 
 
 @pytest.mark.parametrize("make", [MemoryStore, NativeStore])
-def test_memory_tells_the_keys_of_each_database(make: type[MemoryStore]) -> None:
+def test_memory_reports_the_keys_of_each_database(make: type[MemoryStore]) -> None:
     if make is NativeStore and why_missing() is not None:
         pytest.skip("no native core")
     store = make(redis_slot)

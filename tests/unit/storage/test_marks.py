@@ -25,7 +25,7 @@ def test_a_string_with_marks_is_a_string(ks: StoreKeyspace) -> None:
     assert ks.item(b"k") == (b"v", 5, version(ks.store.get(SLOT, b"k")), 0, 0)
 
 
-def test_marks_are_told_with_the_value_in_one_record(ks: StoreKeyspace) -> None:
+def test_marks_are_replicated_with_the_value_in_one_record(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", NOW + 5, 5)
     record = (stamp_of(ks), b"v", stamp_of(ks), NOW + 5, ((0, 1, 5),))
 

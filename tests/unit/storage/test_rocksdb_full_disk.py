@@ -76,7 +76,7 @@ def subject() -> Iterator[Subject]:
         subject.store.close()
 
 
-def test_too_little_room_is_told_and_nothing_else(subject: Subject) -> None:
+def test_too_little_room_is_reported_and_nothing_else(subject: Subject) -> None:
     subject.put(b"a", b"1")
     subject.store.commit()
     subject.free = 1000

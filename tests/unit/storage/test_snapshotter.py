@@ -91,7 +91,7 @@ async def test_one_of_another_partitioner_stays_and_stops_the_start(tmp_path: Pa
     assert os.listdir(tmp_path) == [SNAPSHOT]
 
 
-async def test_one_that_fails_leaves_the_last_and_tells_who_waits(
+async def test_a_failed_snapshot_leaves_the_last_and_notifies_waiters(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     made, notes = snapshotter(tmp_path)

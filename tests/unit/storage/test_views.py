@@ -204,7 +204,7 @@ def test_a_gap_in_one_field_leaves_the_others_and_the_digest_alone(ks: StoreKeys
     assert there.store.slot_digests([slot])[0] == ks.store.slot_digests([slot])[0]
 
 
-def test_what_expires_is_told(ks: StoreKeyspace) -> None:
+def test_expired_keys_are_reported(ks: StoreKeyspace) -> None:
     told: list[tuple[str, bytes]] = []
     ks.store.on_expired = lambda event, key: told.append((event, key))
     ks.put(b"s", b"v", NOW + 10)

@@ -31,7 +31,7 @@ def test_check_prints_the_nodes_and_what_they_own(capsys: pytest.CaptureFixture[
 @pytest.mark.parametrize(
     "arguments", [["check", CLUSTER_TOML], [CLUSTER_TOML], [CLUSTER_TOML, "--node", "node1"]]
 )
-def test_a_wrong_configuration_is_told_with_exit_code_2(
+def test_a_wrong_configuration_is_reported_with_exit_code_2(
     arguments: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert command_line.run([*arguments, "--set", "limits.clients=none", "--set", "cluster.nam=x"]) == 2
@@ -196,7 +196,7 @@ def test_commands_to_type_again_begin_as_this_one_did(
     assert _program.typed() == "./run"
 
 
-def test_a_python_without_the_packages_is_told_what_to_type() -> None:
+def test_missing_packages_are_reported_with_the_command_to_type() -> None:
     done = subprocess.run(
         [sys.executable, "-S", "-m", "trio_dynomite"],
         cwd=Path(CLUSTER_TOML).parent,

@@ -63,7 +63,7 @@ def test_what_a_dynomite_yml_leaves_out_is_as_in_dynomite(tmp_path: Path) -> Non
     assert (node.host, node.client_port, node.peer_port) == ("db1.example.com", 8102, 8101)
 
 
-def test_a_seed_that_is_none_is_told(tmp_path: Path) -> None:
+def test_an_invalid_seed_is_reported(tmp_path: Path) -> None:
     seeds = ["", "10.0.0.1:8101", "10.0.0.1:8101:rack1:dc:13$4", "10.0.0.1:x:rack1:dc:5"]
     lines = ["dyn_o_mite:", "  servers:", "  -", "  dyn_seeds:", *[f"  - {seed}" for seed in seeds]]
     settings, text = convert(tmp_path, "dynomite.yml", "\n".join(lines))

@@ -24,7 +24,7 @@ def test_what_was_written_is_read() -> None:
     assert (segment.blocks, segment.unread) == (BLOCKS, 0)
 
 
-def test_a_file_that_ends_anywhere_tells_its_whole_blocks() -> None:
+def test_a_file_that_ends_anywhere_yields_its_whole_blocks() -> None:
     for length in range(len(DATA) + 1):
         segment = read(DATA[:length])
         whole = sum([end <= length for end in ENDS[1:]])

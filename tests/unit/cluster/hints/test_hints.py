@@ -129,7 +129,7 @@ def test_all_queues_share_one_budget() -> None:
     assert len(other) == 2
 
 
-def test_flushes_are_told_as_they_were() -> None:
+def test_flushes_are_delivered_as_they_were() -> None:
     hints = queue()
     hints.append(7, flush(5, 16128, 16383) + effects(b"a"))
     hints.append(8, flush(6))
@@ -187,7 +187,7 @@ def test_of_a_large_collection_the_few_elements_are_kept_that_were_missed() -> N
     assert hints.part_of(b"large") is None
 
 
-def test_all_of_a_large_collection_is_told_when_more_was_missed_than_a_few_elements() -> None:
+def test_a_large_collection_is_sent_whole_if_many_elements_were_missed() -> None:
     hints = queue(budget=HintBudget(100_000, is_large=lambda key: True))
     hints.append(1, [CELLS, 3, b"k", 1, ["set", b"a"], 0, EXPIRE, 3, b"k", 2, None, 5])
     hints.append(1, [CELLS, 3, b"k", 3, ["set", b"b"], 0])

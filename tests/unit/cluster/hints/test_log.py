@@ -101,7 +101,7 @@ def test_damage_at_every_byte_loses_the_rest_of_a_segment_and_nothing_else(is_cu
         assert once_more.events in ([], ["hints.restored"]), "what told nothing is gone"
 
 
-def test_a_log_that_is_told_twice_does_no_harm() -> None:
+def test_a_log_that_is_delivered_twice_does_no_harm() -> None:
     folder = SimFolder()
     life = Life(folder)
     life.miss(*keys(0, 10))

@@ -25,7 +25,7 @@ def sent_to(replicas: int, *needs: int) -> tuple[Batch, list[Caller]]:
     return batch, callers
 
 
-def test_each_is_told_with_the_acknowledgement_that_it_needs() -> None:
+def test_each_write_is_sent_with_the_acknowledgement_that_it_needs() -> None:
     batch, (one, two) = sent_to(2, 1, 2)
     batch.acked()
     assert (one.replies, two.replies) == ([b"+1\r\n"], [])
@@ -77,7 +77,7 @@ def test_it_is_done_once_when_nobody_is_outstanding(outcomes: str, complete: boo
 
 
 @given(st.lists(st.integers(1, 4), max_size=5), st.text("al", min_size=4, max_size=4), st.randoms())
-def test_everybody_is_told_exactly_once(needs: list[int], outcomes: str, rng: random.Random) -> None:
+def test_every_waiter_is_notified_exactly_once(needs: list[int], outcomes: str, rng: random.Random) -> None:
     batch, callers = sent_to(4, *needs)
     for outcome in outcomes:
         batch.acked() if outcome == "a" else batch.lost()

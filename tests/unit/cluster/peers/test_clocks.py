@@ -24,7 +24,7 @@ MAX = 1000
         (HOUR, [0, 0, 20], Verdict(HOUR - 20, 20)),
     ],
 )
-def test_the_middle_of_all_clocks_tells_who_is_off(own: int, others: list[int], verdict: Verdict) -> None:
+def test_the_median_of_all_clocks_decides_which_is_off(own: int, others: list[int], verdict: Verdict) -> None:
     assert judge(own, others, MAX) == verdict
 
 
@@ -81,7 +81,7 @@ def test_however_often_signs_are_late_no_clock_is() -> None:
     assert not clocks.look(40_000, 40.0)
 
 
-def test_a_late_sign_tells_of_a_clock_that_is_ahead() -> None:
+def test_a_late_heartbeat_shows_a_clock_that_is_ahead() -> None:
     clocks = cluster(0, 0)
     clocks.of("peer0").heard(15_600, 15.0, is_prompt=False)
     clocks.look(15_000, 15.0)

@@ -48,7 +48,7 @@ def elsewhere(settings: Settings, what: str) -> Settings:
 
 
 @pytest.mark.parametrize("what", ["cluster", "partitioner", "rack", "datacenter"])
-def test_who_was_configured_otherwise_is_refused_and_told_why(what: str) -> None:
+def test_a_peer_with_other_settings_is_refused_with_the_reason(what: str) -> None:
     settings = layout([1, 1])
     pair = make_pair(settings, elsewhere(settings, what))
     wire = pair.connect(A, B)

@@ -103,7 +103,7 @@ def hello(pair: Pair, *identity: object) -> list[tuple[int, list[object]]]:
     return FrameReader().feed(wire.far.said[before:])
 
 
-def test_a_second_run_is_told_to_end_once_the_first_has_answered() -> None:
+def test_a_second_run_is_asked_to_end_once_the_first_has_answered() -> None:
     pair = identified()
     pair.connect(B, A)
     pair.now_s += 1

@@ -290,7 +290,7 @@ def test_a_peer_that_leaves_in_order_is_not_asked_any_more() -> None:
     assert all(route.is_primary for route in pair.engines[A].table.routes)
 
 
-def test_a_peer_that_asks_for_more_than_it_takes_is_told_so_and_served_again_later() -> None:
+def test_a_peer_that_reads_no_replies_is_refused_and_served_again_later() -> None:
     pair, _, _ = acquainted()
     key = pair.key_led_by(B)
     pair.call(B, Level.DC_ONE, b"SET", key, b"x" * 1000)

@@ -117,7 +117,7 @@ def test_a_mistake_of_ours_comes_out_as_one(make_node: Callable[..., Node]) -> N
     assert node.eval("return 1") == b":1\r\n"
 
 
-def test_the_log_is_told(make_node: Callable[..., Node]) -> None:
+def test_a_script_writes_to_the_log(make_node: Callable[..., Node]) -> None:
     told: list[tuple[int, bytes]] = []
     node = make_node(log=lambda level, text: told.append((level, text)))
     node.eval("redis.log(redis.LOG_WARNING, 'a', 5, {}, 'b\\255')")

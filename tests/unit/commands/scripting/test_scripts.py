@@ -48,7 +48,7 @@ def test_a_loaded_script_stays(node: Node) -> None:
     assert node.ask("EVALSHA", sha("return 'loaded'"), "0") == b"$6\r\nloaded\r\n"
 
 
-def test_others_are_told_of_a_new_script_once(make_node: Callable[..., Node]) -> None:
+def test_a_new_script_is_sent_to_peers_once(make_node: Callable[..., Node]) -> None:
     told: list[tuple[bytes, bytes | None]] = []
     here = make_node(on_new_script=told.extend)
     for _ in range(2):

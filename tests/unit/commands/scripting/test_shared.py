@@ -101,7 +101,7 @@ def test_sources_above_the_limit_are_refused_and_a_flush_makes_room(make_node: C
     assert script_command(host, [*load[:2], b"return 2"])
 
 
-def test_what_other_nodes_tell_is_learnt_above_the_limit(make_node: Callable[..., Node]) -> None:
+def test_scripts_from_peers_are_accepted_above_the_limit(make_node: Callable[..., Node]) -> None:
     host = make_node(sources_max=500).host
     host.learn([(b"library:one", code("one", "f", 1))], 1)
     assert host.libraries.function(b"f") is not None

@@ -115,7 +115,7 @@ def test_the_other_side_resets_while_the_channel_is_held(line: Line) -> None:
     assert line.handler.ends == ["connection lost"]
 
 
-def test_closing_twice_tells_once_and_nothing_more_leaves(line: Line) -> None:
+def test_closing_twice_notifies_once_and_sends_nothing_more(line: Line) -> None:
     line.channel.write(b"unsent")
     line.channel.close("enough")
     line.channel.close("again")

@@ -154,7 +154,7 @@ def test_close_when_sent_sends_everything_first(line: Line) -> None:
     assert line.there.ends == ["closed by the other side"]
 
 
-def test_closing_tells_both_ends_once(line: Line) -> None:
+def test_closing_notifies_both_ends_once(line: Line) -> None:
     line.turn()
     line.near.close("enough")
     line.near.close("again")

@@ -76,7 +76,7 @@ async def a_closed_port() -> int:
     return port
 
 
-async def test_trouble_with_the_source_is_told_once_and_it_is_read_again(
+async def test_trouble_with_the_source_is_reported_once_and_it_is_read_again(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     task, source, members = asking("no answer", "no answer", [], [])
@@ -107,7 +107,7 @@ async def test_nobody_is_asked_before_the_source_was_read_unless_by_hand(
     assert members.asked == [[]]
 
 
-async def test_a_seed_that_does_not_listen_is_told_once() -> None:
+async def test_a_seed_that_does_not_listen_is_reported_once() -> None:
     port = await a_closed_port()
     task, _, _ = asking([Seed("127.0.0.1", port)])
     with capture_logs() as logs:
@@ -134,7 +134,7 @@ async def test_it_asks_at_once_when_there_is_somebody_new(autojump_clock: trio.t
         nursery.cancel_scope.cancel()
 
 
-async def test_who_does_not_answer_is_told_from_who_is_not_there(
+async def test_a_silent_seed_is_distinguished_from_an_absent_one(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     port = await a_closed_port()

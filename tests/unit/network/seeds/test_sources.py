@@ -126,14 +126,14 @@ async def test_a_name_is_looked_up_with_the_search_list(
     assert sorted(seed.host for seed in seeds) == RECORDS["A"]
 
 
-async def test_a_name_that_is_not_there_is_told() -> None:
+async def test_a_name_that_is_not_there_is_reported() -> None:
     async with name_server() as server:
         with pytest.raises(SeedsError, match=r"A of nobody\.example\.com: .*does not exist"):
             await source_of(named(server, "A", "nobody.example.com")).read()
 
 
 @pytest.mark.parametrize("answer", [lambda data: None, lambda data: b"garbage"], ids=["none", "garbage"])
-async def test_a_name_server_that_does_not_answer_is_told(
+async def test_a_name_server_that_does_not_answer_is_reported(
     answer: Callable[[bytes], bytes | None], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(sources, "DNS_TIMEOUT_S", 0.3)
@@ -142,7 +142,7 @@ async def test_a_name_server_that_does_not_answer_is_told(
             await source_of(named(server, "A")).read()
 
 
-async def test_text_records_without_seeds_are_told(monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_text_records_without_seeds_are_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setitem(RECORDS, "TXT", ['"v=spf1 -all"'])
     async with name_server() as server:
         with pytest.raises(SeedsError, match=r"TXT of cluster\.example\.com: .*v=spf1"):
@@ -196,7 +196,7 @@ async def test_a_page_in_the_form_of_florida() -> None:
     ],
     ids=["404", "html", "bytes", "long"],
 )
-async def test_a_page_that_is_something_else_is_told(body: bytes, status: int, reason: str) -> None:
+async def test_a_page_that_is_something_else_is_reported(body: bytes, status: int, reason: str) -> None:
     async with web_server(body, status) as url:
         with pytest.raises(SeedsError, match=reason):
             await source_of(HttpSeeds(url)).read()
@@ -207,7 +207,7 @@ async def test_an_empty_page_is_no_seeds() -> None:
         assert await source_of(HttpSeeds(url)).read() == []
 
 
-async def test_a_server_that_is_not_there_is_told() -> None:
+async def test_a_server_that_is_not_there_is_reported() -> None:
     async with web_server(b"") as url:
         pass
     with pytest.raises(SeedsError, match=url):

@@ -39,7 +39,7 @@ def test_a_stream_entry_gets_the_id_that_was_chosen(options: str, id_: str) -> N
     assert told(f"XADD s {options}{id_} f *", b"$3\r\n9-4\r\n") == wanted
 
 
-def test_a_stream_that_was_not_made_is_not_told() -> None:
+def test_a_stream_that_was_not_made_is_not_replicated() -> None:
     assert told("XADD s NOMKSTREAM * f v", b"$-1\r\n") is None
     assert told("XADD s NOMKSTREAM * f v", b"_\r\n") is None
 
@@ -83,6 +83,6 @@ def test_a_write_that_builds_is_run_where_the_same_keys_are() -> None:
     assert told("RENAME a b", b"+OK\r\n", [b"a", b"b"], [b":1\r\n", b":0\r\n"]) == wanted
 
 
-def test_a_sort_that_stores_nothing_is_not_told() -> None:
+def test_a_sort_that_stores_nothing_is_not_replicated() -> None:
     assert told("SORT k", b"*0\r\n", [b"k"], [b":0\r\n"]) is None
     assert told("SORT k STORE d", b":0\r\n") == [b"SORT", b"k", b"STORE", b"d"]

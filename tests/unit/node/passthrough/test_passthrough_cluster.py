@@ -119,7 +119,7 @@ def test_a_node_that_is_cut_off_has_nothing_wrong_afterwards(seed: int) -> None:
     assert_alike(simulation)
 
 
-def test_a_node_that_missed_more_than_hints_tell_forgets_everything() -> None:
+def test_a_node_with_incomplete_hints_flushes_its_cache() -> None:
     simulation = cluster(5)
     for key in KEYS:
         simulation.ask(NAMES[0], Level.DC_ONE, b"SET", key, b"old")

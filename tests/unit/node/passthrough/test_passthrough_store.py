@@ -25,7 +25,7 @@ def store(server: TinyServer) -> PassthroughStore:
     return server.open_store(make("slots", "{}"))
 
 
-def test_what_is_told_is_run_in_order_and_counts_when_it_is(
+def test_replicated_writes_run_in_order_and_count_when_they_have_run(
     store: PassthroughStore, server: TinyServer, later: Queue
 ) -> None:
     requests = [packed("SET", "a", "1"), packed("INCR", "a"), packed("DEL", "b")]

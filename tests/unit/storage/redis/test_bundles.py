@@ -110,7 +110,7 @@ def test_what_the_server_lost_does_not_hold_up_what_left_beside_it(wire: SyncCon
         assert plain(node.record(key)) == plain(like.record(key))
 
 
-def test_a_refused_transaction_is_told_in_the_servers_words(wire: SyncConnection) -> None:
+def test_a_refused_transaction_is_reported_in_the_servers_words(wire: SyncConnection) -> None:
     bundle = Bundle(SLOT_OF)
     bundle.add(b"k", Entry((1, b"v", 0, 0, None), is_blind=True))
     refused = [b"$-1\r\n", b"+OK\r\n", b"-OOM no room\r\n", b"+QUEUED\r\n", b"-EXECABORT aborted\r\n"]

@@ -42,7 +42,7 @@ def run(wire: SyncConnection, node: RemoteNode, *args: bytes, head: bytes | None
     return outcome_in(answers[0], refused, 1)
 
 
-def test_what_has_changed_is_told_with_its_payload(wire: SyncConnection) -> None:
+def test_a_changed_key_is_reported_with_its_payload(wire: SyncConnection) -> None:
     outcome = run(wire, RemoteNode(wire), b"SET", KEY, b"v", b"PX", b"50000")
     assert outcome.reply == b"+OK\r\n"
     assert outcome.was_as_thought
@@ -52,7 +52,7 @@ def test_what_has_changed_is_told_with_its_payload(wire: SyncConnection) -> None
     assert became.expires_ms > 50_000
 
 
-def test_what_has_not_changed_is_not_told(wire: SyncConnection) -> None:
+def test_an_unchanged_key_is_not_reported(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"HSET", KEY, b"f", b"v")
     for request in ((b"HSET", KEY, b"f", b"v"), (b"LPUSH", KEY, b"x"), (b"HGETALL", KEY)):
@@ -62,7 +62,7 @@ def test_what_has_not_changed_is_not_told(wire: SyncConnection) -> None:
     assert wire.ask("KEYS", b"\x01d*") == []
 
 
-def test_what_goes_and_comes_is_told(wire: SyncConnection) -> None:
+def test_deleted_and_created_keys_are_reported(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"HSET", KEY, b"f", b"v")
     (became,) = run(wire, node, b"DEL", KEY).became
@@ -107,7 +107,7 @@ def test_a_head_that_the_server_writes() -> None:
     assert listed_head(written) == listed_head(encode_head(full))
 
 
-def test_what_stands_beside_its_key_is_told(wire: SyncConnection) -> None:
+def test_changes_beside_the_key_are_reported(wire: SyncConnection) -> None:
     node, answers = RemoteNode(wire), list[bytes]()
     payload = sealed(bytes.fromhex("0781bde72cb1eb5e7400") + b"x\x00", 11)
 

@@ -26,7 +26,7 @@ def test_the_last_sixteenth_is_kept() -> None:
     }
 
 
-def test_who_may_not_ask_is_told_nothing() -> None:
+def test_a_user_without_permission_gets_no_figures() -> None:
     room = Room()
     room.received(b"-NOPERM User node has no permissions to run the 'info' command\r\n")
     assert (room.shortage, room.failure) == (None, None)

@@ -243,7 +243,7 @@ def test_keys_of_the_nodes_own_are_refused() -> None:
     assert driver.refusal(b"k\x01") is None
 
 
-def test_errors_of_the_server_are_told(wire: SyncConnection) -> None:
+def test_errors_of_the_server_are_reported(wire: SyncConnection) -> None:
     driver = RedisDriver(SLOT_OF)
     with pytest.raises(ProtocolError, match="read a key: OOM"):
         driver.found(b"k", b"-OOM no memory\r\n")
@@ -277,7 +277,7 @@ def test_which_mistakes_pass() -> None:
     assert "write a key: READONLY" in str(replica)
 
 
-def test_a_user_who_may_not_load_functions_is_told(wire: SyncConnection, socket_path: str) -> None:
+def test_a_missing_permission_to_load_functions_is_reported(wire: SyncConnection, socket_path: str) -> None:
     wire.ask("ACL", "SETUSER", "limited", "on", "nopass", "~*", "+@all", "-function")
     with connected(socket_path) as opened:
         limited = SyncConnection(opened)

@@ -59,7 +59,7 @@ def full() -> tuple[ListedStore, Server]:
     return store, server
 
 
-def test_what_is_refused_is_told_nobody_and_written_later() -> None:
+def test_a_refused_write_is_not_replicated_and_is_written_later() -> None:
     store, server = full()
     told: list[bool] = []
     store.on_refused = lambda: told.append(True)

@@ -141,7 +141,7 @@ async def test_a_server_that_is_asked_nothing_is_pinged(autojump_clock: MockCloc
         assert pipe.answered == pytest.approx(20, abs=2)
 
 
-async def test_silence_ends_it_and_those_who_wait_are_told(autojump_clock: MockClock) -> None:
+async def test_silence_ends_the_connection_and_fails_waiting_requests(autojump_clock: MockClock) -> None:
     server = Server()
     async with kept(server) as connection:
         await until_up(connection)

@@ -75,7 +75,7 @@ def test_all_is_said_at_once_and_all_must_be_well(welcome: bytes) -> None:
         (None, WELCOME.replace(b"9.1.2", b"6.1.2"), "is valkey 6.1.2; needed is"),
     ],
 )
-def test_the_first_mistake_is_told_in_words(password: bytes | None, reply: bytes, said: str) -> None:
+def test_the_first_mistake_is_reported_in_words(password: bytes | None, reply: bytes, said: str) -> None:
     _, done = greet(steps(Greeted(), password), reply, b"-NOAUTH x\r\n", b"-NOAUTH x\r\n", b"-NOAUTH x\r\n")
 
     assert len(done) == 1
@@ -118,7 +118,7 @@ def test_a_connection_that_ends_is_no_answer() -> None:
         (b"ERROR\r\n", "does not welcome this node: ERROR"),
     ],
 )
-def test_a_memcached_tells_its_version(reply: bytes, said: str) -> None:
+def test_a_memcached_reports_its_version(reply: bytes, said: str) -> None:
     sent, done = greet(memcached_steps(Greeted()), reply, is_memcached=True)
 
     assert sent == [b"version\r\n"]

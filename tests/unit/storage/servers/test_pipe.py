@@ -61,7 +61,7 @@ def test_several_requests_are_answered_together(pipe: ServerPipe) -> None:
     assert got == [[b":1\r\n", b":2\r\n", b":3\r\n"], b":4\r\n"]
 
 
-def test_at_the_end_everybody_is_told_once(pipe: ServerPipe, ends: list[str]) -> None:
+def test_at_the_end_every_waiter_is_notified_once(pipe: ServerPipe, ends: list[str]) -> None:
     got: list[Any] = []
     pipe.send(b"a", got.append)
     pipe.ask(b"b", lambda value: got.append(("value", value)))
@@ -75,7 +75,7 @@ def test_at_the_end_everybody_is_told_once(pipe: ServerPipe, ends: list[str]) ->
     assert not pipe.has_room
 
 
-def test_the_end_is_told_before_the_requests_hear_of_it(pipe: ServerPipe) -> None:
+def test_the_end_is_reported_before_the_requests_hear_of_it(pipe: ServerPipe) -> None:
     order: list[str] = []
     pipe.on_closed = order.append
     pipe.send(b"a", lambda reply: order.append("request"))
