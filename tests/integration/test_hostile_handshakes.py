@@ -120,18 +120,21 @@ class Wire:
 
     def agree(self) -> "Wire":
         """Finish the handshake, and see that it holds."""
+        self.shake_hands()
+        self.sock.sendall(self.outgoing.read())
+        for _ in range(2):  # the second is served by the native core, if there is one
+            self.sock.sendall(self.sealed(PING))
+            assert self.read() == PONG
+        return self
+
+    def shake_hands(self) -> None:
+        """Do the handshake, but do not send its last records yet."""
         while True:
             try:
-                self.tls.do_handshake()
+                return self.tls.do_handshake()
             except ssl.SSLWantReadError:
                 self.sock.sendall(self.outgoing.read())
                 self.receive()
-            else:
-                self.sock.sendall(self.outgoing.read())
-                for _ in range(2):  # the second is served by the native core, if there is one
-                    self.sock.sendall(self.sealed(PING))
-                    assert self.read() == PONG
-                return self
 
     def sealed(self, data: bytes) -> bytes:
         """The records that say `data`."""
@@ -215,6 +218,15 @@ def test_garbage_ends_a_handshake(subject: Subject) -> None:
                 wire.sock.shutdown(socket.SHUT_WR)
                 heard(wire.sock)
     wait_until(lambda: subject.fact("waiting") == 0, "nobody is waited for")
+
+
+def test_request_between_the_handshake_and_the_end_of_the_input_is_answered(subject: Subject) -> None:
+    for _ in range(10):
+        with closing(Wire(call(subject.node), subject.context)) as wire:
+            wire.shake_hands()
+            wire.sock.sendall(wire.sealed(PING))
+            wire.sock.shutdown(socket.SHUT_WR)
+            assert wire.read() == PONG
 
 
 def test_plain_text_gets_an_error(subject: Subject) -> None:

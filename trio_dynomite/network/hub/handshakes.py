@@ -105,6 +105,13 @@ class Handshake:
             with suppress(OSError):  # the next read reports a closed connection
                 self.channel.sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVLOWAT, count)
 
+    def answers_first(self) -> bool:
+        """Put off the end of the input while the thread completes the handshake: requests may have come."""
+        is_early = self.is_queued and self.tls is not None
+        if is_early:
+            self.channel.hold(True)
+        return is_early
+
     def work(self) -> None:
         """Continue the handshake. Called in the thread."""
         try:
@@ -122,6 +129,7 @@ class Handshake:
         self.is_queued = self.is_in_work = False
         if self.channel.is_closed:
             return
+        self.channel.hold(False)
         if self.outgoing.pending:
             self.channel.write(self.outgoing.read())
         if self.outcome is None:
@@ -135,6 +143,7 @@ class Handshake:
             self.handshakes.forget(self)
             self._wake_at(1)
             self.incoming.write(self._early)
+            self._early.clear()
             pipe = TlsPipe(self.handshakes.hub, self.channel, self.tls, self.incoming, self.outgoing, True)
             self.serve(pipe)
 
@@ -184,6 +193,7 @@ class Handshakes:
         ):
             self._drop(one, "too many unfinished TLS handshakes")
         handshake = Handshake(self, channel, caller, context, serve, on_failed, refusal)
+        channel.answers_first = handshake.answers_first
         if not self._waiting:
             self._wake.set()  # the task has to watch the time limit now
         self._waiting.add(handshake, time.monotonic())
