@@ -204,6 +204,36 @@ def test_client_that_sends_no_more_gets_an_element_that_is_there(
     assert not client.connection.session.answers_first()
 
 
+def test_client_that_sends_no_more_gets_the_replies_of_delayed_commands() -> None:
+    cluster = started()
+    client, simulation = cluster.client(cluster.borrower), cluster.simulation
+    session, blocking = client.connection.session, client.connection.node.engine.blocking
+    replies = client.send("BLPOP $b 0.5", "RPUSH $a x", "BLPOP $a 0", "PING")
+    simulation.run_for(0.49)
+    while not (replies and blocking.has(session)):
+        simulation.run_for(0.00005)
+    assert session.answers_first()  # the second pop has only just begun
+
+    simulation.run_for(0.1)
+    assert len(replies) == 4
+
+
+def test_client_that_sends_no_more_gets_the_replies_behind_a_pop_that_has_just_ended() -> None:
+    cluster = started()
+    client = cluster.client()
+    session, blocking = client.connection.session, client.connection.node.engine.blocking
+    replies = client.send("BLPOP $a 0", "PING")
+    cluster.simulation.run_for(0.1)
+
+    def end_both() -> None:
+        blocking.unblock(session, as_error=False)
+        assert session.answers_first()
+
+    client.connection.node.turn(end_both)
+    cluster.simulation.run_for(0.1)
+    assert len(replies) == 2
+
+
 def test_transaction_sees_the_uses_that_the_lender_has_tracked() -> None:
     cluster = started()
     client = cluster.client()

@@ -76,6 +76,8 @@ class Paced(Outbox):
 
     def received(self, data: bytes) -> None:
         """Run every command in bytes from the client."""
+        if self._last_words is not None:  # after a protocol error, a value could be taken for commands
+            return
         native = self.server.native
         if native is None or self.client is None:
             self.parse(data)
@@ -287,10 +289,13 @@ class Paced(Outbox):
         """Called when the client sends no more. Return whether the session ends after replies that are due.
 
         The client may have closed only its own direction, as `nc` does. Replies may wait for other nodes,
-        or in the pipe for storage."""
-        if not (self._queue or self.pipe.unsent) or self._backlog or self._may_wait_long:
+        or in the pipe for storage. After delayed commands, reading resumes and meets the end again."""
+        if not (self._queue or self.pipe.unsent or self._backlog) or self._may_wait_long:
             return False
-        self.end()
+        if self._backlog or self._last_words is not None:
+            self.pipe.hold(True)
+        else:
+            self.end()
         return True
 
     @property

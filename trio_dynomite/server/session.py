@@ -197,6 +197,7 @@ class Session(Paced):
         return names, engine.store.is_congested and any([guards.writes(self, row) for row in rows])
 
     def _run(self, commands: list[list[bytes]]) -> None:
+        self.last_active_s = self.server.engine.turn.mono_s  # they may have been delayed
         goes_together = len(commands) > 1
         while commands and (commands := self._run_each(commands, goes_together)):
             rest = commands[self._run_together(commands) :]

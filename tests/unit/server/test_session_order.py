@@ -141,6 +141,15 @@ class TestTheEnd:
         assert found == b"+OK\r\n*0\r\n+PONG\r\n-ERR Protocol error: invalid multibulk length\r\n"
         assert stage.is_ending()
 
+    def test_nothing_runs_behind_a_protocol_error_that_waits(self, stage: Stage) -> None:
+        ours = stage.key_led_by("n1")
+        stage.raw(b"BLPOP %b 0\r\n*x\r\n" % ours)
+        stage.raw(b"PING\r\n")
+        stage.session.server.engine.blocking.unblock(stage.session, as_error=False)
+
+        assert stage.turn() == b"*-1\r\n-ERR Protocol error: invalid multibulk length\r\n"
+        assert stage.is_ending()
+
     def test_quit_waits_for_the_replies_before_it_and_nothing_after_it_is_run(self, stage: Stage) -> None:
         ours, theirs = stage.key_led_by("n1"), stage.key_led_by("n2")
 
