@@ -210,6 +210,12 @@ class TestOrder:
         assert stage.raw(said) == b""
         assert stage.acknowledge("n2") == b"STORED\r\nNOT_FOUND\r\nSTORED\r\n"
 
+    def test_a_quiet_write_leaves_the_replies_behind_it_whole(self, stage: MemcachedStage) -> None:
+        stage.choose(Level.DC_QUORUM)
+        key = stage.key_led_by("n1")
+        said = b"ms %b 1 q\r\nx\r\ntouch %b 0\r\ndelete %b\r\n" % (key, key, key)
+        assert stage.raw(said) + stage.acknowledge("n2") == b"TOUCHED\r\nDELETED\r\n"
+
     def test_who_wants_no_reply_gets_none(self, stage: MemcachedStage) -> None:
         stage.choose(Level.DC_QUORUM)
         mine, theirs = stage.key_led_by("n1"), stage.key_led_by("n2")

@@ -31,9 +31,6 @@ if TYPE_CHECKING:
     from trio_dynomite.native.clients import Client
     from trio_dynomite.server.memcached.service import Memcached
 
-_ERROR = 45
-"""The first byte of an error in Redis's protocol."""
-
 
 @define(eq=False)
 class MemcachedSession(Paced):
@@ -159,8 +156,8 @@ class MemcachedSession(Paced):
         return engine.submit_to(engine.table.locate(name), row, [NAMES[row.name], name, *args[1:]], self)
 
     def wait_for(self, batch: Batch, need: int, reply: bytes) -> None:
-        """`reply` may be sent when `batch` has `need` acknowledgements."""
-        super().wait_for(batch, need, spoken(reply) if reply[0] == _ERROR else reply)
+        """`reply` may be sent when `batch` has `need` acknowledgements. It may be joined with others."""
+        super().wait_for(batch, need, spoken(reply))
 
     def drain(self) -> None:
         """Send the replies at the head of the queue that have come."""
