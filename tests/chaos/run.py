@@ -42,6 +42,7 @@ def busy(hogs: int) -> Iterator[None]:
     finally:
         for process in processes:
             process.kill()
+        for process in processes:  # only now: beside the others, each would take long to end
             process.wait()
 
 

@@ -21,6 +21,7 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from functools import cache
@@ -40,6 +41,8 @@ _OF_FAKETIME = ("LD_PRELOAD", "FAKETIME_", "DONT_FAKE_")
 _IN_NETWORK = ("ip", "netns", "exec")
 _TOP = Path(__file__).parents[2]
 _MESSAGE_MAX = 1 << 20
+_FORKING = threading.Lock()
+"""Two threads must not get each other's process."""
 _IMPORTED = """streams cli.launch.command_line cli.launch.commands cli.launch.foreground node.lifecycle
     node.reload node.storage_session coordinator.remote.fetching storage.snapshotter storage.rocksdb.backups
     storage.rocksdb.store storage.redis.driver server.memcached.service network.seeds.asking admin.application
@@ -153,9 +156,10 @@ def run(
 def _fork(wire: socket.socket, request: Request, fds: Mapping[int, int]) -> ForkedProcess:
     """`fds` maps each descriptor of the new process to one of this process."""
     ended, ending = os.pipe()
-    socket.send_fds(wire, [json.dumps([asdict(request), [*fds]]).encode()], [ending, *fds.values()])
+    with _FORKING:
+        socket.send_fds(wire, [json.dumps([asdict(request), [*fds]]).encode()], [ending, *fds.values()])
+        pid, (pidfd,), _, _ = socket.recv_fds(wire, 16, 1)
     os.close(ending)
-    pid, (pidfd,), _, _ = socket.recv_fds(wire, 16, 1)
     return ForkedProcess(int(pid), pidfd, ended)
 
 
