@@ -158,7 +158,8 @@ def test_a_node_that_its_peers_refuse_does_not_serve_its_old_data(
     make_cluster: MakeCluster, tmp_path: Path, mistake: str
 ) -> None:
     storage = {"snapshot_every": "1m", "path": str(tmp_path / "data")}
-    sections = {"storage": storage, "timeouts": {"warm_up": "200ms"}, "tls": {}}
+    # The refusal must come within `warm_up`, after which a node that has heard nobody serves.
+    sections = {"storage": storage, "timeouts": {"warm_up": "1500ms"}, "tls": {}}
     right = {"secret": SECRET, "tls": "all" if mistake == "another authority" else "none"}
     cluster = make_cluster({"dc1": [1, 1]}, {**sections, "peers": right}, start=False)
     node = cluster["node2"]

@@ -39,7 +39,11 @@ def store() -> Iterator[RocksStore]:
             table.write_bytes(table.read_bytes().replace(b"MARK", b"####"))
         store = opened(path, PLAIN)
         yield store
-        store.close()
+        try:
+            store.close()
+        except Exception as error:  # a compaction may have met the damage, and RocksDB then fails to close
+            if "checksum mismatch" not in str(error):
+                raise
 
 
 def test_a_walk_does_not_end_silently_at_a_damaged_block(store: RocksStore) -> None:
