@@ -354,6 +354,16 @@ def test_flush_deletes_keys_that_are_lent_all_the_time(flush: str) -> None:
     assert all([isinstance(reply, list) for reply in replies])
 
 
+@pytest.mark.parametrize(("command", "reply", "left"), [("DBSIZE", 2, 2), ("FLUSHDB", b"OK", 0)])
+def test_command_on_all_keys_waits_for_the_next_borrower(command: str, reply: object, left: int) -> None:
+    cluster = started()
+    client = cluster.client(level=QUORUM)
+    client("SELECT 1", "MULTI", "GET $a", "GET $b", "EXEC")
+    assert client("MSETNX $a 1 $b 1") == 1
+    cluster.simulation.crash(cluster.borrower)
+    assert client.all(command, "EXISTS $a $b") == [reply, left]
+
+
 def test_recalls_starve_no_transaction_in_a_slow_network() -> None:
     cluster, replies = started(), list[Any]()
     network = cluster.simulation.network

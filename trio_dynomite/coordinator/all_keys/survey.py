@@ -62,7 +62,9 @@ def perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
     """Survey a stretch, when it has the effects of the transactions on its lent keys."""
     recalls, slots = surveyor.lender.recalls, _slots(surveyor, survey.first, survey.last)
     if not isinstance(survey, Flush) and (lent := recalls.between(slots[0], slots[-1])):
-        recalls.recall_many(lent, lambda: _perform(surveyor, survey, answer), only_changed=True)
+        recalls.recall_many(
+            lent, lambda: _perform(surveyor, survey, answer), lambda: answer(None), only_changed=True
+        )
     else:
         _perform(surveyor, survey, answer)
 

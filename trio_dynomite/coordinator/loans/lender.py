@@ -167,5 +167,5 @@ class Lender:
 
         if keys:
             self._flushes[route] += 1
-            self.recalls.recall_many(keys, recalled)
+            self.recalls.recall_many(keys, recalled, recalled)
         return not keys

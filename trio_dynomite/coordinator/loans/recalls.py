@@ -227,11 +227,18 @@ class Recalls:
         a moment after this has failed. The keys may be lent again by then."""
         self._call(Recall([*dict.fromkeys(keys)]), then, then)
 
-    def recall_many(self, keys: list[bytes], then: Callable[[], None], *, only_changed: bool = False) -> None:
+    def recall_many(
+        self,
+        keys: list[bytes],
+        served: Callable[[], None],
+        failed: Callable[[], None],
+        *,
+        only_changed: bool = False,
+    ) -> None:
         """Like `recall`, a window at a time. `only_changed`: as in `Recall`."""
         size = 10 * WINDOW if only_changed else WINDOW  # most of them stay
-        rest = partial(self.recall_many, keys[size:], then, only_changed=only_changed)
-        self._call(Recall(keys[:size], only_changed), rest if len(keys) > size else then, then)
+        rest = partial(self.recall_many, keys[size:], served, failed, only_changed=only_changed)
+        self._call(Recall(keys[:size], only_changed), rest if len(keys) > size else served, failed)
 
     def recall_some(self, keys: list[bytes]) -> None:
         """Recall one window of keys, for a request that asks again."""
@@ -272,7 +279,7 @@ class Recalls:
             of_key = self.post.table.of_key
             if strays := [key for key in some if key in self.loans and of_key(key).is_ready]:
                 self._is_reminding = True
-                self.recall_many(strays, self._reminded, only_changed=True)
+                self.recall_many(strays, self._reminded, self._reminded, only_changed=True)
 
     def _reminded(self) -> None:
         self._is_reminding = False
