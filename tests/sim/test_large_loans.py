@@ -1,8 +1,12 @@
 """Scripts that borrow very many keys, with small windows and limits."""
 
+from itertools import permutations
+from math import inf
+
 import pytest
 
 from tests.sim.spanning import QUORUM, Client, Cluster, started
+from trio_dynomite.cluster.peers.broadcast import Reply
 from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
 from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.model import Level
@@ -93,6 +97,30 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
 
     cluster.run_until(lambda: not cluster.has_loans, 15)
     assert cluster.client(cluster.borrower)("LLEN jobs") == JOBS
+
+
+def test_request_does_not_start_after_its_client_got_unknown() -> None:
+    cluster = started()
+    simulation, borrower_ = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
+    client, near = cluster.client(level=QUORUM), cluster.client(cluster.borrower, QUORUM)
+    assert near("MSETNX warm up the borrower") == 1
+    post = borrower_.engine.borrower.post
+    lend, held = post._listeners[Borrow], list[tuple[Borrow, Reply]]()
+    post._listeners[Borrow] = lambda *call: held.append(call)
+    post._busy_s = inf  # as while another request collects keys
+    replies = client.send("MSETNX $b 1 $c 1")
+    simulation.run_for(2.5)
+    assert (replies, len(held)) == ([], 1)
+
+    for one, other in permutations([cluster.borrower, client.connection.node.name]):
+        simulation.network.cut(one, other)
+    cluster.run_until(lambda: replies)
+    post._listeners[Borrow] = lend
+    borrower_.turn(lambda: lend(*held[0]))
+    simulation.run_for(0.5)
+    simulation.network.heal()
+    assert replies[0].startswith("UNKNOWN")
+    assert near("EXISTS $c") == 0
 
 
 @pytest.mark.parametrize("request_", [CLEAN, ["MSETNX", *map(str, range(4 * JOBS))]])

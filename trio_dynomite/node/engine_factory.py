@@ -150,6 +150,7 @@ def _roster_settings(
         without_seeds=evolve(settings, cluster=evolve(cluster, seeds=None)).members if is_divided else (),
         replaces=node.replaces or "",
         spreads=settings.cluster.spreads,
+        request_s=settings.timeouts.request,
         heartbeat_s=settings.timeouts.heartbeat,
         down_after_s=settings.timeouts.down_after,
         idle_s=settings.timeouts.peer_idle,

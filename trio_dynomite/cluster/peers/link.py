@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable
+from math import inf
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -142,8 +143,8 @@ class Link:
     received_bytes: int = 0
     _room_made: int = 0
     """Its value at the last check."""
-    _asked_s: deque[float] = field(factory=deque)
-    """When the unanswered HELLO and pings were sent."""
+    _asked_s: deque[tuple[float, float]] = field(factory=deque)
+    """When the unanswered HELLO and pings were sent, and when this node had last said that it is busy."""
     _reader: FrameReader = field(init=False)
     _unacked: deque[tuple[Batch, Flat, int, int, float, int]] = field(factory=deque)
     """(batch, effects, origin, bytes, monotonic time, token) of unacknowledged frames."""
@@ -168,7 +169,7 @@ class Link:
         """Send HELLO."""
         roster, node = self.roster, self.roster.node
         self.heard_s, self.founders = roster.turn.mono_s, roster.identity.founders
-        self._asked_s.append(roster.turn.mono_s)
+        self._asked_s.append((roster.turn.mono_s, -inf))
         hello = Hello(
             PROTOCOL,
             roster.settings.cluster,
@@ -290,7 +291,7 @@ class Link:
 
     def ping(self) -> None:
         """Send a heartbeat with this node's report."""
-        self._asked_s.append(self.roster.turn.mono_s)
+        self._asked_s.append((self.roster.turn.mono_s, self.roster.busy_s))
         news, stamp_ms = self.roster.identity.news(self), self.roster.stamp_ms_for(self.peer)
         self.pipe.write(Ping.of(self.roster.report(self.peer), news, stamp_ms).encoded())
 
@@ -378,7 +379,8 @@ class Link:
         self._line.take(message)
 
     def _on_pong(self, pong: Pong) -> None:
-        self.ponged_s, asked_s = self.roster.turn.mono_s, self._asked_s.popleft()
+        self.ponged_s = self.roster.turn.mono_s
+        asked_s, self.peer.heard_busy_s = self._asked_s.popleft()
         self.roster.renew_lease(self.peer, asked_s)
         self.roster.peer_reported(self.peer, pong, asked_s=asked_s)
 
@@ -405,7 +407,7 @@ class Link:
             return
         self.is_open = self.was_welcome = True
         self.peer.clock = Offset()  # it may be another process
-        asked_s = self._asked_s.popleft()
+        asked_s, _ = self._asked_s.popleft()
         roster.renew_lease(self.peer, asked_s)
         roster.peer_reported(self.peer, report_in(welcome), asked_s=asked_s)
         roster.link_opened(self.peer)
@@ -455,6 +457,8 @@ class Link:
                 self.peer.hints.append(origin, effects)
             batch.lost()
         asked, self._asked = self._asked, {}
+        for one in asked.values():  # a busy peer extends their deadlines
+            one.until_s = one.until_s and max(one.until_s, self.peer.busy_s + self.roster.settings.request_s)
         self.peer.unanswered += asked.values()
         self.peer.fail_unanswered(self.roster.turn.mono_s)
         self.forget_digests()

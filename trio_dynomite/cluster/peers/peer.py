@@ -47,6 +47,8 @@ class Peer(Contact):
     """Monotonic time of the last ping on its connection to this node; -inf without one."""
     busy_s: float = -inf
     """Monotonic time at which it last said that it runs a long script."""
+    heard_busy_s: float = -inf
+    """The last time at which this node said so, and the peer has answered a later ping."""
     silent_pages: int = 0
     """How often it fell silent when it was asked for records, since the last complete sync."""
     was_refused: bool = False

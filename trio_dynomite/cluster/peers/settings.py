@@ -14,6 +14,7 @@ class RosterSettings:
     """Describes the partitioner; it must be the same on all nodes."""
     other_fingerprint: str = ""
     """The same with the other value of `cluster.primaries`, which a plan overrides."""
+    request_s: float
     heartbeat_s: float
     down_after_s: float
     idle_s: float

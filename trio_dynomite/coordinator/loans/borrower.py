@@ -39,6 +39,7 @@ from trio_dynomite.protocol.replies import error, is_error
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.cluster.peers.broadcast import Reply
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load
@@ -92,6 +93,31 @@ class Job(Request):
     def is_unheard(self) -> bool:
         """Whether the connection to its client's node has ended."""
         return isinstance(self.waiter, Answer) and self.waiter.acceptor.is_closed
+
+    @property
+    def _sender(self) -> Peer | None:
+        return self.waiter.acceptor.peer if isinstance(self.waiter, Answer) else None
+
+    @property
+    def is_awaited(self) -> bool:
+        """Whether its client cannot have got `UNKNOWN`, so that it may run.
+
+        The client's node waits beyond the first deadline only while it hears that this node is busy."""
+        roster, sender = self.post.roster, self._sender
+        now_s = max(roster.turn.mono_s, roster.busy_s)  # this turn may have had a long script
+        if sender is None or (not self.is_extended and now_s < self.deadline_s):
+            return True
+        return now_s < sender.heard_busy_s + self.post.deadlines.request_timeout_s
+
+    def look_at_sender(self) -> None:
+        """Keep the link to its client's node. End the request if that is silent and may have given up."""
+        if (sender := self._sender) is None:
+            return
+        sender.use()
+        heard_s = sender.since_s if sender.link is None else sender.link.heard_s
+        is_silent = self.post.roster.turn.mono_s - heard_s > self.post.deadlines.patience_s / 2
+        if (is_silent or not sender.is_up) and not self.is_awaited:
+            self.done(NOT_BORROWED)
 
     @property
     def is_collecting(self) -> bool:
@@ -233,6 +259,8 @@ class Borrower:
         if self.ledger is not None:
             self.ledger.tick()
         self.post.say_busy()
+        for job in [one for one in self._queue if isinstance(one, Job) and one.is_waiting]:
+            job.look_at_sender()
         if self.is_busy:
             self._go_on()
 
@@ -294,7 +322,7 @@ class Borrower:
                 continue
             if isinstance(one, Job):
                 is_first = not one.is_collecting and one.after not in names and behind.isdisjoint(one.keys)
-                is_over = is_first and self._run(ledger, one, queue, done)
+                is_over = is_first and one.is_awaited and self._run(ledger, one, queue, done)
                 is_over = is_over or (one.is_collecting and self._collect(ledger, one))
                 if not is_over:
                     names.add(one.name)
