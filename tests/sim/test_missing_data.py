@@ -201,6 +201,20 @@ def test_removed_node_is_replaced_from_another_rack() -> None:
     assert values(simulation, A) == {VALUE}
 
 
+def test_nodes_in_memory_drop_a_node_one_restart_after_the_other() -> None:
+    simulation = filled(1, 1, 2, on_disks=False)
+    simulation.crash("d1r3n2")
+    del simulation.nodes["d1r3n2"]
+    edit(simulation, simulation.settings.nodes[:3])
+
+    for name in simulation.nodes:
+        simulation.crash(name)
+        start(simulation, name)
+        assert values(simulation, name) == {VALUE}
+
+    assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
+
+
 def test_removal_of_the_only_replica_needs_an_accepted_loss() -> None:
     simulation = filled(2)
     stop_all(simulation)

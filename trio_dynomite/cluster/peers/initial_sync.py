@@ -206,6 +206,10 @@ def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
     silent = [peer for peer in unheard if _is_silent(roster, peer)]
     if 2 * len(silent) < len(roster.peers) + 1:
         return True
+    # Peers with another `[[nodes]]` are copied, but never synced. Their restart waits for this node.
+    copied = [peer for peer in silent if not peer.has_same_ring and peer.name in roster.holdings.read]
+    if copied == silent and not roster.members.is_open:
+        return True
     learned = [peer for peer in roster.peers.values() if peer.is_serving and peer.synced]
     known = {slot for peer in learned for slot in roster.replica.slots_shared_with(peer)}
     return roster.replica.own_slots() <= known
