@@ -13,6 +13,7 @@ _DAYS_TO_ACT = 3
 """A certificate that expires within this many days is critical."""
 _PASSED_OVER = "Until then, its keys can be written only if another replica has room."
 _CHECK_DISK = "Check the free space, permissions and health of its disk."
+_IF_LOST = "If one is lost, take it out of the cluster; `trio-dynomite remove` needs --force for that."
 _LOG = "Its log has the details."
 
 
@@ -48,13 +49,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "{name} does not count for quorums",
             "{reason}",
-            "Start or reconnect the other nodes. If one is lost, take it out of the cluster.",
+            f"Start or reconnect the other nodes. {_IF_LOST}",
         ),
         "writes_in_doubt": Advice(
             CRITICAL,
             "{name} has writes of unknown outcome, and requests wait for it",
             "{reason}",
-            "Start or reconnect these replicas. If one is lost, take it out of the cluster.",
+            f"Start or reconnect these replicas. {_IF_LOST}",
         ),
         "members_unknown": Advice(
             WARNING,
