@@ -1,5 +1,6 @@
 """One node with a Redis of its own, as its operator and its clients see it."""
 
+import socket
 import subprocess
 import time
 from collections.abc import Iterator
@@ -38,6 +39,24 @@ def test_a_command_on_all_keys_sees_what_was_asked_before_it(node: LocalNode) ->
             pipeline.flushdb()
             pipeline.keys("*")
         assert pipeline.execute() == [True, 1, 1, b"1", True, []] * rounds
+
+
+def test_nothing_overtakes_a_command_that_waits_for_one_of_its_keys(tmp_path: Path) -> None:
+    with PatientCluster({"dc1": [2]}, {"storage": {"engine": "redis", "path": str(tmp_path)}}) as cluster:
+        cluster.wait_stable()
+        for node in cluster:  # one of them forwards
+            source, target = f"{{tag}}source:{node.name}", f"{{tag}}target:{node.name}"
+            node.command("SET", source, "old")
+            with redis.Redis(port=node.port) as client, client.pipeline(transaction=False) as pipeline:
+                pipeline.incr(f"{{tag}}cold:{node.name}").rename(source, target).set(source, "new")
+                assert pipeline.get(source).get(target).execute() == [1, True, True, b"new", b"old"]
+
+
+def test_a_rank_with_its_score_does_not_depend_on_the_server(node: LocalNode) -> None:
+    with socket.create_connection((node.host, node.port)) as client, client.makefile("rb") as replies:
+        client.sendall(b"HELLO 3\r\nECHO greeted\r\nZRANK cold member WITHSCORE\r\n")
+        assert b"greeted\r\n" in replies
+        assert replies.readline() == b"_\r\n"
 
 
 def test_a_server_that_is_nearly_full_takes_deletes_and_no_more(node: LocalNode) -> None:

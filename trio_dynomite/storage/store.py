@@ -234,6 +234,10 @@ class Store(Listing):
         """Whether storage keeps up with writes. If not, `then` is called in a later turn, when it does."""
         return True
 
+    def missing(self, keys: Iterable[bytes]) -> list[bytes]:
+        """Return the keys that must be fetched from a storage server."""
+        return []
+
     def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
         """Whether these records are in memory. If not, they are fetched, and `then` is called in a later
         turn."""

@@ -15,7 +15,7 @@ from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.remote import modules
 from trio_dynomite.coordinator.remote.cache_warmup import CacheWarmup
-from trio_dynomite.coordinator.remote.read_through import PASSABLE, read_through
+from trio_dynomite.coordinator.remote.read_through import is_passable, read_through
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import NodeState
@@ -103,7 +103,7 @@ class FetchingEngine(Engine):
         full = over_limit(self.load, caller)
         if full is not None:
             return full
-        if row.name in PASSABLE and not caller.read_level and _may_pass(store, missing[0]):
+        if is_passable(row, args) and not caller.read_level and _may_pass(store, missing[0]):
             read_through(self, store, row, args, caller)
         else:
             self.hold(store, route, row, args, caller, missing)
@@ -131,6 +131,8 @@ class FetchingEngine(Engine):
         """Submit a request again when the records of these keys are here."""
         self.held += 1
         request = self.forwarder.hold(route, row, args, caller)
+        if request.lane is not None and not row.has_one_key:
+            request.lane.waits_here += (request,)  # later ones may be in the lane already
         store.fetch(missing, lambda: self._fetched(request))
 
     def _fetched(self, request: Forward) -> None:

@@ -21,9 +21,11 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
 
 _STRINGS = ("get", "strlen", "getrange")
-_COLLECTIONS = ("llen", "lindex", "lrange", "scard", "sismember", "smismember", "zcard", "zrank", "zrevrank")
-PASSABLE = frozenset((*_STRINGS, *_COLLECTIONS))
+_COLLECTIONS = ("llen", "lindex", "lrange", "scard", "sismember", "smismember", "zcard")
+_PASSABLE = frozenset((*_STRINGS, *_COLLECTIONS))
 """Commands of one key whose replies are bulk strings, integers, arrays of those, or null."""
+_RANKS, _PLAIN_RANK = ("zrank", "zrevrank"), 3
+"""These are such commands without WITHSCORE. Redis 7.0 lacks that, and scores depend on the protocol."""
 _NULL, _NULL_OF_3 = b"$-1\r\n", b"_\r\n"
 
 
@@ -39,6 +41,11 @@ class ReadThrough(Request):
     def expire(self) -> None:
         """Answer with an error: the deadline has passed."""
         self.done(error("TIMEOUT the storage server did not answer in time"))
+
+
+def is_passable(row: Row, args: list[bytes]) -> bool:
+    """Whether every server answers this command as the node does."""
+    return row.name in _PASSABLE or (row.name in _RANKS and len(args) == _PLAIN_RANK)
 
 
 def read_through(engine: Engine, store: ListedStore, row: Row, args: list[bytes], caller: Caller) -> None:

@@ -62,7 +62,7 @@ class Lane:
     """Ordered requests without a reply."""
     waiting: deque[Waiting] = field(factory=deque)
     waits_here: tuple[Waiting, ...] = ()
-    """Requests that wait for a loan to end, or for their value to be built. No later one overtakes them."""
+    """Requests that wait for a loan to end, a long value, or several keys. No later one overtakes them."""
     _is_broken: bool = False
     """A request under way came back undone, so all later ones will."""
     _is_going: bool = False

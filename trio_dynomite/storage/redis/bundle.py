@@ -134,7 +134,7 @@ class Bundle:
         before = held.record
         assert before is not None
         needed = 0
-        if before[VALUE] is not None and before[EXPIRES]:  # it may have expired at the server
+        if before[VALUE] is not None:  # the server may have expired or evicted it
             needed = _KEY_OR_BESIDE if type(before[COUNTS]) is OpaqueBody else _KEY
         words = flat(changes)
         self._changed += keys_of(key, slot)

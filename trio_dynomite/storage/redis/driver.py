@@ -13,7 +13,7 @@ from typing import Any
 import hiredis
 from attrs import frozen
 
-from trio_dynomite.data.record import Record, digest
+from trio_dynomite.data.record import VALUE, Record, digest
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.storage.redis.bundle import Bundle, mistake_in
 from trio_dynomite.storage.redis.heads import listed_head
@@ -55,7 +55,11 @@ class RedisDriver:
         record = record_in(key, answer)
         head = answer[0] or b""
         uncounted = None if head or record is None else digest(record)
-        return Entry(record, head, held=Held(record, head, True), uncounted=uncounted)
+        entry = Entry(record, head, held=Held(record, head, True), uncounted=uncounted)
+        if head and answer[1] == b"none" and (record is None or record[VALUE] is None):
+            listed = listed_head(head)
+            entry.vanished = None if listed.kind is None else listed
+        return entry
 
     def bundle(self) -> Bundle:
         """Make a transaction."""

@@ -55,6 +55,8 @@ class Entry:
     """Commits whose change was not sent yet."""
     uncounted: int | None = None
     """The digest of a record that no node has written; it counts from its first change."""
+    vanished: Any = None
+    """The head of a record that counts as live, although the server has expired or evicted its value."""
 
 
 @define(eq=False)

@@ -14,6 +14,7 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.data.databases import MARK
+from trio_dynomite.data.record import tombstone
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.protocol.frames import MISTAKES
@@ -29,6 +30,8 @@ _FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
 _UNSETTLED = b"U"
 _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
+_SKEW_MS = 5000
+"""A value that is gone so shortly before its time has expired, by the server's clock."""
 
 
 @define(repr=False)
@@ -198,6 +201,19 @@ class ListedStore(RemoteStore):
         self.records[slot].size += after[0] - before[0]
         self.dead[slot] += after[1] - before[1]
         self.sums[slot] += hash_of(key) * (after[2] - before[2])
+
+    def _vanished(self, key: bytes, entry: Entry) -> None:
+        """As in `RemoteStore`. An evicted key is forgotten, so that it is copied from other replicas."""
+        head: Head = entry.vanished
+        slot, left, entry.vanished = self.slot_of(key), entry.record, None
+        if head.newest < self.floors[slot]:  # it is not counted any more
+            return
+        entry.record, entry.held = (head.reset, b"", 0, head.expires_ms, None), None  # as it is counted
+        self.set(slot, key, left or tombstone(head.newest), head.digest)
+        if left is None or head.expires_ms > self.now_ms() + _SKEW_MS:
+            self.forget(slot, key)
+        else:
+            self.on_expired("expired", key)
 
     # Without a look at what there is
 

@@ -83,7 +83,7 @@ class RemoteStore(Store):
     # Before a turn's work
 
     def missing(self, keys: Iterable[bytes]) -> list[bytes]:
-        """Return the keys that must be fetched."""
+        """As in `Store`."""
         find, locked = self.cache.find, self.cache.locked
         if locked:
             return [key for key in keys if key in locked or find(key) is None]
@@ -190,10 +190,15 @@ class RemoteStore(Store):
         entry = self.cache.find(key)
         if entry is None:
             self.cache.keep(key, found)
+            if found.vanished is not None:
+                self._vanished(key, found)
         else:
             self._reconcile(key, entry, found)
         if key not in self.cache.locked:
             self._serve(key)
+
+    def _vanished(self, key: bytes, entry: Entry) -> None:
+        """Count a key whose value the server has removed by itself. Only listed keys are counted."""
 
     def _serve(self, key: bytes) -> None:
         """Notify the requests that wait for a key: it is here."""

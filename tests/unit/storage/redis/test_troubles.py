@@ -9,11 +9,13 @@ from tests.servers import connected
 from tests.unit.storage.redis.looks import expected, litter, seen
 from tests.unit.storage.redis.node import SLOT_OF, Node, RemoteNode, plain
 from tests.unit.storage.redis.sync_connection import SyncConnection
-from trio_dynomite.data.record import is_stripped
+from trio_dynomite.data.record import digest, is_stripped
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.redis.bundle import mistake_in
 from trio_dynomite.storage.redis.cells import FOREIGN
 from trio_dynomite.storage.redis.driver import RedisDriver
+from trio_dynomite.storage.redis.layout import cells_at
 from trio_dynomite.storage.redis.library import load_step
 from trio_dynomite.storage.remote.driver import FullError
 from trio_dynomite.storage.remote.store import RemoteStore
@@ -88,6 +90,39 @@ def test_what_the_server_lost_is_written_anew_though_it_has_not_changed(
     node.end_turn()
     assert store_of(node).conflicts == 1
     assert_there(node, like)
+
+
+@pytest.mark.parametrize("kind", KINDS[1:])
+def test_a_change_of_an_evicted_key_writes_all_of_it(wire: SyncConnection, kind: str) -> None:
+    node, like = RemoteNode(wire), Node()
+    node.run(*MAKE[kind])
+    like.run(*MAKE[kind])
+    wire.ask("UNLINK", b"k")
+    assert node.run(*CHANGE[kind]) == like.run(*CHANGE[kind])
+    assert_there(node, like)
+
+
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("cause", ["expired", "evicted", "evicted before its time"])
+def test_a_key_that_the_server_removed_is_not_counted(wire: SyncConnection, kind: str, cause: str) -> None:
+    node, slot, events = RemoteNode(wire), SLOT_OF(b"k"), []
+    store = store_of(node)
+    store.on_expired = lambda event, key: events.append((event, key))
+    node.run(*MAKE[kind])
+    if cause != "evicted":
+        node.run(b"EXPIRE", b"k", FAR)
+    wire.ask("UNLINK", b"k")
+    if cause == "expired":
+        node.now_ms += int(FAR) * 1000 + 1000
+    for _ in range(2):
+        node.forget()
+        node.fetch({b"k"})
+        node.end_turn()
+    record = store.records[slot].get(b"k")
+    assert len(store.records[slot]) == store.dead[slot] == (record is not None) == (cause == "expired")
+    assert store.sums[slot] == (0 if record is None else hash_of(b"k") * digest(record))
+    assert events == ([("expired", b"k")] if cause == "expired" else [])
+    assert wire.ask("EXISTS", cells_at(b"k")) == 0
 
 
 @pytest.mark.parametrize("kind", KINDS)
