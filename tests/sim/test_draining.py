@@ -92,6 +92,10 @@ def test_an_endless_comparison_holds_up_a_drain_only_for_the_last_copy(racks: li
 def test_an_unreachable_peer_is_left_behind_unless_it_has_ended(has_ended: bool) -> None:
     simulation = with_keys([1], [1])
     here, there = simulation.nodes
+    simulation.crash(there)  # an earlier refusal proves nothing
+    simulation.run_for(1)
+    simulation.restart(there)
+    simulation.run_for(2)
     if has_ended:
         simulation.crash(there)
     else:

@@ -217,6 +217,7 @@ class Roster:
 
     def link_opened(self, peer: Peer) -> None:
         """Mark the peer as up, and exchange what both have missed."""
+        peer.was_refused = peer.is_unnamed = False
         self._become(peer, Liveness.UP, "connected")
         self.conflicts.met(peer.node.id)
         peer.synced, peer.agreed = False, frozenset()
