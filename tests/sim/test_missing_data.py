@@ -215,6 +215,24 @@ def test_nodes_in_memory_drop_a_node_one_restart_after_the_other() -> None:
     assert values(simulation, THIRD, Level.DC_QUORUM) == {VALUE}
 
 
+@pytest.mark.parametrize("is_last_copy", [False, True])
+def test_empty_node_waits_while_deleted_nodes_serve(is_last_copy: bool) -> None:
+    simulation = filled(2, 2, on_disks=False)
+    deleted = [B, "d1r2n2"] if is_last_copy else [B]
+    edit(simulation, tuple([node for node in simulation.settings.nodes if node.name not in deleted]))
+    simulation.crash(A)
+    start(simulation, A)
+    simulation.run_for(4.5)
+    assert "still serve, but are not in [[nodes]]" in reason(simulation, A)
+
+    if is_last_copy:
+        accept_loss(simulation, A)
+    else:
+        simulation.crash(B)
+
+    assert values(simulation, A) == ({VALUE, ABSENT} if is_last_copy else {VALUE})
+
+
 def test_removal_of_the_only_replica_needs_an_accepted_loss() -> None:
     simulation = filled(2)
     stop_all(simulation)

@@ -51,6 +51,8 @@ class Holdings:
     """Peers that this node has copied from since its ring last changed."""
     withheld: dict[str, set[int]] = field(factory=dict)
     """For some of them, the slots that they have not sent completely, because of writes in doubt."""
+    unlisted: dict[str, set[str]] = field(factory=dict)
+    """For some of them, their primaries that are not in this node's `[[nodes]]`."""
     former_nodes: Mapping[str, Node] = field(factory=dict)
     """The nodes of `ring` at the start."""
     elders: set[str] = field(factory=set)
@@ -92,6 +94,7 @@ class Holdings:
         """Note a complete sync with a peer."""
         self.read.add(name)
         self.withheld.pop(name, None)
+        self.unlisted.pop(name, None)
         if withheld:
             self.withheld[name] = withheld
 

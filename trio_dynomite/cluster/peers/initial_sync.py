@@ -28,7 +28,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
     if (unheard and not is_time) or roster.syncs.to_copy():
         return
-    reason = _why_wait(roster)
+    reason = _why_wait(roster) or _why_unlisted(roster, unheard)
     if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
         if reason:
             roster.log("data.given_up", reason=reason)
@@ -111,6 +111,19 @@ def _why_wait(roster: Roster) -> str:
         if reason := _why_missing(roster, part):
             return f"slots {part.slots[0]} to {part.slots[-1]} are missing: {reason}"
     return ""
+
+
+def _why_unlisted(roster: Roster, unheard: list[Peer]) -> str:
+    """Why this node waits for nodes that were deleted from its `[[nodes]]`; "" if it does not."""
+    names = _unlisted(roster, unheard)
+    if not names or _may_begin(roster, unheard):
+        return ""
+    return f"nodes that may have its keys still serve, but are not in [[nodes]] ({', '.join(names)})"
+
+
+def _unlisted(roster: Roster, peers: list[Peer]) -> list[str]:
+    """The primaries of these peers that this node cannot read. They may have the only copy of a range."""
+    return sorted({name for peer in peers for name in roster.holdings.unlisted.get(peer.name, ())})
 
 
 def _why_missing(roster: Roster, part: Missing) -> str:
@@ -208,7 +221,7 @@ def _may_begin(roster: Roster, unheard: list[Peer]) -> bool:
         return True
     # Peers with another `[[nodes]]` are copied, but never synced. Their restart waits for this node.
     copied = [peer for peer in silent if not peer.has_same_ring and peer.name in roster.holdings.read]
-    if copied == silent and not roster.members.is_open:
+    if copied == silent and not roster.members.is_open and not _unlisted(roster, copied):
         return True
     learned = [peer for peer in roster.peers.values() if peer.is_serving and peer.synced]
     known = {slot for peer in learned for slot in roster.replica.slots_shared_with(peer)}

@@ -330,11 +330,13 @@ class Syncs:
             peer.synced = False
 
     def ask_for_withheld(self) -> None:
-        """Read the peers again that have withheld keys, after a pause."""
+        """Read the peers again that have withheld keys or named unlisted primaries, after a pause."""
         roster = self.roster
         if not self.under_way and roster.turn.mono_s >= self._again_s:
             self._again_s = roster.turn.mono_s + _AGAIN_S
-            for name in roster.holdings.withheld.keys() & roster.peers.keys():
+            serving = {name for name, peer in roster.peers.items() if peer.is_serving}
+            naming = roster.holdings.unlisted.keys() & serving
+            for name in (roster.holdings.withheld.keys() & roster.peers.keys()) | naming:
                 roster.holdings.read.discard(name)
                 roster.peers[name].synced = False
 
@@ -375,6 +377,9 @@ class Syncs:
             ended = self.under_way.pop(peer.name)
             if not ended.slots_left and roster.own.view.ring == ring:
                 roster.holdings.note_read(peer.name, ended.withheld)
+                unlisted = set(ended.primaries) - {"", *roster.own.view.nodes}
+                if unlisted and not roster.members.is_open:
+                    roster.holdings.unlisted[peer.name] = unlisted
             if ended.records:
                 roster.log("sync.done", peer=peer.name, records=ended.records)
 
