@@ -7,6 +7,7 @@ import trio
 from attrs import evolve
 from trio.testing import MockClock
 
+from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.admin.draining import drain, hurry_repair, is_drained, left_behind, to_repair
 from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
 from trio_dynomite.model import Level, NodeState
@@ -72,6 +73,29 @@ def test_a_drain_waits_for_a_starting_peer_if_no_other_has_the_data() -> None:
 
     assert drained(simulation, 20) == []
     assert [simulation.nodes[there].engine.keyspace.get(key) for key in KEYS] == KEYS
+
+
+@pytest.mark.parametrize("racks", ["a", "abc"])
+def test_a_drain_waits_for_the_new_owner_of_slots_if_no_other_has_them(racks: str) -> None:
+    simulation = nobody_yet()
+    for rack in racks:
+        simulation.add(a_node(rack, rack, (63,)), seeds=["a"]).start()
+    wait_serving(simulation)
+    assert simulation.ask("a", Level.DC_QUORUM, b"MSET", *sorted(KEYS * 2)) == b"+OK\r\n"
+    simulation.network.delay_min_s = simulation.network.delay_max_s = 0.04
+    simulation.add(a_node("new", "a", (62,)), seeds=["a"]).start()
+    engine = simulation.nodes["a"].engine
+    while not ((peer := engine.roster.peers.get("new")) and peer.is_open):
+        simulation.run_for(0.01)
+    assert left_behind(engine) == (["new"] if racks == "a" else [])
+
+    assert drained(simulation, 20) == []
+    simulation.crash("a")
+    simulation.run_for(3)
+
+    moved = [key for key in KEYS if "new" in engine.table.of_key(key).placement.all]
+    assert len(moved) > 90
+    assert [simulation.nodes["new"].engine.keyspace.get(key) for key in moved] == moved
 
 
 @pytest.mark.parametrize(("racks", "ends"), [([1, 1, 1], True), ([1, 1], False)])

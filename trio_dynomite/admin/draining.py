@@ -115,7 +115,7 @@ def _successors(engine: Engine, lacks: Callable[[Peer], bool]) -> list[Peer]:
     behind = [peer for peer in roster.peers.values() if peer.is_open and lacks(peer)]
     found: set[Peer] = set()
     for route in engine.table.routes if behind else ():
-        if route.is_replica:
+        if engine.node.name in route.holders:  # a new owner copies from the former ones
             peers = [peer for peer in route.everywhere() if peer.is_open]
             # Another datacenter gets its writes through one of its nodes.
             far = {peer.node.datacenter for peer in peers if _awaits_writes(engine, peer) and peer in behind}
@@ -140,7 +140,9 @@ def _awaits_writes(engine: Engine, peer: Peer, before_s: float = inf) -> bool:
 
 def _lacks_data(engine: Engine, peer: Peer) -> bool:
     """Whether a peer may lack data that only a sync or a repair brings."""
-    is_copying = engine.own.has_all_data and not peer.has_all_data
+    # A change of the ring resets this node's `has_all_data`, also if it only gives slots away.
+    is_source = engine.own.has_all_data or (engine.roster.has_served and peer.state.is_warming)
+    is_copying = is_source and not peer.has_all_data
     return _lost_hints(engine, peer) or (is_copying and engine.store.key_count(0, SLOTS - 1) > 0)
 
 
