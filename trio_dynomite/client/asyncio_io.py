@@ -153,6 +153,7 @@ class AsyncioIO(IO):
         self._stop()
         while self._tasks:
             tasks = list(self._tasks)
+            self._tasks.clear()  # one whose start was interrupted does not remove itself
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)

@@ -334,6 +334,21 @@ def test_asyncio_keeps_its_deadlines_after_an_interruption_while_it_was_idle(ste
     asyncio.run(main())
 
 
+@pytest.mark.parametrize("steps", range(1, 6))
+def test_asyncio_client_ends_after_an_interruption_while_it_started_a_task(steps: int) -> None:
+    def ring() -> None:
+        raise TimeLimit
+
+    async def main() -> None:
+        io = AsyncioIO(Options()).begin()
+        with suppress(TimeLimit), at_step(steps, ring, lambda: True):
+            io._start(asyncio.sleep(0))
+        await io.end()
+        assert not io._tasks
+
+    asyncio.run(main())
+
+
 def test_trio_client_ends_after_an_interruption_at_every_step_of_closing_its_connections() -> None:
     def ring() -> None:
         raise TimeLimit
