@@ -5,7 +5,8 @@ command appends to the first. Every record is a register in which the later time
 acknowledged by a majority, or its primary is replaced: then each of its records may appear at any later time,
 or never. So the model needs no guard, and holds for any number of racks. The other faults: the borrower is
 replaced, and goes on calling; a call is delayed for any time. Keys are borrowed and returned any number of
-times. Majorities, leases and the order of timestamps are taken for granted.
+times. Majorities, leases and the order of timestamps are taken for granted; `test_term_model.py` checks
+that a borrower knows when it may have been replaced.
 
 `MODEL_SIZE=3` searches two lists with faults; the default is two lists without, and one with two.
 """
@@ -18,7 +19,7 @@ from typing import Any, NamedTuple
 import pytest
 from attrs import frozen
 
-LENT, CONFIRM, COMMIT, MERGED, LATER, MARKER, OLD_BORROW, OLD_RETURN, REWRITE, WHOLE = RULES = (
+LENT, CONFIRM, COMMIT, MERGED, LATER, MARKER, OLD_BORROW, OLD_RETURN, REWRITE, WHOLE, TERM = RULES = (
     "no command runs on a lent key",
     "a read at the borrower waits for a write of the journal",
     "effects leave after their commit",
@@ -29,6 +30,7 @@ LENT, CONFIRM, COMMIT, MERGED, LATER, MARKER, OLD_BORROW, OLD_RETURN, REWRITE, W
     "a return with a lower ticket is ignored",
     "each borrowing writes the loan",
     "the first patch of an inherited value is sent whole",
+    "a borrower drops its copies if another may have come between",
 )
 Items = tuple[int, ...]
 """A list: the numbers of transactions, and 0 for the single command."""
@@ -202,6 +204,8 @@ class Model:
             yield ran.commit(new)._replace(journal=effects, late_journal=())
             yield from self.replaced(ran._replace(late_journal=effects))
         yield from self.replaced(state)
+        if self.without == TERM:
+            yield state._replace(borrowers=state.borrowers[::-1])
         if state.late_journal:
             yield state._replace(journal=state.late_journal, late_journal=())
 
