@@ -104,6 +104,28 @@ def test_journal_and_loan_stay_while_effects_have_no_majority(cut_off: str) -> N
     assert engine.borrower.ledger.loans[key].effects
 
 
+def test_write_that_waits_for_a_lent_key_does_not_start_after_its_client_got_unknown() -> None:
+    cluster = without_waves(started([2, 2, 2]))
+    simulation, key = cluster.simulation, cluster.keys["$a"]
+    lender = simulation.nodes[cluster.primary(key)]
+    replicas = lender.engine.table.of_key(key).local_names
+    client = cluster.client(next(name for name in cluster.names if name not in replicas))
+    client("SET $a 0")
+    cluster.client()(*BOTH)
+    ledger = simulation.nodes[cluster.borrower].engine.borrower.ledger
+    assert ledger is not None
+    ledger.loans[key].is_busy = True  # so the recall waits
+
+    replies = client.send("SET $a late")
+    simulation.run_for(0.5)
+    lender.keep_busy(0.4)  # its own deadlines pass that much later
+    cluster.run_until(lambda: replies)
+    ledger.loans[key].is_busy = False
+    simulation.run_for(0.5)
+    assert replies[0].startswith("UNKNOWN")
+    assert client("GET $a") == b"1"
+
+
 def test_replica_confirms_a_returned_key_only_to_its_primary() -> None:
     cluster = started()
     key = cluster.keys["$a"]

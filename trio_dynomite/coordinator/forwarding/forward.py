@@ -139,6 +139,8 @@ class Forward(Request):
         """Go on: the records are here."""
         if self.is_waiting and self.lane is not None:
             self.lane.came_back(self)
+        elif self.row.write and self.forwarder.turn.mono_s >= self.deadline_s:
+            self.done(None)  # type: ignore[arg-type]  # its client's node may have reported UNKNOWN
         elif self.is_waiting:
             run_late(self.forwarder.router.keyspace.clock, self, self._submit)
 

@@ -168,7 +168,8 @@ class Member(Inner):
 
     def done(self, reply: bytes | None) -> None:
         """Pass on the reply. None: the request was not run."""
-        self.part.have(self.at, undone(self.args, "the ring has changed") if reply is None else reply)
+        reason = "the ring has changed, or the request has waited too long"
+        self.part.have(self.at, undone(self.args, reason) if reply is None else reply)
 
 
 def run_each(

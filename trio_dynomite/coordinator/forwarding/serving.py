@@ -195,10 +195,8 @@ class Serving:
                 return True
             ran.promise(here.follow(len(ran.replies)))
         for args in requests[len(here.replies) :]:
-            if (lanes := self._lanes_for(answer, args)) is not None:
+            if (lanes := self._lanes_for(answer, args)) is not None or is_apart:
                 here.run_apart(self.router, row_of(args), args, lanes, answer.until_s)
-            elif is_apart:
-                here.run_apart(self.router, row_of(args), args)
             else:
                 here.run(self.router, route_of(self.router, args), row_of(args), args)
         answer.made(before)
