@@ -1,5 +1,6 @@
 """Scripts that borrow very many keys, with small windows and limits."""
 
+from collections.abc import Callable
 from itertools import permutations
 from math import inf
 
@@ -9,6 +10,7 @@ from tests.sim.spanning import QUORUM, Client, Cluster, started
 from trio_dynomite.cluster.peers.broadcast import Reply
 from trio_dynomite.coordinator.loans import borrower, copies, ledger, recalls
 from trio_dynomite.coordinator.loans.messages import Post
+from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Apply, Borrow, GiveBack, Recall
 from trio_dynomite.storage import undo
@@ -99,28 +101,83 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
     assert cluster.client(cluster.borrower)("LLEN jobs") == JOBS
 
 
-def test_request_does_not_start_after_its_client_got_unknown() -> None:
-    cluster = started()
-    simulation, borrower_ = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
-    client, near = cluster.client(level=QUORUM), cluster.client(cluster.borrower, QUORUM)
-    assert near("MSETNX warm up the borrower") == 1
-    post = borrower_.engine.borrower.post
+def holding_loans(cluster: Cluster, name: str) -> Callable[[], None]:
+    """Keep a borrower busy, and waiting for its own keys. Return what lends them."""
+    node = cluster.simulation.nodes[name]
+    post = node.engine.borrower.post
     lend, held = post._listeners[Borrow], list[tuple[Borrow, Reply]]()
     post._listeners[Borrow] = lambda *call: held.append(call)
     post._busy_s = inf  # as while another request collects keys
-    replies = client.send("MSETNX $b 1 $c 1")
-    simulation.run_for(2.5)
-    assert (replies, len(held)) == ([], 1)
 
-    for one, other in permutations([cluster.borrower, client.connection.node.name]):
-        simulation.network.cut(one, other)
+    def release() -> None:
+        post._listeners[Borrow] = lend
+        assert held
+        node.turn(lambda: [lend(*call) for call in held])
+        cluster.simulation.run_for(0.5)
+
+    return release
+
+
+def cut(cluster: Cluster, *names: str) -> None:
+    for one, other in permutations(names):
+        cluster.simulation.network.cut(one, other)
+
+
+def test_request_does_not_start_after_its_client_got_unknown() -> None:
+    cluster = started()
+    client, release = cluster.client(level=QUORUM), holding_loans(cluster, cluster.borrower)
+    replies = client.send("MSETNX $b 1 $c 1")
+    cluster.simulation.run_for(2.5)
+    assert replies == []
+
+    cut(cluster, cluster.borrower, client.connection.node.name)
     cluster.run_until(lambda: replies)
-    post._listeners[Borrow] = lend
-    borrower_.turn(lambda: lend(*held[0]))
-    simulation.run_for(0.5)
-    simulation.network.heal()
+    release()
     assert replies[0].startswith("UNKNOWN")
-    assert near("EXISTS $c") == 0
+    assert cluster.client(cluster.borrower, QUORUM)("EXISTS $c") == 0
+
+
+def test_request_that_was_passed_on_does_not_start_after_its_client_got_an_error() -> None:
+    cluster = started()
+    first, second, third = cluster.simulation.nodes[cluster.borrower].engine.borrower._route.local_names
+    (key,) = [key for key in cluster.keys if cluster.primary(cluster.keys[key]) == second]
+    cut(cluster, first, third)
+    cluster.simulation.run_for(3)
+
+    client, release = cluster.client(third, QUORUM), holding_loans(cluster, first)
+    assert client(f"MSETNX {key} 1 $c 1").startswith(("UNKNOWN", "NOREPLICAS"))
+    release()
+    assert cluster.client(first, QUORUM)("EXISTS $c") == 0
+
+
+def test_former_borrower_leaves_a_request_with_an_extended_deadline_to_the_node_of_its_client() -> None:
+    cluster = started()
+    simulation = cluster.simulation
+    first, second, third = simulation.nodes[cluster.borrower].engine.borrower._route.local_names
+    simulation.crash(first)
+    simulation.run_for(0.5)
+    holding_loans(cluster, second)
+    replies = cluster.client(third, QUORUM).send("MSETNX $a 1 $b 1 $c 1")
+    simulation.run_for(2.5)
+    (job,) = simulation.nodes[second].engine.borrower._queue
+    assert isinstance(job, borrower.Job)
+    job.lanes = Lanes(is_remote=True)  # as at a second attempt, which may be passed on
+
+    simulation.restart(first)
+    queue = simulation.nodes[first].engine.borrower
+    cluster.run_until(lambda: queue._queue or replies)
+    assert job.name not in [one.name for one in queue._queue if isinstance(one, borrower.Job)]
+
+
+@pytest.mark.parametrize(("left_s", "runs"), [(2.9, 0), (4.0, 1)])
+def test_busy_borrower_keeps_the_deadline_of_the_client(left_s: float, runs: int) -> None:
+    cluster = started()
+    client, release = cluster.client(level=QUORUM), holding_loans(cluster, cluster.borrower)
+    client(f"DYNO_CONFIG:CONN_DEADLINE {client('DYNO_CONFIG:CONN_DEADLINE') + 1000 * left_s:.0f}")
+    client.send("MSETNX $b 1 $c 1")
+    cluster.simulation.run_for(3)
+    release()
+    assert cluster.client(cluster.borrower, QUORUM)("EXISTS $c") == runs
 
 
 @pytest.mark.parametrize("request_", [CLEAN, ["MSETNX", *map(str, range(4 * JOBS))]])

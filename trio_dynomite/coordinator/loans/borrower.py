@@ -18,12 +18,14 @@ from collections import deque
 from collections.abc import Iterable
 from functools import partial
 from itertools import islice
+from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.clocks import PROMPT_S
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
 from trio_dynomite.coordinator.loans.copies import KEYS_MAX, Copies, Draw, Run
 from trio_dynomite.coordinator.loans.journal import Journal
@@ -76,6 +78,10 @@ class Job(Request):
     name: bytes = b""
     after: bytes = b""
     """The name of its client's request that must run first."""
+    origin: int = 0
+    """The id of its client's node."""
+    origin_until_ms: float = inf
+    """The deadline that its client has set, by that node's clock."""
     draw: Draw | None = None
     trials: int = 0
     foreseen: int = 0
@@ -99,15 +105,34 @@ class Job(Request):
         return self.waiter.acceptor.peer if isinstance(self.waiter, Answer) else None
 
     @property
+    def _last_ms(self) -> float:
+        """The time by this node's clock beyond which its first deadline is not extended.
+
+        If another node has passed it on, its client's node may not hear that this one is busy."""
+        sender, turn = self._sender, self.post.roster.turn
+        if sender is None:
+            return self.until_ms
+        if sender.node.id != self.origin:
+            return -inf
+        latest_ms = sender.clock.at(turn.mono_s + PROMPT_S)  # a reading may have been under way so long
+        return turn.steady_ms + self.origin_until_ms - latest_ms
+
+    @property
     def is_awaited(self) -> bool:
-        """Whether its client cannot have got `UNKNOWN`, so that it may run.
+        """Whether its client cannot have got `UNKNOWN` or given up, so that it may run.
 
         The client's node waits beyond the first deadline only while it hears that this node is busy."""
         roster, sender = self.post.roster, self._sender
         now_s = max(roster.turn.mono_s, roster.busy_s)  # this turn may have had a long script
         if sender is None or (not self.is_extended and now_s < self.deadline_s):
             return True
-        return now_s < sender.heard_busy_s + self.post.deadlines.request_timeout_s
+        is_in_time = roster.turn.steady_ms + 1000 * (now_s - roster.turn.mono_s) < self._last_ms
+        return is_in_time and now_s < sender.heard_busy_s + self.post.deadlines.request_timeout_s
+
+    @property
+    def may_move(self) -> bool:
+        """Whether it may go to another borrower, which would take its deadline for the first."""
+        return not self.is_extended or self._sender is None
 
     def look_at_sender(self) -> None:
         """Keep the link to its client's node. End the request if that is silent and may have given up."""
@@ -156,7 +181,7 @@ class Job(Request):
         round_s = deadlines.request_timeout_s + self.post.roster.keyspace.scripts.time_max_s
         if turn.mono_s > self.since_s + _ROUNDS_MAX * round_s:
             self.done(_TOO_LONG)
-        elif not self.is_unheard and (later_s := deadlines.extend_for_self(self, self.until_ms, turn)):
+        elif not self.is_unheard and (later_s := deadlines.extend_for_self(self, self._last_ms, turn)):
             self.deadline_s, self.is_extended = later_s, True
         else:
             self.done(NOT_BORROWED)
@@ -219,7 +244,8 @@ class Borrower:
             return refusal
         self._numbers += 1
         job = Job.of(caller, row, args, caller.wait(), number=self._numbers, keys=keys, post=self.post)
-        job.name, _, job.after = args[1].partition(b" ")
+        job.name, job.after, origin, until_ms = args[1].split(b" ")
+        job.origin, job.origin_until_ms = int(origin), float(until_ms)
         job.write_level, deadlines, turn = level, self.post.deadlines, self.router.turn
         job.deadline_s = deadlines.within(job.until_ms, turn, job.deadline_s)
         job.since_s = turn.mono_s
@@ -293,6 +319,8 @@ class Borrower:
         for one in queue:
             if isinstance(one, Recalled):
                 one.answer(None)
+            elif not one.may_move:
+                one.done(NOT_BORROWED)
             elif one.is_waiting and (reply := self.submit(one.row, one.args, one)) is not None:
                 one.done(reply)
 

@@ -110,6 +110,7 @@ class Joint(Request):
             reply = atomic.submit(spanning.router, row, [row.name.encode(), names, *args], self)
         else:
             self.since_s, self.lanes = spanning.router.turn.mono_s, NO_LANES
+            names += b" %d %.0f" % (spanning.roster.node.id, self.until_ms)
             reply = spanning.borrower.submit(SPAN, [SPAN.name.encode(), names, *self.args], self)
         if reply is not None:
             self.done(reply)

@@ -227,7 +227,8 @@ DROP = _row("\0drop", "write", _drop, first=1, last=-1)
 COMPARE = _row("\0compare", "readonly", _probe, first=1, last=-1, spread=Spread.SCATTER)
 """Like PROBE, for keys of any routes."""
 SPAN = _row("\0span", "write", None)
-"""Arguments: names of attempts as for TRY, then a request for the borrower."""
+"""Arguments: names of attempts as for TRY, followed by the id of the client's node and the client's deadline;
+then a request for the borrower."""
 TRY = _row("\0try", "write", _try, keys_of=_keys_within)
 TRY_READING = _row("\0try_ro", "readonly", _try, keys_of=_keys_within)
 """Arguments: the name of this attempt, and after a space that of one which it follows; then a request with
