@@ -68,8 +68,14 @@ class Hash(Protocol):
     def pages(self) -> Pages:
         """Return the same in pages, each field before its value."""
 
+    def timed_pages(self) -> Pages:
+        """Return (field, value, expiry time) in pages."""
+
+    def span(self) -> int:
+        """Return how many fields a read of all must pass, with the expired ones that are still stored."""
+
     def has_expiries(self) -> bool:
-        """Whether a field may have an expiry time."""
+        """Whether a field has an expiry time."""
 
     def expires_ms(self, field: bytes) -> int:
         """Return when `field` expires, in Unix milliseconds; 0 if it never does or is absent."""

@@ -11,7 +11,7 @@ The digest is a sum over the cells, updated by differences, so it costs a few in
 from abc import abstractmethod
 from collections.abc import Callable, Iterable, Iterator
 from itertools import chain, islice
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 import xxhash
 from attrs import define, field
@@ -46,6 +46,7 @@ PART_BITS = 8
 """The leading bits of an element's place that choose its partial sum."""
 _PART_SHIFT = PLACE_BITS - PART_BITS
 _MADE_WEIGHT = 0x9E3779B97F4A7C15
+_T = TypeVar("_T")
 _SMALL = 128
 """Up to this number of elements, an iteration or a random choice examines all of them."""
 _CELLS_AN_ELEMENT = 10
@@ -153,6 +154,17 @@ class Cells:
     def copied_pages(self, limit: int) -> Iterator[list[Any]]:
         """Copy the cells now, and return the last part of `pack` for `limit` of them at a time."""
 
+    @property
+    def can_pin(self) -> bool:
+        """Whether it has `pinned_fields`. Only the native core's large bodies do."""
+        return False
+
+    def pinned_fields(self, now_ms: int, limit: int, *, with_times: bool = False) -> Iterator[list[Any]]:
+        """Return the fields that have not expired, each before its value, or as (field, value, expiry time).
+
+        Each page passes `limit` cells. It may be read in a later turn, and shows no later write."""
+        raise NotImplementedError
+
     def expired(self, now_ms: int, most: int | None = None) -> list[bytes]:
         """Return the fields that `overdue` counts, or the first `most` of them."""
         if most == 0 or not 0 < self.due_ms <= now_ms:
@@ -196,7 +208,7 @@ class Cells:
         if distinct and count >= self.live:
             return self.listed()
         if self.live <= _SMALL or (distinct and count * 2 > self.live):
-            return _drawn(self.listed(), count, draw, distinct)
+            return drawn_from(self.listed(), count, draw, distinct=distinct)
         if not distinct:
             return [self._any(draw) for _ in range(count)]
         chosen: dict[bytes, Record] = {}
@@ -210,7 +222,7 @@ class Cells:
             element, cell = self.cells.sample(draw)
             if cell[VALUE] is not None:
                 return element, cell
-        return _drawn(list(self.items()), 1, draw, distinct=False)[0]
+        return drawn_from(list(self.items()), 1, draw, distinct=False)[0]
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[Element]]:
         """Return about `count` elements from `cursor` on, and the next cursor; a small body is returned
@@ -518,7 +530,8 @@ def score_of(cell: Record) -> float:
     return score if counts is None else 0.0 + score + sum([count[2] for count in counts])
 
 
-def _drawn(everything: list[Element], count: int, draw: Draw, distinct: bool) -> list[Element]:
+def drawn_from(everything: list[_T], count: int, draw: Draw, *, distinct: bool) -> list[_T]:
+    """Return random items of a list that is not empty, as `Cells.random` does. Its order changes."""
     if not distinct:
         return [everything[draw(len(everything))] for _ in range(count)]
     for at in range(min(count, len(everything))):

@@ -6,12 +6,13 @@ The garbage collector does not track it, so its record is not tracked either.
 
 cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING
-from libc.stdint cimport int64_t, uint8_t, uint64_t
+from libc.stdint cimport INT64_MAX, int64_t, uint8_t, uint64_t
 from libc.string cimport memcpy
 
 from trio_dynomite.data.buckets import joined_pages
 from trio_dynomite.data.cells import Cells, packed_extras
 from trio_dynomite.data.record import text
+from trio_dynomite.native.body import Pin
 
 from trio_dynomite.native.body cimport (
     PART_BITS, PLACE_BITS, SET, Body, Spot, Walk, base_of, count_below, dead_count, due_ms, find_live, forget,
@@ -243,6 +244,29 @@ def _packed_pages(bytearray cells, base, Py_ssize_t limit):
         yield flat
 
 
+def _unexpired_pages(Body body, pin, int64_t now_ms, Py_ssize_t limit, bint with_times):
+    """Yield the pages of `pinned_fields`."""
+    cdef bytes addresses = pin.addresses
+    cdef uint8_t** cells = <uint8_t**><char*>addresses
+    cdef Py_ssize_t count = len(addresses) // sizeof(uint8_t*), at = 0, end
+    cdef Cell cell
+    cdef list page
+    while at < count:
+        page, end = [], min(at + limit, count)
+        while at < end:
+            if at + AHEAD < count:
+                prefetch(cells[at + AHEAD])
+            decode(cells[at], &cell, base_of(body))
+            if not 0 < cell.expires_ms <= now_ms:
+                if with_times:
+                    page.append((bytes_of(cell.element), text_in(body, cells[at]), cell.expires_ms))
+                else:
+                    page.append(bytes_of(cell.element))
+                    page.append(text_in(body, cells[at]))
+            at += 1
+        yield page
+
+
 @cython.final
 cdef class NativeCells(Body, Cells):
     """The elements of one record."""
@@ -360,6 +384,13 @@ cdef class NativeCells(Body, Cells):
         for rank in range(0, live_count(self), PORTION_MAX):
             yield texts_from(self, rank, PORTION_MAX)
 
+    @property
+    def can_pin(self) -> bool:
+        return is_large(self)
+
+    def pinned_fields(self, now_ms, limit, *, with_times=False):
+        return _unexpired_pages(self, Pin(self, 0, live_count(self)), now_ms, limit, with_times)
+
     def scores(self):
         cdef Scores scores = Scores.__new__(Scores)
         scores.body = self
@@ -372,6 +403,8 @@ cdef class NativeCells(Body, Cells):
 
     def overdue(self, int64_t now_ms) -> int:
         if is_large(self):  # the keys of that tree are the times with the sign inverted
+            if now_ms == INT64_MAX:
+                return self.trees.dates.count
             return rank_of(&self.trees.dates, <uint64_t>(now_ms + 1) ^ <uint64_t>1 << 63, Text(b"", 0))
         return sum([due <= now_ms for due, _ in self.deadlines(self.packed_count)])
 

@@ -63,7 +63,7 @@ cdef inline void _prefetch_packed(Body body) noexcept:
 
 
 def _pinned_pages(Body body, pin, bint reverse):
-    """Yield the elements of a pin, as the view of its body has them in pages."""
+    """Yield the elements of a pin, as the view of its set or sorted set has them in pages."""
     cdef bytes addresses = pin.addresses
     cdef uint8_t** cells = <uint8_t**><char*>addresses
     cdef Py_ssize_t count = len(addresses) // sizeof(uint8_t*), size = PAGE, first = 0, at
@@ -77,8 +77,6 @@ def _pinned_pages(Body body, pin, bint reverse):
             data = cells[count - 1 - at if reverse else at]
             element = bytes_of(text_at(data))
             page.append((element, score_at(data)) if body.type == SORTED_SET else element)
-            if body.type == HASH:
-                page.append(text_in(body, data))
         yield page
         first += size
 
@@ -480,8 +478,14 @@ cdef class HashView(CellsView):
         cdef list texts = texts_from(<Body>self.body, 0, self.count_live()) if self.count_live() else []
         return list(zip(texts[::2], texts[1::2]))
 
+    def span(self) -> int:
+        return self.count_live()
+
     def pages(self) -> tuple:
-        return self.pinned(0, self.count_live(), False) or self.python().pages()
+        return self.python().pages()
+
+    def timed_pages(self) -> tuple:
+        return self.python().timed_pages()
 
     def has_expiries(self) -> bool:
         return self.count_live() != 0 and due_ms(<Body>self.body) != 0

@@ -81,8 +81,8 @@ native core."""
 
 
 def bulks(values: list[bytes]) -> bytes:
-    """Encode one or more items of an array of bulk strings."""
-    return bulk_strings(values)
+    """Encode items of an array of bulk strings."""
+    return bulk_strings(values) if values else b""
 
 
 def mapping(pairs: Sequence[tuple[bytes, bytes]], resp: int) -> bytes:

@@ -12,10 +12,10 @@ from math import inf, isfinite, isnan, nextafter
 from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
-from trio_dynomite.commands.keyspace import Pages, Pair, Scored, in_pages
+from trio_dynomite.commands.keyspace import PAGE, Pages, Pair, Scored, in_pages
 from trio_dynomite.commands.numeric import INT64_MAX, INT64_MIN, parse_int64
 from trio_dynomite.data import elements
-from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells, score_of
+from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells, drawn_from, score_of
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
 from trio_dynomite.data.record import (
@@ -32,7 +32,7 @@ from trio_dynomite.data.record import (
 from trio_dynomite.data.stamp import NODE_BITS, TICK, pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import bulk_mapping
-from trio_dynomite.storage.expiry import strip
+from trio_dynomite.storage.expiry import FIELDS_A_SLICE, strip
 
 if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -40,6 +40,8 @@ if TYPE_CHECKING:
 _EMPTY = ShelvedCells("")
 _EXACT = 1 << 53
 """Whole numbers up to this are exact as floats, so their sums do not depend on the order."""
+_SKIPS_A_REMOVAL, _REMOVALS_MAX = 100, 2000
+"""Skipping this many fields takes about as long as removing one; and the removals that take about 4 ms."""
 OVERFLOW = "ERR increment or decrement would overflow"
 
 
@@ -161,10 +163,22 @@ class HashView(CellsView):
 
     def pages(self) -> Pages:
         """The same in pages."""
+        if self._body.can_pin:
+            return len(self), self._body.pinned_fields(self._ks.now_ms, PAGE)
         return in_pages([one for texts in self._body.texts() for one in texts], 2)
 
+    def timed_pages(self) -> Pages:
+        """The same with the expiry times."""
+        if self._body.can_pin:
+            return len(self), self._body.pinned_fields(self._ks.now_ms, PAGE, with_times=True)
+        return in_pages([(field, text(cell), cell[EXPIRES]) for field, cell in self._body.items()])
+
+    def span(self) -> int:
+        """How many fields a read of all passes."""
+        return self._body.live
+
     def has_expiries(self) -> bool:
-        """Whether a field may expire."""
+        """Whether a field expires."""
         return bool(self._body.due_ms)
 
     def expires_ms(self, field: bytes) -> int:
@@ -228,8 +242,8 @@ class HashView(CellsView):
 
 
 class ExpiringHashView(HashView):
-    """A hash with more expired fields than one command should remove. Each method removes those that it
-    would meet."""
+    """A hash with more expired fields than one command should remove. Each method skips or removes those
+    that it would meet."""
 
     __slots__ = ()
 
@@ -249,12 +263,19 @@ class ExpiringHashView(HashView):
     def _strip_among(self, fields: Iterable[bytes]) -> None:
         self._strip([*filter(self._has_expired, dict.fromkeys(fields))])
 
-    def _whole(self) -> HashView:
-        """Return a view without any expired field, for a command on the whole hash."""
+    def _stripped(self) -> HashView | None:
+        """Return a view without expired fields for a read of all, or None if the read must skip them.
+
+        Even then some are removed, so that many reads together cost little more than the removal of all."""
+        body = self._body
         if not len(self):
             return HashView(self._ks, self._slot, self._key, None)
-        self._strip(self._body.expired(self._ks.now_ms))
-        return HashView(self._ks, self._slot, self._key, self._body)
+        most = FIELDS_A_SLICE + min(body.live // _SKIPS_A_REMOVAL, _REMOVALS_MAX)
+        self._strip(body.expired(self._ks.now_ms, most))
+        if body.can_pin and len(self) < body.live:
+            return None
+        self._strip(body.expired(self._ks.now_ms))
+        return HashView(self._ks, self._slot, self._key, body)
 
     def _put_one(self, element: bytes, value: Any, payload: list[Any]) -> None:
         self._write(CELLS, payload)  # this may be the first field of a new key
@@ -265,15 +286,29 @@ class ExpiringHashView(HashView):
 
     def items(self) -> Iterable[Pair]:
         """As in `HashView`."""
-        return self._whole().items()
+        return [pair for page in self.pages()[1] for pair in zip(page[::2], page[1::2], strict=True)]
 
     def encoded(self, resp: int) -> bytes:
         """As in `HashView`."""
-        return self._whole().encoded(resp)
+        return bulk_mapping(self.pages()[1], resp)
 
     def pages(self) -> Pages:
         """As in `HashView`."""
-        return self._whole().pages()
+        view = self._stripped()
+        return super().pages() if view is None else view.pages()
+
+    def timed_pages(self) -> Pages:
+        """As in `HashView`."""
+        view = self._stripped()
+        return super().timed_pages() if view is None else view.timed_pages()
+
+    def span(self) -> int:
+        """As in `HashView`."""
+        return self._body.live if len(self) else 0
+
+    def has_expiries(self) -> bool:
+        """As in `HashView`."""
+        return self._body.overdue(self._ks.now_ms) < self._body.overdue(INT64_MAX)
 
     def expires_ms(self, field: bytes) -> int:
         """As in `HashView`."""
@@ -286,8 +321,7 @@ class ExpiringHashView(HashView):
 
     def remove(self, elements: Sequence[bytes]) -> int:
         """As in `HashView`."""
-        self._strip_among(elements)
-        return super().remove(elements)
+        return super().remove([field for field in elements if not self._has_expired(field)])
 
     def count(self, field: bytes, delta: int) -> int:
         """As in `HashView`."""
@@ -296,7 +330,17 @@ class ExpiringHashView(HashView):
 
     def random(self, count: int, *, distinct: bool) -> list[Pair]:
         """As in `HashView`."""
-        return self._whole().random(count, distinct=distinct)
+        size = len(self)
+        if not size:
+            return []
+        if 2 * count * self._body.live > size * size:  # listing all takes less time than the vain draws
+            return drawn_from([*self.items()], count, self._ks.rng.randrange, distinct=distinct)
+        chosen: dict[bytes | int, Pair] = {}
+        while len(chosen) < count:
+            (pair,) = super().random(1, distinct=False)
+            if not self._has_expired(pair[0]):
+                chosen[pair[0] if distinct else len(chosen)] = pair
+        return [*chosen.values()]
 
     def scan(self, cursor: int, count: int) -> tuple[int, list[Pair]]:
         """As in `HashView`."""

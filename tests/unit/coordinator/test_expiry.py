@@ -6,7 +6,10 @@ import pytest
 
 from tests.engines import MakeStore, rocks_store
 from tests.unit.coordinator.lone_node import Lone, lone_node
+from trio_dynomite.commands.dump import dump
+from trio_dynomite.commands.hashes import hashes
 from trio_dynomite.data.record import COUNTS
+from trio_dynomite.native import why_missing
 from trio_dynomite.storage import expiry
 from trio_dynomite.storage.memory import MemoryStore, memory_store
 
@@ -35,11 +38,11 @@ def stored(lone: Lone, *keys: str) -> int:
 
 
 @ENGINES
-@pytest.mark.parametrize("hashes", [1, 8])
-def test_a_turn_removes_only_some_fields(make: MakeStore, hashes: int) -> None:
-    lone, keys = lone_node(make_store=make), [f"h{number}" for number in range(hashes)]
+@pytest.mark.parametrize("count", [1, 8])
+def test_a_turn_removes_only_some_fields(make: MakeStore, count: int) -> None:
+    lone, keys = lone_node(make_store=make), [f"h{number}" for number in range(count)]
     for key in keys:
-        fill(lone, key, MANY // hashes)
+        fill(lone, key, MANY // count)
     wait(lone)
     lone.engine.expiry.tick()
     assert MANY // 2 <= stored(lone, *keys) < MANY
@@ -97,3 +100,50 @@ def test_commands_reply_as_if_all_were_removed(make: MakeStore, has_survivor: bo
             many, few = [request.replace(" h", f" {key}", 1) for key in (name, f"few-{name}")]
             assert ask(lone, many) == ask(lone, few), request
     assert stored(lone, "reads") > 400 < stored(lone, "writes")
+
+
+@pytest.mark.parametrize("read", ["HGETALL", "HKEYS", "DUMP"])
+@pytest.mark.parametrize("expired", [1, 4 * MANY])
+@pytest.mark.parametrize("others", [2, MANY])
+@pytest.mark.skipif(why_missing() is not None, reason="needs the native core")
+def test_a_read_of_all_fields_skips_the_expired_ones_in_slices(
+    read: str, expired: int, others: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(hashes, "LONG", 600)
+    monkeypatch.setattr(dump, "LONG", 600)
+    lone = lone_node()
+    fill(lone, "h", expired, first=others)
+    for key in ("h", "clean"):
+        fill(lone, key, others, life_ms=9000)
+        ask(lone, f"HPEXPIREAT {key} 9000000000000 FIELDS {others} {' '.join(map(str, range(others)))}")
+        ask(lone, f"HPERSIST {key} FIELDS 1 0")
+    wait(lone)
+    turns, replies = lone.turns, [ask(lone, f"{read} h")]
+    assert (lone.turns > turns) == (expired + others > 600)
+    assert stored(lone, "h") >= others + expired - 2 * expiry.FIELDS_A_SLICE
+    replies.append(ask(lone, f"{read} clean"))
+    if read == "DUMP":
+        replies = [dump.decode(reply)[1] for reply in replies]
+    assert sorted(replies[0]) == sorted(replies[1])
+
+
+@ENGINES
+def test_a_dump_has_no_expiry_times_if_only_expired_fields_had_one(make: MakeStore) -> None:
+    lone = lone_node(make_store=make)
+    fill(lone, "h", MANY)
+    ask(lone, "HSET h a 1"), ask(lone, "HSET clean a 1")
+    wait(lone)
+    assert ask(lone, "DUMP h") == ask(lone, "DUMP clean")
+
+
+@ENGINES
+def test_random_fields_are_drawn_among_expired_ones(make: MakeStore) -> None:
+    lone = lone_node(make_store=make)
+    fill(lone, "h", MANY, first=400)
+    fill(lone, "h", 400, life_ms=9000)
+    wait(lone)
+    distinct, repeated = ask(lone, "HRANDFIELD h 30"), ask(lone, "HRANDFIELD h -30")
+    assert len({*distinct}) == len(repeated) == 30
+    assert max(map(int, distinct + repeated)) < 400
+    assert stored(lone, "h") > MANY
+    assert sorted(map(int, ask(lone, "HRANDFIELD h 500"))) == [*range(400)]

@@ -83,7 +83,7 @@ def _value(ks: Keyspace, key: bytes) -> tuple[int, Callable[[], Dumped]] | None:
     """Return the number of elements at `key`, and what encodes them; None unless it has a type of Redis."""
     match ks.kind(key):
         case "hash":
-            return len(fields := ks.hash_at(key)), partial(dump_hash, fields)
+            return (fields := ks.hash_at(key)).span(), partial(dump_hash, fields)
         case "list":
             return len(elements := ks.list_at(key)), partial(dump_list, elements)
         case "set":

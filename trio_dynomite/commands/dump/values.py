@@ -16,7 +16,7 @@ from trio_dynomite.commands.dump import listpack
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT, Reader, length_bytes, require, string_bytes
 from trio_dynomite.commands.dump.streams import STREAM, STREAM_CODES, StreamForm, read_stream
 from trio_dynomite.commands.dump.ziplist import unpack_intset, unpack_ziplist, unpack_zipmap
-from trio_dynomite.commands.keyspace import PAGE, Hash, List, Pages, Scored, Set, SortedSet, in_pages
+from trio_dynomite.commands.keyspace import PAGE, Hash, List, Pages, Scored, Set, SortedSet
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
 from trio_dynomite.commands.sorted_sets.scores import score_argument
 from trio_dynomite.errors import CommandError
@@ -92,9 +92,7 @@ def dump_sorted_set(members: SortedSet) -> Dumped:
 def dump_hash(fields: Hash) -> Dumped:
     """Encode a hash."""
     if fields.has_expiries():
-        timed = [(field, value, fields.expires_ms(field)) for field, value in fields.items()]
-        if any(expires_ms for _, _, expires_ms in timed):
-            return _counted(HASH_2, in_pages(timed), timed_field_bytes)
+        return _counted(HASH_2, fields.timed_pages(), timed_field_bytes)
     return _counted(HASH, fields.pages(), string_bytes)
 
 

@@ -102,7 +102,7 @@ def hstrlen(ks: Keyspace, args: list[bytes]) -> bytes:
 def hgetall(ks: Keyspace, args: list[bytes]) -> bytes:
     """HGETALL key."""
     view = ks.hash_at(args[1])
-    if len(view) <= LONG:
+    if view.span() <= LONG:
         return view.encoded(ks.resp)
     mark, width = (b"%", 1) if ks.resp == 3 else (b"*", 2)
     return long_array(ks, view.pages, bulks, mark=mark, width=width)
@@ -120,7 +120,7 @@ def hvals(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def _column(ks: Keyspace, key: bytes, at: int) -> bytes:
     view = ks.hash_at(key)
-    if len(view) > LONG:
+    if view.span() > LONG:
         return long_array(ks, view.pages, lambda texts: bulks(texts[at::2]))
     return bulk_array([pair[at] for pair in view.items()])
 
