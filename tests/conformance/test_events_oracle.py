@@ -73,6 +73,7 @@ def lines(text: str) -> list[tuple[bytes, ...]]:
 @ordinary
 @given(conversation=CONVERSATIONS)
 @example(lines("SET a x EX 1000, PERSIST a, PERSIST a, GETEX a EX 10, GETEX a PERSIST, GETEX a EXAT 1"))
+@example(lines("SET a x EXAT 1, SET a x, SET a x EXAT 1"))
 @example(lines("HSETEX a EX 1000 FIELDS 1 f x, HPERSIST a FIELDS 1 f, HGETEX a PX 9000 FIELDS 1 f"))
 @example(
     lines(

@@ -10,6 +10,7 @@ Access to one element costs O(1) or O(log n), unless a method says otherwise.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import AbstractContextManager
 from typing import Any, Protocol
 
 Pair = tuple[bytes, bytes]
@@ -382,6 +383,9 @@ class Keyspace(Protocol):
 
     def delete(self, key: bytes) -> bool:
         """Delete `key` and return whether it existed."""
+
+    def replacing(self, key: bytes) -> AbstractContextManager[bool]:
+        """Delete `key` for the writes within, which then make no new key. Give whether it existed."""
 
     def touch(self, key: bytes) -> bool:
         """Reset the idle time of `key` and return whether it exists."""

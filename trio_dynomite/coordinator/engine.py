@@ -351,10 +351,10 @@ class Engine:
         return self.elsewhere(route, row, args, caller)
 
     def _expired(self, event: str, key: bytes) -> None:
-        """Count an expired key or field. Its primary publishes the event."""
+        """Count an expired key or field. Its primary publishes the event in its datacenter."""
         self.expiry.expired += event == "expired"
         if self.keyspace.wants_events and self.table.of_key(key).is_primary:
-            self.keyspace.event(event, key)
+            self.keyspace.on_expiry(event, key)
 
     # Writes: this node is the primary
 

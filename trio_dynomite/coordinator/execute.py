@@ -73,7 +73,7 @@ class Executor:
         try:
             if keyspace.wants_events and row.write and not row.is_module:
                 for key in row.own_keys(args):
-                    keyspace.expire_if_due(key)
+                    keyspace.expire_if_due(key, keyspace.now_ms)
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
             return self.failed(row, error)

@@ -88,14 +88,19 @@ class Audience:
 
     # The subscribers of peers
 
-    def send(self, call: NodeCall, answer: Callable[[list[Any]], None] = lambda answers: None) -> None:
+    def send(
+        self,
+        call: NodeCall,
+        answer: Callable[[list[Any]], None] = lambda answers: None,
+        *,
+        only: Callable[[Peer], bool] | None = None,
+    ) -> None:
         """Send a call to the nodes that may have subscribers. `answer` is called with their answers."""
         roster = self.roster
-        peers: dict[Peer, None] = {
-            roster.peers[name]: None for name in self._listening if name in roster.peers
-        }
+        listening = [roster.peers[name] for name in self._listening if name in roster.peers]
+        peers = dict.fromkeys(filter(only, listening))
         heard_s = roster.turn.mono_s - roster.rhythm.lease_s
-        for peer in roster.awake:
+        for peer in filter(only, roster.awake):
             if self._deaf.get(peer.name) != peer.run:
                 peers[peer] = None
             elif peer.is_open and peer.pinged_s < heard_s:

@@ -1,12 +1,14 @@
 """Key-space notifications: publish what happens to keys, to subscribers in the whole cluster.
 
 The node that changes a key creates the event. If its class is enabled, this node's subscribers get it
-immediately, and the peers get all events of a turn together. Source: https://valkey.io/topics/notifications
+immediately, and the peers get all events of a turn together. Each datacenter finds an expiry by itself, and
+so publishes it only to its own nodes. Source: https://valkey.io/topics/notifications
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -74,6 +76,8 @@ class Notifications:
     """The timestamp of the CONFIG SET that enabled them."""
     _unsent: list[bytes] = field(factory=list)
     """Event, key, event, key… that the peers have not received yet."""
+    _unsent_remote: list[bytes] = field(factory=list)
+    """The same without expiries, for other datacenters."""
 
     def listen(self) -> None:
         """Receive the events of peers from now on."""
@@ -88,6 +92,7 @@ class Notifications:
         keyspace.wants_events = bool(letters & {"K", "E"} and letters - {"K", "E"})
         keyspace.event_classes = letters if keyspace.wants_events else frozenset()
         keyspace.on_event = self._happened if keyspace.wants_events else None
+        keyspace.on_expiry = partial(self._happened, is_local=True)
         keyspace.store.on_new = self._is_new if keyspace.wants_events and "n" in letters else None
 
     def share(self, then: Callable[[], None]) -> None:
@@ -114,13 +119,15 @@ class Notifications:
             self.want(parse_classes(entries[0]), since)
         return since
 
-    def _happened(self, name: str, key: bytes) -> None:
+    def _happened(self, name: str, key: bytes, *, is_local: bool = False) -> None:
         if class_of(name) not in self.letters:
             return
         if not self._unsent:
             self.engine.turn.soon(self._send_events)
         word = name.encode()
         self._unsent += (word, key)
+        if not is_local:
+            self._unsent_remote += (word, key)
         self._publish(word, key, self.letters)
 
     def _is_new(self, key: bytes) -> None:
@@ -136,9 +143,12 @@ class Notifications:
             self.pubsub.publish(b"__keyevent@%d__:%b" % (database, event), key, database=database)
 
     def _send_events(self) -> None:
-        unsent, self._unsent = self._unsent, []
+        local, remote, self._unsent, self._unsent_remote = self._unsent, self._unsent_remote, [], []
         ways = b"".join([letter.encode() for letter in "KE" if letter in self.letters])
-        self.audience.send(KeyEvents(ways, unsent))
+        others = {*self.engine.roster.own.view.owning_datacenters} - {self.engine.node.datacenter}
+        self.audience.send(KeyEvents(ways, local), only=lambda peer: peer.node.datacenter not in others)
+        if remote and others:
+            self.audience.send(KeyEvents(ways, remote), only=lambda peer: peer.node.datacenter in others)
 
     def _heard(self, call: KeyEvents) -> None:
         letters = frozenset(call.letters.decode())

@@ -7,7 +7,8 @@ Many fields may expire together. They are removed in slices, and `views.Expiring
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import refresh_value
-from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, shell
+from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, newest, shell
+from trio_dynomite.data.stamp import milliseconds
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.store import Store
 
@@ -75,10 +76,19 @@ def expire_key(store: Store, key: bytes, now_ms: int, fields_max: int | None = N
 def strip(store: Store, slot: int, key: bytes, record: Record, fields: list[bytes]) -> Record:
     """Remove the values of some expired fields of a hash, and return its record."""
     if fields:
-        record[COUNTS].strip(fields)
+        body = record[COUNTS]
+        is_deleted = len(fields) == body.live and not _was_emptied(body, fields)
+        body.strip(fields)
         record = refresh_value(record)
         store.set(slot, key, record)
         store.on_expired("hexpired", key)
-        if record[VALUE] is None:
+        if is_deleted:
             store.on_expired("del", key)
     return record
+
+
+def _was_emptied(body: Cells, fields: list[bytes]) -> bool:
+    """Whether another field was removed after these last ones had expired. That command has published the
+    deletion of the key, maybe on another node."""
+    cells = filter(None, map(body.get, reversed(fields)))
+    return all(cell[EXPIRES] <= milliseconds(body.made) and newest(cell) != body.made for cell in cells)

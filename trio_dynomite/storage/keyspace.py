@@ -3,7 +3,8 @@
 This is the one place where a command's change gets a timestamp, becomes a record, and is noted as an effect.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from attrs import define, field
@@ -98,6 +99,8 @@ class StoreKeyspace(Reads):
     """The names of the latest such attempts that have succeeded."""
     on_event: Callable[[str, bytes], None] | None = None
     """Called with keyspace events, if anybody listens."""
+    on_expiry: Callable[[str, bytes], None] = lambda name, key: None
+    """Called instead with the events of an expiry, which each datacenter finds by itself."""
     wants_events: bool = False
     event_classes: frozenset[str] = frozenset()
     """The letters of the events that are published. The native core makes no others."""
@@ -125,12 +128,13 @@ class StoreKeyspace(Reads):
         if self.on_event is not None:
             self.on_event(name, key)
 
-    def expire_if_due(self, key: bytes) -> None:
-        """Let a key expire before it is written, if its events are wanted: no later check would find it."""
+    def expire_if_due(self, key: bytes, at_ms: int) -> None:
+        """Let a key expire before a write at that time, if its events are wanted: no later check would find
+        it."""
         if self.store.expires_actively and not self.event_classes.isdisjoint("xn"):
             record = self.store.get(self.store.slot_of(key), key)
-            if record[VALUE] is not None and 0 < record[EXPIRES] <= self.clock.now_ms:
-                expire_key(self.store, key, self.clock.now_ms)
+            if record[VALUE] is not None and 0 < record[EXPIRES] <= at_ms:
+                expire_key(self.store, key, at_ms)
 
     def hash_at(self, key: bytes) -> HashView:
         """The hash at `key`."""
@@ -409,6 +413,16 @@ class StoreKeyspace(Reads):
             self.store.put(slot, key, stamp, None, 0)
             self.add_effect(PUT, slot, key, stamp >> NODE_BITS, None, 0)
         return is_there
+
+    @contextmanager
+    def replacing(self, key: bytes) -> Iterator[bool]:
+        """Delete `key` for the writes within, and give whether it existed."""
+        was_there, on_new = self.delete(key), self.store.on_new
+        self.store.on_new = None if was_there else on_new
+        try:
+            yield was_there
+        finally:
+            self.store.on_new = on_new
 
     def size_of(self, key: bytes, samples: int = 5) -> int | None:
         """Estimate how many bytes `key` takes here; None if it is absent."""

@@ -24,7 +24,7 @@ These hold after every call, and `tests/conformance/test_contract.py` checks the
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 
 from attrs import define, field
 
@@ -73,6 +73,8 @@ from trio_dynomite.storage.patches import Patches
 from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Recounting, Watched
 
+_T = TypeVar("_T")
+
 
 @define(repr=False)
 class Store(Listing):
@@ -110,7 +112,7 @@ class Store(Listing):
     on_expired: Callable[[str, bytes], None] = lambda event, key: None
     """Called with `expired` (a key), `hexpired` (a field) or `del` (its last field expired), and the key."""
     on_new: Callable[[bytes], None] | None = None
-    """Called with each key that did not exist before its write."""
+    """Called with each key that did not exist before a command wrote it. Merges do not call it."""
     on_effect: Callable[[bytes, Record, int, int, Any], None] = lambda key, record, kind, stamp, payload: None
     """Called with a key, its record, and an effect that no shortcut has taken, before their merge."""
     on_record: Callable[[bytes, Record, Record], None] = lambda key, record, other: None
@@ -383,6 +385,8 @@ class Store(Listing):
 
         If its cutoff is lower than ours, whatever is older than ours and unknown here belongs to a deleted
         key."""
+        if self.on_new is not None:
+            return self._quietly(self.merge, slot, key, record, cutoff_there)
         stamp, value, expiry, _, extra = record
         cutoff, absent_at = self.cutoffs[slot], self.absent_at[slot]
         if self.early_cutoffs:
@@ -407,6 +411,14 @@ class Store(Listing):
             return False
         self.set(slot, key, new, before)
         return True
+
+    def _quietly(self, merge: Callable[..., _T], *arguments: object) -> _T:
+        """Merge without `on_new`: the node that has run the command reports a new key."""
+        on_new, self.on_new = self.on_new, None
+        try:
+            return merge(*arguments)
+        finally:
+            self.on_new = on_new
 
     def keep_bodies(self) -> None:
         """Until `release_bodies`, let the bodies of replaced records stay usable, for `restore`."""
@@ -448,6 +460,8 @@ class Store(Listing):
 
     def apply(self, origin: int, effects: list[Any]) -> list[bytes]:
         """Merge effects that `origin` has made. Return the keys whose earlier version is missing here."""
+        if self.on_new is not None:
+            return self._quietly(self.apply, origin, effects)
         gaps: list[bytes] = []
         all_records, sums, absent_at = self.records, self.sums, self.absent_at
         fields, is_counted = iter(effects), self.usage is not None

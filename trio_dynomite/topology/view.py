@@ -99,6 +99,11 @@ class View:
             ranges=tuple(_ranges(rings)),
         )
 
+    @property
+    def owning_datacenters(self) -> list[str]:
+        """The datacenters that have a part in the ring, and so a replica of every key."""
+        return [datacenter for datacenter, _ in self.ranges[0].placement.replicas]
+
     def range_at(self, position: int) -> Range:
         """Return the range that contains a position."""
         return self.ranges[bisect_left(self.bounds, position)]

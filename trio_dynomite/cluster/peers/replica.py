@@ -24,7 +24,7 @@ from trio_dynomite.data.effect import (
     unpack_record,
 )
 from trio_dynomite.data.record import COUNTS, digest
-from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, milliseconds
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Deltas, Gap
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
@@ -66,9 +66,20 @@ class Replica:
 
     def merge_effects(self, origin: int, effects: Flat) -> list[bytes]:
         """Merge the effects of a frame. Return the keys for which an earlier version is missing here."""
+        keyspace = self.keyspace
         if effects:
-            self.keyspace.clock.hear(newest_clock(effects) << NODE_BITS | origin)
-        return self.keyspace.store.apply(origin, effects)
+            keyspace.clock.hear(newest_clock(effects) << NODE_BITS | origin)
+        if "x" in keyspace.event_classes and len(self.own.view.owning_datacenters) > 1:
+            self._expire_overwritten(effects)
+        return keyspace.store.apply(origin, effects)
+
+    def _expire_overwritten(self, effects: Flat) -> None:
+        """Let the keys expire that the writer has found expired. It has published that only in its
+        datacenter."""
+        keyspace = self.keyspace
+        for key, clock in zip(effects[2::FIELDS], effects[3::FIELDS], strict=True):
+            if key and not self.store.missing([key]):
+                keyspace.expire_if_due(key, min(milliseconds(clock << NODE_BITS), keyspace.now_ms))
 
     def merge_floor(self, slot: int, floor: int) -> None:
         """Apply a peer's last flush of a slot."""

@@ -39,9 +39,9 @@ def _answer(ks: Keyspace, values: list[bytes | None]) -> bytes:
 
 def _store(ks: Keyspace, key: bytes, values: list[bytes]) -> None:
     """Replace `key` by this list; without values, delete it."""
-    existed = ks.delete(key)
-    if values:
-        ks.list_at(key).push(values, left=False)
+    with ks.replacing(key) as existed:
+        if values:
+            ks.list_at(key).push(values, left=False)
     if ks.wants_events and (values or existed):
         ks.event("sortstore" if values else "del", key)
 

@@ -16,7 +16,7 @@ from attrs import frozen
 
 from trio_dynomite.commands.keyspace import Item, Keyspace
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
-from trio_dynomite.commands.strings.strings import notify_set
+from trio_dynomite.commands.strings.strings import notify_set, set_expired
 from trio_dynomite.errors import CommandError
 
 FLAGS = (1 << 32) - 1
@@ -63,6 +63,9 @@ def weight(key: bytes, value: bytes, flags: int) -> int:
 
 def put(ks: Keyspace, key: bytes, value: bytes, expires_ms: int, client_flags: int) -> None:
     """Write an item whole."""
+    if 0 < expires_ms <= ks.now_ms:
+        set_expired(ks, key)
+        return
     if client_flags:
         ks.put_item(key, value, expires_ms, client_flags)
     else:

@@ -110,12 +110,12 @@ def _store(
     target = args[1]
     # A list, because the destination may be one of the sources.
     members = list(operation(_views(ks, args[2:])))
-    was_there = ks.delete(target)
     if not members:
-        if was_there and ks.wants_events:
+        if ks.delete(target) and ks.wants_events:
             ks.event("del", target)
         return ZERO
-    ks.set_at(target).add(members)
+    with ks.replacing(target):
+        ks.set_at(target).add(members)
     if ks.wants_events:
         ks.event(event, target)
     return integer(len(members))

@@ -241,12 +241,12 @@ def zrangestore(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def store(ks: Keyspace, target: bytes, pairs: Sequence[Scored], event: str) -> bytes:
     """Replace `target` by a sorted set of `pairs` and return their number; without pairs, delete it."""
-    was_there = ks.delete(target)
     if not pairs:
-        if was_there and ks.wants_events:
+        if ks.delete(target) and ks.wants_events:
             ks.event("del", target)
         return ZERO
-    ks.sorted_set_at(target).put(pairs)
+    with ks.replacing(target):
+        ks.sorted_set_at(target).put(pairs)
     if ks.wants_events:
         ks.event(event, target)
     return integer(len(pairs))

@@ -37,17 +37,23 @@ def set_(ks: Keyspace, args: list[bytes]) -> bytes:
         return answer or NULL[ks.resp]
     if options.lifetime == b"KEEPTTL":
         expires_ms = ks.expires_ms(key)
+    elif 0 < expires_ms <= ks.now_ms:
+        set_expired(ks, key)
+        return answer or OK
     ks.put(key, args[2], expires_ms)
     if ks.wants_events:
         notify_set(ks, key, 0 if options.lifetime == b"KEEPTTL" else expires_ms)
     return answer or OK
 
 
-def notify_set(ks: Keyspace, key: bytes, expires_ms: int) -> None:
-    """`key` was set, to expire at a time that was asked for (0: none), and may have passed."""
-    if 0 < expires_ms <= ks.now_ms:
+def set_expired(ks: Keyspace, key: bytes) -> None:
+    """Set `key` with an expiry time that has passed: its old value expires, if it has one."""
+    if ks.delete(key) and ks.wants_events:
         ks.event("expired", key)
-        return
+
+
+def notify_set(ks: Keyspace, key: bytes, expires_ms: int) -> None:
+    """`key` was set, to expire at a time that was asked for (0: none)."""
     ks.event("set", key)
     if expires_ms:
         ks.event("expire", key)

@@ -9,7 +9,7 @@ stopped when it finds no more.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
-from functools import cached_property
+from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
 import xxhash
@@ -171,6 +171,7 @@ class Copies:
     def take(self, key: bytes, copy: Copy) -> bool:
         """Take what a lender has sent of a key. False: its changes do not fit, and the copy is dropped."""
         store, slot = self._store, self._store.slot_of(key)
+        store.on_new = None  # only requests make new keys
         if copy.record is not None:
             self._drop(key)
             if copy.record:
@@ -244,6 +245,7 @@ class Copies:
         keyspace.effects = effects = list[Any]()
         self._executor.run = run = Run()
         self._store.on_expired = lambda name, key: self._expired(run, name, key)
+        self._store.on_new = partial(own.event, "new") if "n" in own.event_classes else None
         undo, now_ms = Undo(keyspace), keyspace.now_ms
         undo.keep(row.keys(args))
         if draw is not None:
@@ -295,7 +297,7 @@ class Copies:
     def _expired(self, run: Run, name: str, key: bytes) -> None:
         """Report the expiry of a key that a request overwrites. Its lender reports any other."""
         if name == "expired" and key in run.written:
-            self.own.keyspace.event(name, key)
+            self.own.keyspace.on_expiry(name, key)
 
     def _replace_patches(self, run: Run) -> None:
         keys = {key: None for kind, _, key, *_ in run.effects if kind == PATCH and key in self.inherited}

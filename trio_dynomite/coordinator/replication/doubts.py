@@ -352,12 +352,10 @@ class Doubts:
                 store.forget(slot, key)
         if store.written is not None:
             store.written += slots
-        on_new, store.on_new = store.on_new, None
         for effects in copies:
             known = selected(effects, lambda one: one[2] in slots and _is_known(one))
             # With a lower cutoff, old records would count as deleted, since they are unknown here now.
             self.roster.replica.merge_records(known, {slot: store.cutoffs[slot] for slot in slots.values()})
-        store.on_new = on_new
         self.roster.syncs.start_over()  # these copies may lack later writes, which other replicas had sent
         # A withdrawn count may exist elsewhere. Its sequence must not be given to another total.
         keyspace.origin = keyspace.clock.next()

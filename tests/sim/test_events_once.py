@@ -1,0 +1,70 @@
+"""A subscriber hears of each new key, expiry and deletion once, whichever nodes notice it."""
+
+from collections.abc import Callable
+
+import pytest
+
+from tests.sim.spanning import Cluster, started
+from trio_dynomite.storage.expiry import FIELDS_A_SLICE
+
+
+def listen(cluster: Cluster) -> Callable[[str], set[str]]:
+    """Subscribe on every node. Return what gives the different sequences of a key's events."""
+    cluster.client()("CONFIG SET notify-keyspace-events Kgxn")
+    listeners = [cluster.client(name) for name in cluster.names]
+    for listener in listeners:
+        listener("HELLO 3")
+        listener.connection.send([[b"PSUBSCRIBE", b"__keyspace*"]], [])
+    cluster.simulation.run_for(0.3)
+
+    def heard(key: str) -> set[str]:
+        cluster.run_until(lambda: not cluster.has_loans)
+        cluster.simulation.run_for(0.6)
+        channel = b"__keyspace@0__:" + cluster.keys[key]
+        return {
+            " ".join([message[3].decode() for message in listener.pushed[1:] if message[2] == channel])
+            for listener in listeners
+        }
+
+    return heard
+
+
+def expiring_fields(count: int) -> str:
+    return f"HSETEX $a PX 1 FIELDS {count} " + " ".join([f"{number} 1" for number in range(count)])
+
+
+def test_every_datacenter_hears_of_an_expiry_once() -> None:
+    cluster = started([1, 1], [1, 1])
+    heard = listen(cluster)
+    cluster.client()(expiring_fields(2), "SET $b 1 PX 200")
+    assert heard("$a") == {"new del"}
+    assert heard("$b") == {"new expire expired"}
+
+
+def test_every_datacenter_hears_of_an_expiry_that_a_write_has_found() -> None:
+    cluster = started([1, 1], [1, 1])
+    heard, client = listen(cluster), cluster.client()
+    for _ in range(5):
+        client("SET $a 1 PX 1")
+        cluster.simulation.run_for(0.003)
+    assert [events.count("expired") for events in heard("$a")] in ([5], [5, 5], [5, 5, 5])
+
+
+@pytest.mark.parametrize("count", [2, 2 * FIELDS_A_SLICE])
+@pytest.mark.parametrize("is_borrowed", [False, True])
+def test_removing_the_last_field_beside_expired_ones_is_one_deletion(count: int, is_borrowed: bool) -> None:
+    cluster = started([1, 1, 1], [1])
+    heard, client = listen(cluster), cluster.client()
+    client("HSET $a last 1", expiring_fields(count))
+    cluster.simulation.run_for(0.002)
+    assert client("MULTI", "HDEL $a last", "SET $b 1" if is_borrowed else "EXISTS $a", "EXEC")[0] == 1
+    assert heard("$a") == {"new del"}
+    assert heard("$b") == {"new" if is_borrowed else ""}
+
+
+def test_a_stored_result_is_a_new_key_only_if_there_was_none() -> None:
+    cluster = started()
+    heard = listen(cluster)
+    cluster.client()("SADD $a 1", "SUNIONSTORE $b $a", "SUNIONSTORE $b $a", "ZUNIONSTORE $b 1 $a")
+    cluster.client()("SORT $a STORE $b")
+    assert heard("$b") == {"new"}
