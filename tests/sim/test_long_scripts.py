@@ -102,6 +102,20 @@ def key_of(cluster: Simulation, primary: str) -> bytes:
     return next(key for number in range(100) if table.of_key(key := b"%d" % number).is_primary)
 
 
+def test_a_long_script_that_is_the_first_request_on_a_link_is_answered() -> None:
+    cluster, primary = start(racks=(2, 2, 2))
+    run_for(cluster, 2)
+    peers = cluster.nodes[primary].engine.roster.peers
+    far = next(name for name, peer in peers.items() if peer.is_asleep)
+    cluster.notes[:] = []
+
+    replies = send(cluster, far, Level.DC_ONE, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+    run_for(cluster, 1)
+
+    assert replies == [1]
+    assert [note for note in cluster.notes if "peer.down" in note] == []
+
+
 def test_a_write_is_answered_at_whatever_moment_of_a_script_it_comes() -> None:
     sent: list[list[Any]] = []
     cluster, primary = start(lambda cluster: sent.append(send(cluster, OTHER, Level.DC_ONE, [b"INCR", b"k"])))

@@ -72,9 +72,11 @@ class GossipView(NoGossip):
         self.gossip.outbox.cluster = lambda: self.roster.identity.cluster
 
     def _on_busy(self, name: str) -> None:
-        """Wait for a peer that runs a long script, and cannot accept a connection meanwhile."""
+        """Wait for a peer that runs a long script, and takes no connection or first ping meanwhile."""
         peer, now_s = self.roster.peers.get(name), self.roster.turn.mono_s
-        if peer is not None and not peer.is_open and peer.liveness is not Liveness.DOWN:
+        if peer is None or peer.liveness is Liveness.DOWN:
+            return
+        if peer.link is None or not peer.is_open or not peer.link.ponged_s:
             peer.busy_s = peer.since_s = now_s
             if peer.link is not None:
                 peer.link.heard_s = now_s

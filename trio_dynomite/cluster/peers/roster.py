@@ -153,11 +153,13 @@ class Roster:
         return max([peer.busy_s for peer in self.awake], default=-inf)
 
     def say_busy(self, now_s: float) -> None:
-        """Tell all peers during a long script that this node is alive, also those that may have no link."""
-        self.busy_s = now_s
+        """Tell all peers during a long script that this node is alive, also those that may have no link.
+
+        A link takes the news only after its first ping, so datagrams serve a newer one, too."""
+        self.busy_s, new = now_s, {one.peer for one in self.acceptors if not one.pinged_s}
         for acceptor in self.acceptors:
             acceptor.send_busy()
-        self.on_busy([name for name, peer in self.peers.items() if peer.abilities & _NO_NEED])
+        self.on_busy([name for name, peer in self.peers.items() if peer.abilities & _NO_NEED or peer in new])
 
     def report(self, peer: Peer) -> Report:
         """Return this node's report to a peer."""
