@@ -21,7 +21,7 @@ _TIMEOUT_S = 3.0
 _ANSWER_S = 60.0
 """The timeout of a request to one specific node, which may have to finish work first."""
 
-_WANTS_TOKEN = 401
+_WANTS_TOKEN, _CONFLICT = 401, 409
 _NEEDS_TOKEN = "reading needs a token: --token-file, or TRIO_DYNOMITE_ADMIN_TOKEN in the environment"
 _UNTRUSTED = "not trusted"
 
@@ -36,6 +36,10 @@ class NoAnswerError(RefusedError):
         super().__init__(f"{text}\n    {asked.command}" if asked.command else text, NO_ANSWER)
 
 
+class ConflictError(RefusedError):
+    """A node cannot do that in its present state. Another one may."""
+
+
 def _failure(place: AdminPort, why: str) -> str:
     at = address(place.host, place.port)
     return f"{place.name} ({at}, {why})" if place.name else f"{at} ({why})"
@@ -47,7 +51,7 @@ def cluster(options: Namespace) -> tuple[AdminPort, Document]:
 
 
 def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
-    """GET `path` from the first node that answers. Returns node and reply; raises NoAnswerError."""
+    """GET `path` from the first node that answers. Returns node and reply; raises RefusedError."""
     answers: SimpleQueue[tuple[AdminPort, Any, str]] = SimpleQueue()
 
     def one(place: AdminPort) -> None:
@@ -57,6 +61,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
             answers.put((place, refusal, str(refusal)))
 
     failures: dict[AdminPort, str] = {}
+    conflicts: list[str] = []
     waiting = list(asked.places)
     while len(failures) < len(asked.places):
         is_last = len(waiting) <= 1
@@ -74,6 +79,10 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         if why == _NEEDS_TOKEN or answer.code == MISUSE:  # other nodes would give the same result
             raise RefusedError(f"{place}: {why}", answer.code)
         failures[place] = why
+        if isinstance(answer, ConflictError):
+            conflicts.append(f"{place}: {why}")
+    if conflicts:
+        raise ConflictError(conflicts[0])
     if any(_UNTRUSTED in why for why in failures.values()):
         asked = asked._replace(advice="Give the file of their CA with --ca or tls.ca.", command="")
     silent = f"no answer in {_TIMEOUT_S:g} s"
@@ -148,5 +157,5 @@ def _read(status: int, data: bytes) -> Any:
     if status < 300 and answer is not None:
         return answer
     if isinstance(answer, dict) and "error" in answer:
-        raise RefusedError(words.clean(str(answer["error"])), FAILED)
+        raise (ConflictError if status == _CONFLICT else RefusedError)(words.clean(str(answer["error"])))
     raise RefusedError(f"HTTP status {status}" if status >= 300 else "the answer is not JSON", FAILED)

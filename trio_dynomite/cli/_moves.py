@@ -8,7 +8,7 @@ from typing import Any
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document
-from trio_dynomite.cli._http import NoAnswerError, ask, fetch
+from trio_dynomite.cli._http import ConflictError, NoAnswerError, ask, fetch
 from trio_dynomite.cli._lines import Cell, Column, paragraph, table
 from trio_dynomite.cli._nodes import targets, token
 from trio_dynomite.cli._progress import Progress
@@ -89,7 +89,7 @@ def watch(options: Namespace, plan: Document, is_done: Callable[[Document], bool
             try:
                 _, newer = ask(asked, PATH)
                 _, document = ask(asked, "/api/cluster")
-            except NoAnswerError:
+            except (NoAnswerError, ConflictError):
                 if time.monotonic() - answered_s > _SILENCE_S:
                     raise
                 continue

@@ -180,6 +180,16 @@ def test_nobody_answers(typed: Typed, tmp_path: Path) -> None:
     assert " ".join(errors.split()) == said
 
 
+def test_a_node_that_refuses_has_answered(typed: Typed, tmp_path: Path) -> None:
+    file, reason = tmp_path / "cluster.toml", "n1 has not found its cluster yet: ask another node"
+    with serving({"/api/plan": (409, {"error": reason})}) as admin:
+        with serving({}) as stopped:
+            pass
+        file.write_text(toml(stopped.port, admin.port), encoding="utf-8")
+        code, _, errors = typed("remove", "n0", "--file", str(file))
+    assert (code, " ".join(errors.split())) == (1, f"n1 (127.0.0.1:{admin.port}): {reason}")
+
+
 def test_a_mistake_is_no_alarm(typed: Typed, tmp_path: Path) -> None:
     """2 would say that keys are unavailable."""
     assert typed("status", "--colour", "no")[0] == 3
