@@ -175,6 +175,7 @@ def test_members_are_added_repaired_and_removed_with_a_hash_partitioner(seeded: 
 
     assert one.command("CLUSTER", "MEET", two.host, two.peer_port) == b"OK"
     wait_until(lambda: one.sees("node2") and two.sees("node1"), "the nodes see each other")
+    seeded.wait_joined()
     assert one.command("CLUSTER", "REPAIR", "NOW") > 0
     two.kill()
     wait_until(lambda: one.command("CLUSTER", "FORGET", "node2") == b"OK", "node2 is down and can be removed")

@@ -41,9 +41,9 @@ def are_serving(simulation: Simulation, *names: str) -> bool:
     return len(rings) == 1 and all(
         node.engine.own.state is NodeState.NORMAL
         and node.engine.own.has_all_data
+        and not node.engine.moves.pending.is_waiting
         and all(
-            peer.is_serving and peer.has_all_data and peer.has_same_ring
-            for peer in node.engine.roster.awake
+            peer.is_serving and peer.has_all_data and peer.has_same_ring for peer in node.engine.roster.awake
         )
         and not any(route.formers or route.unsynced for route in node.engine.table.routes)
         for node in nodes

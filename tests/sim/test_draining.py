@@ -85,7 +85,7 @@ def test_a_drain_waits_for_the_new_owner_of_slots_if_no_other_has_them(racks: st
     simulation.network.delay_min_s = simulation.network.delay_max_s = 0.04
     simulation.add(a_node("new", "a", (62,)), seeds=["a"]).start()
     engine = simulation.nodes["a"].engine
-    while not ((peer := engine.roster.peers.get("new")) and peer.is_open):
+    while not ((peer := engine.roster.peers.get("new")) and peer.is_open and peer.node.tokens):
         simulation.run_for(0.01)
     assert left_behind(engine) == (["new"] if racks == "a" else [])
 

@@ -532,7 +532,7 @@ def test_joining_node_waits_for_the_stopped_owner_of_its_range() -> None:
     simulation.give_disks()
     start(simulation, "c")
     simulation.run_for(6.0)
-    assert reason(simulation, "c").endswith("nodes that may have them do not answer (b)")
+    assert reason(simulation, "c").endswith("finds no node that serves slot 11: start one of b")
 
     start(simulation, "b")
     wait_serving(simulation)

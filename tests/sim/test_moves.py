@@ -277,7 +277,7 @@ def test_a_former_owner_keeps_the_keys_of_a_node_with_tokens_until_that_has_writ
     taker = simulation.nodes["new"]
     taker.engine.roster.unsaved.save = wanted.append
 
-    for failure in ("the disk is full", None):
+    for failure in (None, "the disk is full", None):  # the first is made before it owns the keys
         until(simulation, lambda: wanted)
         simulation.run_for(2.0)
         assert held(simulation, A) == len(KEYS)

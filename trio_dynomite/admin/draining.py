@@ -142,8 +142,16 @@ def _lacks_data(engine: Engine, peer: Peer) -> bool:
     """Whether a peer may lack data that only a sync or a repair brings."""
     # A change of the ring resets this node's `has_all_data`, also if it only gives slots away.
     is_source = engine.own.has_all_data or (engine.roster.has_served and peer.state.is_warming)
-    is_copying = is_source and not peer.has_all_data
+    is_copying = (is_source and not peer.has_all_data) or _takes_over(engine, peer)
     return _lost_hints(engine, peer) or (is_copying and engine.store.key_count(0, SLOTS - 1) > 0)
+
+
+def _takes_over(engine: Engine, peer: Peer) -> bool:
+    """Whether a peer that serves has got slots of this node, and has not said that it has their data."""
+    if not (engine.roster.has_served and peer.is_serving) or (peer.has_same_ring and peer.has_all_data):
+        return False
+    given = [one for one in engine.table.routes if not one.is_replica and engine.node.name in one.holders]
+    return any([peer.name in route.unsynced for route in given])
 
 
 def _lost_hints(engine: Engine, peer: Peer) -> bool:

@@ -21,6 +21,9 @@ if TYPE_CHECKING:
 def why_not_ready(engine: Engine) -> str:
     """Why the node does not serve; "" when it does."""
     state = engine.own.state
+    if state is NodeState.NORMAL and engine.moves.pending.is_waiting:
+        doing = engine.moves.learning.obstacle or "copies the slots of its tokens"
+        return engine.roster.holdings.waits_for or f"it {doing}"
     if state is NodeState.NORMAL and engine.moves.awaits_rack:
         return "its rack has no copy of the keys yet"
     if state is NodeState.NORMAL:

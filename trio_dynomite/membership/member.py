@@ -59,6 +59,8 @@ class Member:
     shard_port: int = 0
     client_tls_port: int = 0
     shard_tls_port: int = 0
+    pending: tuple[int, ...] = ()
+    """The configured tokens of a new node, which has none until it has copied their slots."""
 
     @classmethod
     def of(cls, node: Node, incarnation: int, state: NodeState = NodeState.UNKNOWN) -> "Member":
@@ -111,6 +113,7 @@ class WireMember(msgspec.Struct, array_like=True, frozen=True):
     shard_port: _Port = 0
     client_tls_port: _Port = 0
     shard_tls_port: _Port = 0
+    pending: _Tokens = ()
 
     def member(self) -> Member:
         """Convert this to a `Member`."""
@@ -123,7 +126,8 @@ _decoder = msgspec.msgpack.Decoder(WireMember)
 
 def encode_member(member: Member) -> bytes:
     """Encode `member` as MessagePack."""
-    return _encoder.encode(astuple(member, recurse=False))
+    values = astuple(member, recurse=False)
+    return _encoder.encode(values if member.pending else values[:-1])
 
 
 def decode_member(data: bytes) -> Member:

@@ -24,6 +24,11 @@ def nodes_of(members: Iterable[Member]) -> list[Node]:
     return nodes
 
 
+def as_owner(member: Member) -> Member:
+    """A member as it is when it owns its pending tokens."""
+    return evolve(member, tokens=member.pending, pending=()) if member.pending else member
+
+
 def overruled(members: Collection[Member]) -> list[Member]:
     """The members that only a file names, with a token that another node of their rack has announced."""
     listed = [member for member in members if member.tokens and not member.incarnation]
@@ -38,7 +43,7 @@ def overruled(members: Collection[Member]) -> list[Member]:
 
 def is_on_ring(member: Member, ring_size: int) -> bool:
     """Whether all its tokens are valid positions on the ring."""
-    return all(0 <= token < ring_size for token in member.tokens)
+    return all(0 <= token < ring_size for token in (*member.tokens, *member.pending))
 
 
 def is_token_taken(reason: str) -> bool:
@@ -55,7 +60,7 @@ def why_not_beside(member: Member, others: Iterable[Member], ring_size: int) -> 
             continue
         if other.node.id == member.node.id:
             return f"{member.name!r} has the same 32-bit id as {other.name!r}; choose another name"
-        shared = set(other.tokens) & set(member.tokens)
+        shared = {*other.tokens, *other.pending} & {*member.tokens, *member.pending}
         if shared and (other.datacenter, other.rack) == (member.datacenter, member.rack):
             return (
                 f"token {min(shared)} in {other.datacenter}/{other.rack} belongs to {other.name}: give"

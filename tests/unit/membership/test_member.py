@@ -37,7 +37,7 @@ def test_a_member_is_its_node() -> None:
 
 
 def test_a_newer_version_may_add_fields() -> None:
-    assert decode_member(msgspec.msgpack.encode([*FIELDS, "new"])) == MEMBER
+    assert decode_member(msgspec.msgpack.encode([*FIELDS, [], "new"])) == MEMBER
 
 
 def test_a_later_life_stands_over_a_death_and_a_death_over_a_suspicion() -> None:

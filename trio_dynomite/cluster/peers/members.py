@@ -6,6 +6,10 @@ they connect and every few seconds with a random peer; changes go to connected p
 versions of a member, the one with the higher precedence wins (`membership/member.py`), so all nodes converge.
 The plan of the ring travels with them (`known_plan.py`). If a change affects the ring, the ring is rebuilt
 (`Engine.adopt`).
+
+A node with configured tokens and no data announces them as **pending**, without an incarnation, so what
+others know of it stays valid. If they know it as an owner, or nobody serves, it owns its tokens immediately.
+Otherwise it is new in a running cluster, and copies first (`coordinator/moves/pending.py`).
 """
 
 from __future__ import annotations
@@ -21,7 +25,7 @@ from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
-from trio_dynomite.membership.ring import is_on_ring, is_token_taken, overruled, why_not_beside
+from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged
@@ -89,6 +93,7 @@ class Members:
     """Seed addresses that turned out to be this node's."""
     _since_s: float | None = None
     _exchanged_s: float = 0.0
+    _withheld_s: float = 0.0
     _digest: int | None = None
     _incarnation: int = 0
     """The lowest with which this run announces itself."""
@@ -123,16 +128,102 @@ class Members:
         """This node's own entry."""
         return self.known[self.roster.node.name]
 
+    # Pending tokens
+
+    @property
+    def _may_be_owner(self) -> bool:
+        """Whether this node has yet to find out if it is new."""
+        return bool(self.own.pending) and not self.own.incarnation
+
+    def _withhold_tokens(self, stored: list[Member]) -> None:
+        """Make the tokens pending, unless the data is that of an owner."""
+        own, store, settings = self.own, self.roster.store, self.roster.settings
+        was_pending = any([one.name == own.name and one.pending for one in stored])
+        is_new = was_pending or not (stored or store.is_restored)
+        if is_new and settings.has_tokens and store.capabilities.can_list and not settings.accepts_loss:
+            self._withhold()
+
+    def _withhold(self) -> None:
+        self._withheld_s = self.roster.turn.mono_s
+        self._put(evolve(self.own, tokens=(), pending=self.own.tokens, incarnation=0))
+
+    def _withhold_if_unused(self) -> None:
+        """Let a node that has served alone and is empty meet a cluster as a new node."""
+        is_alone = len(self.known) == 1 and self.plans.plan is None
+        if is_alone and self.roster.has_served and self.own.tokens and self._is_empty:
+            self._withhold()
+
+    @property
+    def _is_empty(self) -> bool:
+        store = self.roster.store
+        return store.capabilities.can_list and not any(len(records) for records in store.records)
+
+    def introduction(self, address: Address) -> bytes:
+        """This node's entry, for a question to the seed at this address."""
+        if address in self.met:
+            self._withhold_if_unused()
+        return encode_member(self._now(self.own))
+
+    def own_tokens(self) -> None:
+        """Become the owner of the pending tokens."""
+        self._put(as_owner(self.own))
+        self._renew()
+
+    def _renew(self) -> None:
+        self._announce(self.own.tokens)
+        self.keep()
+        self._update_ring()
+        self._spread([self.own])
+
+    def _find_out(self, name: str, told: list[Member]) -> str | None:
+        """Decide from all members that node `name` knows whether this node is new.
+
+        Return why it cannot join, if an older node has not checked its pending tokens."""
+        by_name = {member.name: member for member in told}
+        us, teller = by_name.get(self.own.name), by_name.get(name)
+        if not self._may_be_owner or us is None or teller is None:
+            return None
+        owners = [evolve(member, pending=()) for member in self.known.values()]
+        if reason := why_not_beside(self.own, owners, self._ring_size):
+            return reason
+        if teller.state is NodeState.NORMAL:
+            is_new = bool(us.pending) or us.status is Status.FORGOTTEN
+            if is_new and (not self.roster.has_served or self._is_empty):
+                self._renew()
+            else:
+                self.own_tokens()
+        return None
+
+    @property
+    def _does_any_serve(self) -> bool:
+        return any([self.state_of(member) is NodeState.NORMAL for member in self.known.values()])
+
+    def _begin_ring(self) -> None:
+        """Own the tokens, since no serving node was reached. If there is none, so do all that start now."""
+        if not self._does_any_serve:
+            others = [one for one in self.known.values() if one is not self.own]
+            starting = [as_owner(one) for one in others if one.pending and not one.incarnation]
+            for member in starting:
+                self._put(member)
+            if starting:
+                self._spread(starting)
+        self.own_tokens()
+
     # Across restarts
 
     def begin(self) -> None:
         """Read the members from the open store. Without seeds, the configuration replaces them."""
-        self._has_begun = True
+        is_first, self._has_begun = not self._has_begun, True
         store = self.roster.store
         has_run = store.is_restored or (store.capabilities.can_list and bool(self.roster.identity.founders))
         self._lacks_members = self.is_open and has_run and not store.members
         if self.is_open and store.members:
-            self._recall(*decode_members(store.members, self.roster.settings.cluster))
+            owner, stored, plan = decode_members(store.members, self.roster.settings.cluster)
+            if is_first:
+                self._withhold_tokens(stored)
+            self._recall(owner, stored, plan)
+        elif self.is_open and is_first:
+            self._withhold_tokens([])
         self.keep()
         self.on_plan()
 
@@ -159,6 +250,12 @@ class Members:
         self._drop_guesses()
         own = self.own
         before = next((member for member in told if member.name == own.name), own)
+        if self._may_be_owner:
+            is_owner = bool(before.tokens) and before.status is not Status.FORGOTTEN
+            if is_owner or self.plans.plan is not None:
+                self._put(as_owner(own))
+                self._announce(own.pending)
+            return not self._may_be_owner
         tokens = before.tokens if self._may_keep(before, told) else own.tokens
         is_outdated = not own.incarnation and evolve(before, state=own.state) != own
         if tokens == own.tokens and not is_outdated:
@@ -249,12 +346,15 @@ class Members:
         def answered(answer: Any) -> None:
             if not isinstance(answer, KnownMembers):
                 return  # the link has ended
-            self.hear(map(decode_member, answer.members), answer.plan)
+            told = list(map(decode_member, answer.members))
+            self.hear(told, answer.plan)
+            self._find_out(peer.name, told)
             if not members and answer.digest != self.digest and peer.is_open:
                 self._send(peer, self.packed())
 
         plan = self.plans.packed if members else b""
-        self.roster.broadcasts.send(peer, ExchangeMembers(self.digest, members, plan), answered)
+        digest = 0 if self._may_be_owner else self.digest  # the digest does not cover tokens
+        self.roster.broadcasts.send(peer, ExchangeMembers(digest, members, plan), answered)
 
     def _on_all(self, theirs: ExchangeMembers) -> KnownMembers:
         self.hear(map(decode_member, theirs.members), theirs.plan)
@@ -305,7 +405,7 @@ class Members:
         if self._settle_tokens(members):
             news.append(self.own)
         for member in members:
-            if member.name == self.own.name:
+            if member.name == self.own.name and not self._may_be_owner:
                 self._hear_of_us(member)
         if news or is_new_plan:
             self._digest = None
@@ -364,7 +464,8 @@ class Members:
 
     def _update_ring(self) -> None:
         """Rebuild the ring if its nodes have changed."""
-        nodes, plan, settings = self.plans.nodes(self.known), self.plans.plan, self.roster.settings
+        known = self.known | {self.own.name: as_owner(self.own)} if self._may_be_owner else self.known
+        nodes, plan, settings = self.plans.nodes(known), self.plans.plan, self.roster.settings
         spread, settings.spreads = settings.spreads, settings.spreads if plan is None else plan.spreads
         if spread != settings.spreads or {node.name: node for node in nodes} != dict(
             self.roster.own.view.nodes
@@ -415,6 +516,8 @@ class Members:
             if reason is not None:
                 return reason
             if self.is_open and member.name != self.own.name:
+                if asks and member.tokens and member.state is NodeState.NORMAL:
+                    self._withhold_if_unused()
                 self.hear([member])
         return None
 
@@ -426,7 +529,7 @@ class Members:
         if known is None:
             if not self.is_open:
                 return f"{unknown_peer(member.name)}, and cluster.seeds is not given"
-            placed = member if self.plans.plan is None else evolve(member, tokens=())
+            placed = member if self.plans.plan is None else evolve(member, tokens=(), pending=())
             return why_not_beside(placed, self.known.values(), self._ring_size)
         peer = self.roster.peers.get(member.name)
         is_there = (known.host, known.peer_port) == (member.host, member.peer_port)
@@ -473,14 +576,20 @@ class Members:
         self.has_nobody = not found
         return found
 
-    def answered(self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b"") -> None:
-        """Merge the answer of the seed `name`."""
+    def answered(
+        self, address: Address, name: str, members: Iterable[bytes], plan: bytes = b""
+    ) -> str | None:
+        """Merge the answer of the seed `name`. Return why this node cannot join, or None."""
         if name == self.own.name:
             self._ourselves.add(address)
-        else:
-            self._is_refused = False
-            self.hear(map(decode_member, members), plan)
+            return None
+        told = list(map(decode_member, members))
+        self.hear(told, plan)
+        reason = self._find_out(name, told)
+        self._is_refused = reason is not None
+        if reason is None and not (self._may_be_owner and self._does_any_serve):  # then that one decides
             self._introduced("a seed sent the members")
+        return reason
 
     def give_way(self, refusal: str) -> None:
         """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
@@ -494,9 +603,12 @@ class Members:
             self._spread([self.own])
 
     def _wait_for_seeds(self, waited_s: float) -> None:
-        if len(self.known) == 1 and not self.own.tokens and self.plans.plan is None:
+        if len(self.known) == 1 and not as_owner(self.own).tokens and self.plans.plan is None:
             return  # it joins a cluster, and begins none
-        if any(peer.is_serving for peer in self.roster.peers.values()):
+        serving = next((peer for peer in self.roster.peers.values() if peer.is_serving), None)
+        if serving is not None and self._may_be_owner:
+            self.exchange(serving)
+        elif serving is not None:
             self._introduced("a serving node sent the members")
         elif self.has_nobody and (self._was_alone or waited_s > FIRST_S):
             self._introduced("there is no other node to ask")
@@ -521,6 +633,8 @@ class Members:
     def _introduced(self, how: str) -> None:
         if not self.is_introduced:
             self.is_introduced = True
+            if self._may_be_owner:
+                self._begin_ring()
             self.roster.log("members.introduced", how=how, members=len(self.known))
             if self.may_lack_others:
                 self.roster.log("members.alone")
@@ -537,7 +651,10 @@ class Members:
         self._since_s = now if self._since_s is None else self._since_s
         if not self.is_introduced:
             self._wait_for_seeds(now - self._since_s)
-        if self.roster.has_served and not self.own.incarnation:
+        if self._may_be_owner:
+            if self.roster.has_served and now - self._withheld_s > FIRST_S:  # it has met no cluster
+                self.own_tokens()
+        elif self.roster.has_served and not self.own.incarnation:
             self._announce(self.own.tokens)
             self.keep()
             self._spread([self.own])

@@ -8,7 +8,6 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.security import why_not
 from trio_dynomite.errors import ProtocolError
-from trio_dynomite.membership.member import encode_member
 from trio_dynomite.protocol.frames import PROTOCOL, FrameReader
 from trio_dynomite.protocol.messages import (
     AskMembers,
@@ -52,7 +51,7 @@ class Question:
         """Send the question, with this node's own data."""
         roster = self.roster
         cluster = roster.settings.cluster, roster.settings.fingerprint
-        who = [encode_member(roster.members.own)]
+        who = [roster.members.introduction(self.address)]
         self.pipe.write(AskMembers(PROTOCOL, *cluster, who, roster.identity.claim()).encoded())
 
     def received(self, data: bytes) -> None:
@@ -74,7 +73,7 @@ class Question:
                 self.failure = why_not(self.certificate, (answer.name, self.address[0]), others)
             if self.failure is None:
                 roster.identity.join(claim.founders)
-                roster.members.answered(self.address, answer.name, answer.members, answer.plan)
+                self.failure = roster.members.answered(self.address, answer.name, answer.members, answer.plan)
         elif isinstance(answer, Refuse | Goodbye):
             self.failure = f"it refused: {answer.reason}"
             roster.members.refused()

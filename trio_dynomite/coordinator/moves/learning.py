@@ -1,4 +1,4 @@
-"""Copy first, own later: a **learner** copies the slots that the plan will give it.
+"""Copy first, own later: a **learner** copies the slots that the plan or its pending tokens will give it.
 
 It is in no placement, so it counts for no level and is never primary. Primaries send it their settled
 effects, without waiting for it and without hints. It syncs each slot with one owner, at a limited rate, and
@@ -77,7 +77,7 @@ class Learning:
             return True
         return self._is_current and (self.roster.unsaved.save is None or self.slots <= self._saved)
 
-    def follow(self, moves: list[Move]) -> None:
+    def follow(self, moves: list[Move], gather_s: float) -> None:
         """Take the moves of a new plan or ring."""
         roster, mine = self.roster, set[int]()
         for route in self.table.routes:
@@ -100,7 +100,7 @@ class Learning:
         if gained := mine - self.slots:
             self._passes, self._is_current = 0, False
         if gained or (self.uncopied and self._learners - before):
-            self._next_s = max(self._next_s, roster.turn.mono_s + GATHER_S)
+            self._next_s = max(self._next_s, roster.turn.mono_s + gather_s)
         self.uncopied, self._left = (self.uncopied | gained) & mine, (self._left | gained) & mine
         roster.replica.learned, self._saved = frozenset(mine), self._saved & mine
         if not mine:

@@ -15,14 +15,15 @@ from attrs import define, field
 from msgspec.structs import replace
 
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.coordinator.moves.learning import Learning
+from trio_dynomite.coordinator.moves.learning import GATHER_S, Learning
+from trio_dynomite.coordinator.moves.pending import Pending
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
 from trio_dynomite.coordinator.moves.voting import Voting
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import AskProgress, Progress
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology import changes, steps
-from trio_dynomite.topology.plan import Plan
+from trio_dynomite.topology.plan import Move, Plan
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
@@ -48,6 +49,7 @@ class Moves:
     learning: Learning = field(init=False)
     voting: Voting = field(init=False)
     proposals: Proposals = field(init=False)
+    pending: Pending = field(init=False)
     obstacle: str = ""
     """On a voter: why a move does not go on."""
     refusal: str = ""
@@ -68,13 +70,14 @@ class Moves:
         roster = self.roster
         self.learning, self.voting = Learning(roster, self.table), Voting(roster)
         self.proposals = Proposals(roster, self.voting, self.progress)
+        self.pending = Pending(roster, self.learning, self.proposals, self.follow)
         roster.broadcasts.listen(AskProgress, lambda call: self.progress())
         roster.own.abilities |= int(Ability.PLANS)
 
     @property
     def is_busy(self) -> bool:
         """Whether ticks have work to do."""
-        is_waiting = self._lacks_share and not self.refusal
+        is_waiting = (self._lacks_share and not self.refusal) or self.pending.is_waiting
         return bool(self.is_steering or self.learning.slots or self.proposals.waiting or is_waiting)
 
     @property
@@ -83,12 +86,15 @@ class Moves:
 
     @property
     def awaits_rack(self) -> bool:
-        """Whether this node must not accept clients yet, because its rack is no replica.
+        """Whether this node must not accept clients yet, because its rack is no replica, or its tokens
+        are pending.
 
         Who starts the nodes of a new cluster relies on all replicas once all nodes are ready. A node that
         `joins` promises none, and one whose rack waits for more nodes must not keep them from starting."""
         roster, plans = self.roster, self.roster.members.plans
         plan, node = plans.plan, roster.node
+        if self.pending.is_waiting:
+            return True
         if plan is None or plans.has_left or roster.settings.rack_size is None:
             return False
         place, share = (node.datacenter, node.rack), plan.share(node.name)
@@ -101,7 +107,10 @@ class Moves:
         roster, plans = self.roster, self.roster.members.plans
         plan, me = plans.plan, roster.node.name
         if plan is None:
-            self._wants_share = not (roster.settings.has_tokens or roster.own.view.nodes[me].tokens)
+            has_tokens = roster.settings.has_tokens or bool(roster.members.own.pending)
+            self._wants_share = not (has_tokens or roster.own.view.nodes[me].tokens)
+            if (moves := self.pending.moves()) is not None:
+                self._learn(moves, 0.0)
             return
         absent = plans.absent(roster.members.known)
         self._wants_share = plan.share(me) is None and not plans.has_left
@@ -109,8 +118,11 @@ class Moves:
         self.is_steering = self._is_voter and (plan.is_moving or bool(absent))
         self.refusal = self.refusal if self._lacks_share else ""
         self.obstacle = self.obstacle if self.is_steering else ""
+        self._learn(plan.without(absent).moves(), GATHER_S)
+
+    def _learn(self, moves: list[Move], gather_s: float) -> None:
         learned = self.learning.slots
-        self.learning.follow(plan.without(absent).moves())
+        self.learning.follow(moves, gather_s)
         if self.learning.slots != learned:
             self.handoff.ring_changed()
         self.on_plan()
@@ -145,6 +157,7 @@ class Moves:
         self.learning.tick()
         self.voting.tick()
         self.proposals.tick()
+        self.pending.tick()
         now_s = self.roster.turn.mono_s
         if self.proposals.waiting or self.voting.is_busy or self._is_asking:
             return

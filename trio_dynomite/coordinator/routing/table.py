@@ -70,12 +70,15 @@ class RouteTable:
         return False
 
     def routes_of(self, slots: range) -> Iterator[tuple[Route, range]]:
-        """Iterate over the routes of some slots, each with its part of them. Slots must be positions."""
-        first, last = (bisect_left(self.view.bounds, slot) for slot in (slots[0], slots[-1]))
+        """Iterate over the routes of some slots, each with its part of them."""
+        size = self.view.partitioner.ring_size // SLOTS
+        first, last = (
+            bisect_left(self.view.bounds, at) for at in (slots.start * size, slots.stop * size - 1)
+        )
         for part in self.view.ranges[first : last + 1]:
             yield (
                 self.of_position(part.first),
-                range(max(part.first, slots[0]), min(part.last, slots[-1]) + 1),
+                range(max(part.first // size, slots[0]), min(part.last // size, slots[-1]) + 1),
             )
 
     def slots_held_by(self, name: str) -> set[int]:

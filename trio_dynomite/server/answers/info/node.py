@@ -265,6 +265,12 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
     return lines
 
 
+def _is_changing(server: Server, route: Route) -> bool:
+    """Whether a route's replicas change, or a node copies it for its pending tokens."""
+    has_plan = server.engine.roster.members.plans.plan is not None
+    return bool(route.formers or route.unsynced or (not has_plan and (route.learners or route.is_learned)))
+
+
 def dynomite_fields(server: Server) -> Fields:
     """# Dynomite: fields that Redis does not have."""
     engine, identity = server.engine, server.engine.roster.identity
@@ -283,7 +289,7 @@ def dynomite_fields(server: Server) -> Fields:
         "epoch": engine.table.view.epoch,
         "ring": f"{engine.table.view.ring:016x}",
         "is_warm": int(engine.own.has_all_data),
-        "ranges_changing": sum([bool(route.formers or route.unsynced) for route in engine.table.routes]),
+        "ranges_changing": sum([_is_changing(server, route) for route in engine.table.routes]),
         "ranges_led": sum(
             [engine.table.of_position(part.first).is_primary for part in engine.table.view.ranges]
         ),

@@ -1,0 +1,131 @@
+"""A node with tokens that is new in a running cluster copies first, and owns later."""
+
+import pytest
+
+from tests.sim.joining import Writer, a_node, diverged, nobody_yet, wait_serving
+from trio_dynomite.config.settings import Cluster
+from trio_dynomite.model import Level
+from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
+from trio_dynomite.testing.simulation import Simulation
+
+pytestmark = pytest.mark.usefixtures("all_slots")  # tokens are slots
+
+KEYS = [b"k:%d" % number for number in range(40)]
+
+
+def filled(*names: str, cluster: Cluster | None = None, token: int = 16383) -> Simulation:
+    simulation = nobody_yet(cluster=cluster)
+    for name in names:
+        simulation.add(a_node(name, f"rack-{name}", (token,)), seeds=["a", "nobody"]).start()
+    wait_serving(simulation)
+    for key in KEYS:
+        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"v") == b"+OK\r\n"
+    return simulation
+
+
+def start_slowly(simulation: Simulation, name: str, rack: str, token: int, *seeds: str) -> SimNode:
+    """Start a node whose copying does not end before `hurry`."""
+    node = simulation.add(a_node(name, rack, (token,)), seeds=list(seeds))
+    node.start()
+    node.engine.moves.learning.rate = 100
+    return node
+
+
+def hurry(node: SimNode) -> None:
+    node.engine.moves.learning.rate = 1 << 30
+
+
+def is_readable(simulation: Simulation) -> bool:
+    return {simulation.ask("a", Level.DC_QUORUM, b"GET", key) for key in KEYS} == {b"$1\r\nv\r\n"}
+
+
+def owners(simulation: Simulation) -> set[str]:
+    return {name for name, node in simulation.nodes["a"].engine.table.view.nodes.items() if node.tokens}
+
+
+def test_a_node_that_is_killed_while_it_copies_costs_no_replica() -> None:
+    simulation = filled("a", "b")
+    writer = Writer(simulation, "a")
+    node = start_slowly(simulation, "new", "rack-a", 8191, "b")
+    simulation.run_for(1.0)
+    assert node.engine.moves.learning.uncopied
+    assert not node.is_serving
+
+    simulation.crash("new")
+    simulation.run_for(1.5)
+    assert is_readable(simulation)
+    assert owners(simulation) == {"a", "b"}
+
+    writer.begin()
+    node.start()
+    simulation.run_for(0.1)
+    wait_serving(simulation)
+    writer.is_running = False
+    simulation.run_for(1.0)
+    assert owners(simulation) == {"a", "b", "new"}
+    assert not writer.refused
+    writer.check("new")
+    assert not diverged(simulation)
+
+
+def test_the_nodes_of_a_new_rack_wait_for_each_other() -> None:
+    simulation = filled("a")
+    slow = start_slowly(simulation, "slow", "rack-b", 8191, "a")
+    simulation.run_for(0.3)
+    fast = simulation.add(a_node("fast", "rack-b", (16383,)), seeds=["a"])
+    fast.start()
+    simulation.run_for(2.0)
+    assert fast.engine.moves.learning.has_copied
+    assert fast.engine.store.key_count(0, 8191) == 0
+    assert owners(simulation) == {"a"}
+
+    hurry(slow)
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "fast", "slow"}
+    assert is_readable(simulation)
+
+
+@pytest.mark.parametrize(("asker", "seed"), [("new", "a"), ("a", "new")])
+def test_an_empty_node_that_has_served_alone_copies_first_after_meet(asker: str, seed: str) -> None:
+    simulation = filled("a")
+    node = start_slowly(simulation, "new", "rack-a", 8191)
+    simulation.run_for(3.0)
+    assert node.is_serving
+
+    members = simulation.nodes[asker].engine.roster.members
+    simulation.nodes[asker].turn(lambda: members.meet((seed, PEER_PORT)))
+    simulation.run_for(1.0)
+    assert node.engine.moves.learning.uncopied
+    assert owners(simulation) == {"a"}
+    assert is_readable(simulation)
+
+    hurry(node)
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "new"}
+    assert is_readable(simulation)
+
+
+def test_an_owner_that_restarts_empty_stays_in_the_ring() -> None:
+    simulation = filled("a", "b", "c")
+    epoch = simulation.nodes["a"].engine.table.view.epoch
+
+    simulation.crash("c")
+    simulation.nodes["c"].start()
+    simulation.run_for(0.1)
+    wait_serving(simulation)
+
+    assert simulation.nodes["a"].engine.table.view.epoch == epoch
+    assert not diverged(simulation)
+
+
+def test_a_token_of_another_partitioner_may_cut_a_slot() -> None:
+    simulation = filled("a", cluster=Cluster(partitioner="murmur"), token=(1 << 32) - 1)
+    node = start_slowly(simulation, "new", "rack-a", (1 << 31) + 5, "a")
+    simulation.run_for(1.0)
+    assert node.engine.moves.learning.slots == set(range(8193))
+    assert owners(simulation) == {"a"}
+
+    hurry(node)
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "new"}
+    assert is_readable(simulation)
