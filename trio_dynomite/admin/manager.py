@@ -89,9 +89,9 @@ async def status(site: Site, request: Request) -> Response:
 
 def _backup(site: Site) -> dict[str, object]:
     saver = site.observer.server.snapshots
-    if saver is None or not (saver.is_running or saver.failure or saver.saved_ms):
+    if saver is None or not (saver.is_busy or saver.failure or saver.saved_ms):
         return {"status": "not started"}
-    state = "pending" if saver.is_running else "unsuccessful" if saver.failure else "completed"
+    state = "pending" if saver.is_busy else "unsuccessful" if saver.failure else "completed"
     return {"status": state, "time": saver.saved_ms}
 
 

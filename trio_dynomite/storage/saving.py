@@ -46,6 +46,11 @@ class Saver:
     _waiting: trio.CancelScope = field(factory=trio.CancelScope)
     _callbacks: list[OnSaved] = field(factory=list)
 
+    @property
+    def is_busy(self) -> bool:
+        """Whether a copy is being made, or was requested: many turns may pass until the task begins it."""
+        return self.is_running or bool(self._callbacks)
+
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a copy or raise one of `failures`. Return facts for the log."""
         raise NotImplementedError

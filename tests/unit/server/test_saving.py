@@ -47,10 +47,11 @@ async def test_save_is_answered_when_the_file_is_there(subject: Subject, client:
     )
 
 
-def test_bgsave_is_answered_at_once(subject: Subject, client: Client) -> None:
+@pytest.mark.parametrize("has_begun", [False, True])
+def test_bgsave_is_in_progress_from_its_reply_on(subject: Subject, client: Client, has_begun: bool) -> None:
     assert client("BGSAVE") == b"Background saving started"
     assert snapshots(subject)._waiting.cancel_called
-    snapshots(subject).is_running = True
+    snapshots(subject).is_running = has_begun
     assert client.error("BGSAVE") == client.error("SAVE") == "ERR Background save already in progress"
     assert client("BGSAVE", "SCHEDULE") == b"Background saving scheduled"
     assert client.error("BGSAVE", "SOON") == "ERR syntax error"

@@ -44,9 +44,9 @@ def _bgsave(session: Session, args: list[bytes]) -> bytes:
     if len(args) > 1 and not is_scheduled:
         raise CommandError("ERR syntax error")
     snapshots = _found(session, "BGSAVE") if is_scheduled else _free(session, "BGSAVE")
-    was_running = snapshots.is_running
+    was_busy = snapshots.is_busy
     snapshots.want()
-    return simple("Background saving scheduled" if was_running else "Background saving started")
+    return simple("Background saving scheduled" if was_busy else "Background saving started")
 
 
 def _found(session: Session, name: str) -> Saver:
@@ -64,7 +64,7 @@ def _found(session: Session, name: str) -> Saver:
 
 def _free(session: Session, name: str) -> Saver:
     snapshots = _found(session, name)
-    if snapshots.is_running:
+    if snapshots.is_busy:
         raise CommandError(_BUSY)
     return snapshots
 

@@ -192,15 +192,15 @@ def _snapshot_fields(server: Server) -> Fields:
     """Return the fields of snapshots, under Redis's names."""
     snapshots = server.snapshots
     saved_ms = 0 if snapshots is None else snapshots.saved_ms
-    is_running = snapshots is not None and snapshots.is_running
+    is_busy = snapshots is not None and snapshots.is_busy
     return {
-        "rdb_bgsave_in_progress": int(is_running),
+        "rdb_bgsave_in_progress": int(is_busy),
         "rdb_last_save_time": (saved_ms or server.started_ms) // 1000,
         "rdb_last_bgsave_status": "ok" if snapshots is None or snapshots.failure is None else "err",
         "rdb_last_bgsave_time_sec": -1 if snapshots is None else int(snapshots.took_s),
         "rdb_current_bgsave_time_sec": int(server.engine.turn.mono_s - snapshots.began_s)
-        if snapshots is not None and is_running
-        else -1,
+        if snapshots is not None and snapshots.is_running
+        else (0 if is_busy else -1),
         "rdb_saves": 0 if snapshots is None else snapshots.saves,
         "snapshot_pause_ms_max": 0 if snapshots is None else round(snapshots.slice_ms_max, 2),
     }
