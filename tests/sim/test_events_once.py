@@ -6,6 +6,7 @@ import pytest
 
 from tests.sim.spanning import Cluster, started
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE
+from trio_dynomite.testing.simulation import Simulation
 
 
 def listen(cluster: Cluster) -> Callable[[str], set[str]]:
@@ -60,6 +61,20 @@ def test_removing_the_last_field_beside_expired_ones_is_one_deletion(count: int,
     assert client("MULTI", "HDEL $a last", "SET $b 1" if is_borrowed else "EXISTS $a", "EXEC")[0] == 1
     assert heard("$a") == {"new del"}
     assert heard("$b") == {"new" if is_borrowed else ""}
+
+
+@pytest.mark.parametrize("skew_ms", [0, 300, -300])
+def test_removing_a_field_just_before_the_last_one_expires_is_one_deletion(skew_ms: int) -> None:
+    def prepare(simulation: Simulation) -> None:
+        simulation.nodes["d2r1n1"].skew_ms = skew_ms
+
+    cluster = started([1, 1, 1], [1], prepare=prepare)
+    heard, client = listen(cluster), cluster.client()
+    client("HSET $a other 1", "HSETEX $a PX 400 FIELDS 1 last 1")
+    cluster.simulation.run_for(0.3)
+    cluster.simulation.network.slow[cluster.primary(cluster.keys["$a"])] = 0.25  # it arrives after the expiry
+    assert client("HDEL $a other") == 1
+    assert heard("$a") == {"new del"}
 
 
 def test_a_stored_result_is_a_new_key_only_if_there_was_none() -> None:

@@ -64,9 +64,11 @@ from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
 from trio_dynomite.data.effect import last_clock, newest_clock
+from trio_dynomite.data.stamp import NODE_MASK, milliseconds
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.calls import Command, NodeCall, Survey, read_call
+from trio_dynomite.storage.expiry import DEL_FOR_ALL
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.plan import FORMER
 from trio_dynomite.topology.view import View
@@ -187,7 +189,7 @@ class Engine:
         self.acknowledgements = Acknowledgements(
             self.node, self.turn, self.table, self.broadcasts, self.parking
         )
-        self.store.on_expired = self._expired
+        self.store.on_expired, self.store.written_ms = self._expired, self._written_ms
         roster.coordinator = self
 
     def _make_loans(self) -> None:
@@ -354,7 +356,18 @@ class Engine:
         """Count an expired key or field. Its primary publishes the event in its datacenter."""
         self.expiry.expired += event == "expired"
         if self.keyspace.wants_events and self.table.of_key(key).is_primary:
-            self.keyspace.on_expiry(event, key)
+            if event == DEL_FOR_ALL:
+                self.keyspace.event("del", key)
+            else:
+                self.keyspace.on_expiry(event, key)
+
+    def _written_ms(self, stamp: int) -> int | None:
+        """As `Store.written_ms`. Timestamps follow the clock that is furthest ahead."""
+        clock, writer = self.keyspace.clock, stamp & NODE_MASK
+        nodes = () if writer == self.node.id else self.table.view.nodes.values()
+        if any(node.id == writer and node.datacenter != self.node.datacenter for node in nodes):
+            return None
+        return milliseconds(stamp) - max(0, clock.lead_ms, milliseconds(clock.last) - clock.now_ms)
 
     # Writes: this node is the primary
 

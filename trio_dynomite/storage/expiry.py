@@ -8,12 +8,16 @@ Many fields may expire together. They are removed in slices, and `views.Expiring
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, newest, shell
-from trio_dynomite.data.stamp import milliseconds
+from trio_dynomite.data.stamp import CLOCKS_MS, milliseconds
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.store import Store
 
 FIELDS_A_SLICE = 512
 """A hash with no more fields loses its expired ones together, with one event."""
+DEL_FOR_ALL = "del for all"
+"""In place of the event `del`, if other datacenters do not publish it themselves."""
+_ROUNDING_MS = 2
+"""`Store.written_ms` may be so much too late. In doubt, a deletion is rather published twice than never."""
 
 
 def expire(store: Store, now_ms: int, limit: int) -> int:
@@ -77,18 +81,24 @@ def strip(store: Store, slot: int, key: bytes, record: Record, fields: list[byte
     """Remove the values of some expired fields of a hash, and return its record."""
     if fields:
         body = record[COUNTS]
-        is_deleted = len(fields) == body.live and not _was_emptied(body, fields)
+        deletion = _deletion(store, body, fields) if len(fields) == body.live else None
         body.strip(fields)
         record = refresh_value(record)
         store.set(slot, key, record)
         store.on_expired("hexpired", key)
-        if is_deleted:
-            store.on_expired("del", key)
+        if deletion is not None:
+            store.on_expired(deletion, key)
     return record
 
 
-def _was_emptied(body: Cells, fields: list[bytes]) -> bool:
-    """Whether another field was removed after these last ones had expired. That command has published the
-    deletion of the key, maybe on another node."""
-    cells = filter(None, map(body.get, reversed(fields)))
-    return all(cell[EXPIRES] <= milliseconds(body.made) and newest(cell) != body.made for cell in cells)
+def _deletion(store: Store, body: Cells, fields: list[bytes]) -> str | None:
+    """Return the event for a hash that loses these last fields; None if another one tells of its deletion.
+
+    If another field was removed near their expiry, that command may have emptied the hash, and published it.
+    Elsewhere it may arrive after the expiry in either case. So the writer's datacenter decides for all."""
+    cells = [(cell[EXPIRES], field, cell) for field in fields if (cell := body.get(field))]
+    expires_ms, _, last = max(cells)
+    if newest(last) == body.made or expires_ms > milliseconds(body.made) + CLOCKS_MS:
+        return "del"
+    written_ms = store.written_ms(body.made)
+    return DEL_FOR_ALL if written_ms is not None and written_ms < expires_ms + _ROUNDING_MS else None

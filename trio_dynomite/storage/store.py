@@ -61,7 +61,7 @@ from trio_dynomite.data.record import (
     tombstone,
 )
 from trio_dynomite.data.shelf import MEMORY, Shelf
-from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial
+from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial, milliseconds
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Capabilities
 from trio_dynomite.protocol.frames import decode_effects
@@ -110,7 +110,10 @@ class Store(Listing):
     newest: int = 0
     """The newest timestamp in the store when it was opened."""
     on_expired: Callable[[str, bytes], None] = lambda event, key: None
-    """Called with `expired` (a key), `hexpired` (a field) or `del` (its last field expired), and the key."""
+    """Called with `expired` (a key), `hexpired` (a field), or `del` or `expiry.DEL_FOR_ALL` (its last field
+    expired), and the key."""
+    written_ms: Callable[[int], int | None] = milliseconds
+    """Returns this node's time at a recent timestamp; None if another datacenter has made that."""
     on_new: Callable[[bytes], None] | None = None
     """Called with each key that did not exist before a command wrote it. Merges do not call it."""
     on_effect: Callable[[bytes, Record, int, int, Any], None] = lambda key, record, kind, stamp, payload: None
