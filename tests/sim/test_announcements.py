@@ -12,7 +12,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 HERE, SLOW, THIRD = "d1r1n1", "d1r2n1", "d1r3n1"
-ONE, QUORUM = Level.DC_ONE, Level.DC_QUORUM
+ONE, QUORUM, EVERYWHERE = Level.DC_ONE, Level.DC_QUORUM, Level.DC_EACH_SAFE_QUORUM
 STORES = [
     "SET JOB 1",
     "HSET JOB f 1",
@@ -31,6 +31,11 @@ ANNOUNCEMENTS = {
     "MULTI; PUBLISH QUEUE x; EXEC": "SUBSCRIBE QUEUE",
 }
 WRITE_AND_PUBLISH = "EVAL redis.call('SET',KEYS[1],1)redis.call('PUBLISH',ARGV[1],1) 1 JOB QUEUE"
+AT_BORROWER = "EVAL redis.call('MSET',KEYS[1],1,KEYS[2],1)redis.call('PUBLISH',ARGV[1],1) 2 JOB OTHER QUEUE"
+TWO_AT_BORROWER = (
+    "EVAL redis.call('MSET',unpack(KEYS)) 4 JOB JOB OTHER OTHER;"
+    " EVAL redis.call('PUBLISH',ARGV[1],1) 2 OTHER THIRD QUEUE"
+)
 
 
 def start(racks: list[int], *, has_core: bool = True) -> Simulation:
@@ -58,12 +63,12 @@ def send(connection: Connection, text: str, job: str, queue: str, then: Callable
     connection.send(requests, [then] * len(requests))
 
 
-def worker(cluster: Simulation, name: str, waits: str, job: str, queue: str) -> list[int]:
-    """Start a client that looks for the job at DC_ONE when it is announced. Return what it finds."""
+def worker(cluster: Simulation, name: str, waits: str, job: str, queue: str, level: Level = ONE) -> list[int]:
+    """Start a client that looks for the job when it is announced. Return what it finds."""
     found: list[int] = []
 
     def look(_: object) -> None:
-        send(Connection.open(cluster.nodes[name], ONE), "EXISTS JOB", job, queue, found.append)
+        send(Connection.open(cluster.nodes[name], level), "EXISTS JOB", job, queue, found.append)
 
     connection = Connection.open(
         cluster.nodes[name], ONE, lambda push: look(push) if b"message" in push else None
@@ -136,7 +141,7 @@ def test_pushes_do_not_wait_for_writes_on_their_own_route(cluster: Simulation) -
     assert len(replies) == 200
 
 
-@pytest.mark.parametrize("level", [ONE, QUORUM, Level.DC_EACH_SAFE_QUORUM])
+@pytest.mark.parametrize("level", [ONE, QUORUM, EVERYWHERE])
 def test_the_message_of_a_script_follows_its_write_to_every_node(level: Level) -> None:
     cluster = start([2, 2, 2])
     job = key_of(cluster, SLOW, "job")
@@ -148,6 +153,45 @@ def test_the_message_of_a_script_follows_its_write_to_every_node(level: Level) -
     cluster.run_for(0.3)
 
     assert found == [[1]] * 6
+
+
+def two_datacenters(text: str) -> tuple[Simulation, str, Callable[[], list[Any]], list[list[int]]]:
+    """Return a cluster, the job's key, what sends the scripts, and what remote workers find."""
+    cluster = Simulation(layout([1, 1, 1], [2, 2]), 1)
+    cluster.start()
+    job, replies = key_of(cluster, SLOW, "job"), []
+    text = text.replace("OTHER", key_of(cluster, HERE, "a")).replace("THIRD", key_of(cluster, THIRD, "b"))
+    far = [name for name in cluster.nodes if name.startswith("d2")]
+    found = [worker(cluster, name, "SUBSCRIBE QUEUE", job, "news", QUORUM) for name in far]
+    cluster.run_for(0.3)
+
+    def run() -> list[Any]:
+        send(Connection.open(cluster.nodes[SLOW], EVERYWHERE), text, job, "news", replies.append)
+        cluster.run_for(3)
+        return replies
+
+    return cluster, job, run, found
+
+
+@pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, AT_BORROWER, TWO_AT_BORROWER])
+def test_a_message_waits_for_other_datacenters_at_the_highest_level(text: str) -> None:
+    cluster, job, run, found = two_datacenters(text)
+    for name in cluster.nodes[SLOW].engine.table.of_key(job.encode()).placement.all:
+        if name.startswith("d2"):
+            cluster.network.distances[SLOW, name] = 0.15
+
+    assert set(run()) == {None}
+    assert found == [[1]] * 4
+
+
+@pytest.mark.parametrize("text", [WRITE_AND_PUBLISH, AT_BORROWER])
+def test_a_message_is_dropped_if_another_datacenter_does_not_answer(text: str) -> None:
+    cluster, job, run, _ = two_datacenters(text)
+    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, "news")
+    cluster.isolate([name for name in cluster.nodes if name.startswith("d2")])
+
+    assert str(run()[0]).startswith("UNKNOWN")
+    assert found == []
 
 
 def test_messages_of_scripts_and_commands_keep_their_order(cluster: Simulation) -> None:

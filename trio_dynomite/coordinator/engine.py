@@ -171,7 +171,7 @@ class Engine:
         self.long_replies = LongReplies(self.turn, self.load, self.executor.report_bug)
         self.long_restores = LongRestores(self.forwarder)
         comparing = Comparing(self.replica, *waiting, self.unsettled)
-        self.quorums = Quorums(comparing, self.executor, self.forwarder, self.long_replies)
+        self.quorums = Quorums(comparing, self.executor, self.forwarder, self.long_replies, self.messages)
         self.common = Common(self.broadcasts, self.keyspace.clock)
         self.common.topics[TERMS] = Topic(self.terms.written, self.terms.merge)
         self.repair = AntiEntropy(roster)
@@ -195,7 +195,7 @@ class Engine:
     def _make_loans(self) -> None:
         post = Post(self.roster, self.table, self.executor, self.sender, self.deadlines)
         self.lent, self.recalls = self.store.watched.lent, Recalls(post, self.forwarder)
-        self.borrower = Borrower(self, post, self.load, self.disk)
+        self.borrower = Borrower(self, post, self.load, self.disk, self.messages)
         self.spanning = Spanning(self, self.roster, self.load, self.borrower, self.parking)
         self.quorums.on_loan = self.recalls.read_again
         self.blocking.when_free, self.blocking.is_for_borrower = (

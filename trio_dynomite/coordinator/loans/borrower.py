@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load
     from trio_dynomite.coordinator.loans.messages import Post
+    from trio_dynomite.coordinator.replication.messages import HeldMessages
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
@@ -216,6 +217,7 @@ class Borrower:
     post: Post
     load: Load
     disk: FullDisk
+    messages: HeldMessages
     ledger: Ledger | None = None
     """Its loans, while this node is the ready primary of the journal."""
     _queue: list[Job | Recalled] = field(factory=list)
@@ -470,19 +472,22 @@ class Borrower:
         for waiter, level, run in done:
             if failure:
                 waiter.done(failure)
-                continue
+            else:
+                self._answer(waiter, level, run)
+
+    def _answer(self, waiter: Waiter, level: Level, run: Run) -> None:
+        """Publish the events and messages of a committed request, and answer it."""
+        everywhere = level is Level.DC_EACH_SAFE_QUORUM and bool(self._route.remote)
+        with self.messages.gathering(is_wanted=everywhere) as messages:
             for publish in run.events:
                 publish()
-            # Other datacenters know no loans of this one, so their reads need a majority with the effects.
-            if (
-                level
-                and (run.effects or level is Level.DC_EACH_SAFE_QUORUM)
-                and run.keys
-                and self._route.remote
-            ):
-                self._compare(waiter, level, run.reply, list(run.keys), self.router.turn.mono_s)
-            else:
-                waiter.done(run.reply)
+        if everywhere:  # also without messages: its client's next script may announce it
+            waiter = self.messages.announcer(messages, run.reply).before(waiter)
+        # Other datacenters know no loans of this one, so their reads need a majority with the effects.
+        if run.keys and (everywhere or (level and run.effects and self._route.remote)):
+            self._compare(waiter, level, run.reply, list(run.keys), self.router.turn.mono_s)
+        else:
+            waiter.done(run.reply)
 
     def _compare(self, waiter: Waiter, level: Level, reply: bytes, keys: list[bytes], since_s: float) -> None:
         """Answer a request when its keys were given back, and compared at its level."""

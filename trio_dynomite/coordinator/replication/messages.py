@@ -2,17 +2,22 @@
 
 A message follows these writes on each connection to a replica. After quorum writes, it also waits until a
 majority has them, and is dropped if their outcome is unknown. The messages of one route keep their order.
+
+At `DC_EACH_SAFE_QUORUM`, only the reply shows that other datacenters have a write. There, messages leave just
+before the reply, in the order of their requests.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections import deque
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.cluster.peers.batch import Batch, Waiter
     from trio_dynomite.coordinator.routing.routes import Route
 
 
@@ -38,13 +43,70 @@ class _Held:
 
 
 @define(eq=False)
+class Announcer:
+    """The waiter of a request whose messages leave only if it succeeds."""
+
+    on_done: Callable[[], None]
+    messages: list[Callable[[], None]]
+    expected: bytes
+    """The reply of a success."""
+    waiter: Waiter | None = None
+    """Gets the reply, once."""
+    reply: bytes | None = None
+
+    def before(self, waiter: Waiter) -> Waiter:
+        """Pass the reply on to `waiter`; return itself."""
+        self.waiter = waiter
+        return self
+
+    def done(self, reply: bytes) -> None:
+        """Take the reply."""
+        self.reply = reply
+        if not self.messages:
+            self.finish()
+        self.on_done()
+
+    def finish(self) -> None:
+        """Publish the messages, and pass on the reply."""
+        for publish in self.messages if self.reply == self.expected else ():
+            publish()
+        waiter, self.waiter = self.waiter, None
+        if waiter is not None and self.reply is not None:
+            waiter.done(self.reply)
+
+
+@define(eq=False)
 class HeldMessages:
     """The messages that wait on one node."""
 
     waiting: list[_Held] = field(factory=list)
+    _announcers: deque[Announcer] = field(factory=deque)
+    _gathered: list[Callable[[], None]] | None = None
+
+    @contextmanager
+    def gathering(self, *, is_wanted: bool) -> Iterator[list[Callable[[], None]]]:
+        """If wanted, collect the messages that are added, for `announcer`."""
+        gathered: list[Callable[[], None]] = []
+        self._gathered = gathered if is_wanted else None
+        try:
+            yield gathered
+        finally:
+            self._gathered = None
+
+    def announcer(self, messages: list[Callable[[], None]], expected: bytes) -> Announcer:
+        """Hold messages until the result is given the reply, and all earlier ones have theirs."""
+        self._announcers.append(announcer := Announcer(self._announce, messages, expected))
+        return announcer
+
+    def _announce(self) -> None:
+        while self._announcers and self._announcers[0].reply is not None:
+            self._announcers.popleft().finish()
 
     def add(self, route: Route | None, publish: Callable[[], None]) -> None:
         """Call `publish` after the writes that `route` has had so far."""
+        if self._gathered is not None:
+            self._gathered.append(publish)
+            return
         if route is None or route.is_alone:
             publish()
             return

@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch, nothing_done
+from trio_dynomite.cluster.peers.batch import Batch, Waiter, nothing_done
 from trio_dynomite.cluster.peers.link import NO_LANE
 from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Row
@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.execute import Executor
     from trio_dynomite.coordinator.forwarding.forward import Forwarder
     from trio_dynomite.coordinator.long_replies import LongReplies
+    from trio_dynomite.coordinator.replication.messages import Announcer, HeldMessages
     from trio_dynomite.coordinator.requests.lanes import Lanes
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
@@ -192,6 +193,10 @@ class VerifiedWrite(WriteReply):
             self.comparing.deadlines.watch(batch, self.comparing.turn.mono_s)
 
 
+def _waiter(caller: Caller, announcer: Announcer | None) -> Waiter:
+    return caller.wait() if announcer is None else announcer.before(caller.wait())
+
+
 @define(eq=False)
 class Quorums:
     """Starts these requests on one node. Each method returns the reply, or None if it comes later."""
@@ -200,6 +205,7 @@ class Quorums:
     executor: Executor
     forwarder: Forwarder
     long_replies: LongReplies
+    messages: HeldMessages
     on_loan: Callable[[Route, Row, list[bytes], Caller], None] = field(init=False)
     """Repeats a read that has met a loan."""
 
@@ -234,12 +240,32 @@ class Quorums:
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
         batch = route.direct if everywhere else route.batch
         first = len(batch.effects)
-        reply = self.executor.execute(row, args, caller.resp, route, batch)
+        with self.messages.gathering(is_wanted=everywhere and bool(route.remote)) as messages:
+            reply = self.executor.execute(row, args, caller.resp, route, batch)
         self.comparing.unsettled.guard(batch, first)
         if not reply:
             return reply
-        if not batch.effects:
-            return self.confirm(route, row, args, caller, reply)
+        announcer = self.messages.announcer(messages, reply) if messages else None
+        if batch.effects:
+            now = self._verify(route, row, args, caller, reply, announcer, batch)
+        else:
+            now = self.confirm(route, row, args, caller, reply, announcer)
+        if announcer is not None and now is not None:
+            announcer.done(now)
+        return now
+
+    def _verify(
+        self,
+        route: Route,
+        row: Row,
+        args: list[bytes],
+        caller: Caller,
+        reply: bytes,
+        announcer: Announcer | None,
+        batch: Batch,
+    ) -> bytes | None:
+        """Compare replicas before answering a write whose effects are in `batch`."""
+        everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
         # Without a guard, other datacenters may be the first to acknowledge.
         remote = sum(map(len, route.remote.values())) if everywhere and not route.is_guarded else 0
         keys, need = row.keys(args), route.others_needed + remote
@@ -250,11 +276,17 @@ class Quorums:
         if not compared:
             return reply
         write.reply = reply
-        write.begin(caller.wait(), compared)
+        write.begin(_waiter(caller, announcer), compared)
         return None
 
     def confirm(
-        self, route: Route, row: Row, args: list[bytes], caller: Caller, reply: bytes
+        self,
+        route: Route,
+        row: Row,
+        args: list[bytes],
+        caller: Caller,
+        reply: bytes,
+        announcer: Announcer | None = None,
     ) -> bytes | None:
         """Compare replicas before answering a write that changed nothing (DEL, SETNX, a transaction that only
         reads).
@@ -274,5 +306,5 @@ class Quorums:
             self.comparing, route, caller.write_level, row.keys(args), term=route.term
         )
         confirmation.reply = reply
-        confirmation.begin(caller.wait(), compared)
+        confirmation.begin(_waiter(caller, announcer), compared)
         return None
