@@ -2,6 +2,9 @@
 
 Any node serves any key, so nodes need not agree. They usually do: each names the primary of the ring's first
 position in its datacenter. With `cluster.primaries = "one rack"`, requests then need no forwarding.
+
+Clients follow the announcement of any node. So a node that may be cut off, and can write nothing, keeps its
+last choice, like a Sentinel in a minority.
 """
 
 from __future__ import annotations
@@ -11,7 +14,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.model import Node, NodeState
+from trio_dynomite.model import Level, Node, NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 
@@ -31,6 +34,8 @@ class Sentinel:
     engine: Engine
     tell: Callable[[bytes, bytes, bool], None]
     """`PubSub.tell`."""
+    write_level: Callable[[], Level]
+    """Returns the level of the node's clients."""
     master: Node | None = None
     """The node to use. If none serves, the last one that did."""
     _names: dict[bytes, None] = field(factory=dict)
@@ -74,9 +79,18 @@ class Sentinel:
         here = self.engine.node.datacenter
         return sum([node.datacenter == here for node in self.engine.table.view.nodes.values()]) // 2 + 1
 
+    @property
+    def is_cut_off(self) -> bool:
+        """Whether this node is in a minority that can write no key at its clients' level."""
+        if self.write_level() is Level.DC_ONE or len(self.serving()) >= self.quorum:
+            return False
+        return all(route.write_shortfall[Level.DC_QUORUM] for route in self.engine.table.routes)
+
     def look(self) -> None:
         """Choose the master again, and announce a change to the subscribers on this node."""
         old = self.master
+        if old is not None and self.is_cut_off:
+            return
         new = self.master = next(iter(self.serving()), old)
         if old is None or new is None or old == new:
             return

@@ -141,7 +141,7 @@ class Server:
         self.scripts = host_scripts(self)
         self.pubsub.listen(self.engine)
         self.audience = Audience(self.engine.roster, self.engine.common)
-        self.sentinel = Sentinel(self.engine, self.pubsub.tell)
+        self.sentinel = Sentinel(self.engine, self.pubsub.tell, lambda: self.write_level)
         self.notifications = Notifications(self.engine, self.pubsub, self.audience)
         self.notifications.listen()
         self.tracking = TrackingTable(self)
@@ -316,6 +316,7 @@ class Server:
     def set_levels(self, read: Level, write: Level) -> None:
         """Change the levels of this node's sessions, but for those whose client chose its own."""
         self.read_level, self.write_level = read, write
+        self.sentinel.look()
         for session in self.sessions.values():
             if session.client is not None:
                 session.client.is_free = False

@@ -5,6 +5,7 @@ from attrs import evolve
 
 from tests.unit.server.answers_subject import decoded
 from tests.unit.server.cluster_subject import Cluster
+from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 
 pytestmark = pytest.mark.usefixtures("few_slots")
@@ -60,6 +61,23 @@ def test_a_change_is_announced_under_the_names_that_clients_use() -> None:
     cluster.pass_time(0.3)
     assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "shop") == [THIRD.encode(), b"1"]
     assert client.raw("SENTINEL", "CKQUORUM", "shop").startswith(b"-NOQUORUM")
+
+
+def test_a_node_that_is_cut_off_draws_no_clients_that_need_a_quorum() -> None:
+    cluster = Cluster()
+    cluster.servers[THIRD].set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
+    client, subscriber = cluster.client(THIRD), cluster.client(THIRD)
+    subscriber("SUBSCRIBE", "+switch-master")
+
+    cluster.simulation.isolate([THIRD])
+    cluster.pass_time(3)
+
+    assert f" {THIRD} 1\r\n".encode() not in subscriber.heard()
+    assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[0] != THIRD.encode()
+    assert pairs(client("SENTINEL", "MASTER", "mymaster"))[b"flags"] == b"s_down,master"
+    client("CONFIG", "SET", "write-consistency", "DC_ONE")
+    master = pairs(client("SENTINEL", "MASTER", "mymaster"))
+    assert (master[b"ip"], master[b"flags"]) == (THIRD.encode(), b"master")
 
 
 def test_clients_with_tls_get_the_port_for_tls() -> None:

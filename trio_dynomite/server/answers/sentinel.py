@@ -84,7 +84,7 @@ def _master_state(session: Session, name: bytes) -> bytes:
         "num-other-sentinels": len(found.others()),
         "quorum": found.quorum,
     }
-    return _state(session, name, found.master, "master", more)
+    return _state(session, name, found.master, "s_down,master" if found.is_cut_off else "master", more)
 
 
 def _replicas(session: Session, args: list[bytes]) -> bytes:
