@@ -3,7 +3,9 @@
 import pytest
 
 from tests.sim.joining import Writer, a_node, diverged, nobody_yet, wait_serving
+from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.settings import Cluster
+from trio_dynomite.coordinator.moves.pending import Pending
 from trio_dynomite.model import Level
 from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -79,9 +81,51 @@ def test_the_nodes_of_a_new_rack_wait_for_each_other() -> None:
     assert fast.engine.store.key_count(0, 8191) == 0
     assert owners(simulation) == {"a"}
 
+    epoch = simulation.nodes["a"].engine.table.view.epoch
     hurry(slow)
     wait_serving(simulation)
     assert owners(simulation) == {"a", "fast", "slow"}
+    assert simulation.nodes["a"].engine.table.view.epoch == epoch + 1  # neither has owned the whole rack
+    assert is_readable(simulation)
+
+
+def test_a_rack_waits_while_a_replica_of_any_new_node_lacks_data(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = filled("a")
+    with monkeypatch.context() as patch:
+        patch.setattr(Pending, "_why_wait", lambda self: "waits" if self.roster.node.name == "held" else "")
+        start_slowly(simulation, "free", "rack-b", 8191, "a")
+        start_slowly(simulation, "held", "rack-b", 16383, "a")
+        simulation.run_for(0.3)
+        for name in ("free", "held"):
+            hurry(simulation.nodes[name])
+        while not all(node.engine.moves.learning.has_copied for node in simulation.nodes.values()):
+            simulation.run_for(0.1)
+        simulation.run_for(0.5)
+        assert owners(simulation) == {"a"}
+
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "free", "held"}
+
+
+@pytest.mark.parametrize("is_forgotten", [False, True])
+def test_a_new_rack_waits_for_a_node_that_is_killed_while_it_copies(is_forgotten: bool) -> None:
+    simulation = filled("a")
+    killed = start_slowly(simulation, "killed", "rack-b", 8191, "a")
+    other = start_slowly(simulation, "other", "rack-b", 16383, "a")
+    simulation.run_for(0.5)
+    simulation.crash("killed")
+    hurry(other)
+    simulation.run_for(5.0)
+    assert other.engine.store.key_count(0, 8191) == 0
+    assert why_not_ready(other.engine).endswith("start killed, or use CLUSTER FORGET")
+
+    if is_forgotten:
+        simulation.nodes["a"].turn(lambda: simulation.nodes["a"].engine.roster.members.forget("killed"))
+    else:
+        killed.start()
+    simulation.run_for(0.1)
+    wait_serving(simulation, "a", "other")
+    assert owners(simulation) == ({"a", "other"} if is_forgotten else {"a", "killed", "other"})
     assert is_readable(simulation)
 
 

@@ -40,7 +40,7 @@ class Status(enum.IntEnum):
 
 @frozen(kw_only=True)
 class Member:
-    """A node as gossip describes it. All but the status comes from the node itself."""
+    """A node as gossip describes it. Others change only its status, or make it own its pending tokens."""
 
     name: str
     datacenter: str

@@ -164,16 +164,29 @@ class Members:
             self._withhold_if_unused()
         return encode_member(self._now(self.own))
 
-    def own_tokens(self) -> None:
-        """Become the owner of the pending tokens."""
-        self._put(as_owner(self.own))
-        self._renew()
+    def own_tokens(self, others: Iterable[Member] = ()) -> None:
+        """Become the owner of the pending tokens, in one change of the ring with these other new nodes."""
+        # Two incarnations higher, because a node may just be announcing its pending tokens with the next.
+        owners = [
+            evolve(as_owner(one), incarnation=after(after(one.incarnation)), status=Status.ALIVE)
+            for one in others
+        ]
+        for member in (as_owner(self.own), *owners):
+            self._put(member)
+        self._renew(owners)
 
-    def _renew(self) -> None:
+    def _is_made_owner(self, member: Member) -> bool:
+        """Whether this entry comes from a node of this rack that has taken the tokens for both."""
+        own = self.own
+        is_ours = member.name == own.name and member.tokens == own.pending
+        is_newer = 0 < own.incarnation < member.incarnation and member.status is not Status.FORGOTTEN
+        return bool(own.pending) and is_ours and is_newer
+
+    def _renew(self, news: Iterable[Member] = ()) -> None:
         self._announce(self.own.tokens)
         self.keep()
         self._update_ring()
-        self._spread([self.own])
+        self._spread([self.own, *news])
 
     def _find_out(self, name: str, told: list[Member]) -> str | None:
         """Decide from all members that node `name` knows whether this node is new.
@@ -405,7 +418,11 @@ class Members:
         if self._settle_tokens(members):
             news.append(self.own)
         for member in members:
-            if member.name == self.own.name and not self._may_be_owner:
+            if self._is_made_owner(member):
+                self._put(as_owner(self.own))
+                self._announce(member.tokens, member.incarnation)
+                news.append(self.own)
+            elif member.name == self.own.name and not self._may_be_owner:
                 self._hear_of_us(member)
         if news or is_new_plan:
             self._digest = None

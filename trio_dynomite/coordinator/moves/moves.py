@@ -146,7 +146,7 @@ class Moves:
             ring=own.view.ring,
             has_tokens=roster.settings.has_tokens,
             has_all_data=has_all_data,
-            has_copied=has_all_data and self.learning.has_copied,
+            has_copied=has_all_data and self.learning.has_copied and not self.pending.is_held_up,
             is_empty=is_leaving and not (has_hints or self.doubts.open) and self.handoff.is_done,
             obstacle=obstacle,
             weight=roster.settings.weight,

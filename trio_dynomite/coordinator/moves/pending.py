@@ -1,14 +1,13 @@
 """Copy first, own later, on a ring without a plan.
 
 A new node with configured tokens announces them as pending (`peers/members.py`), and is a learner of their
-slots. It takes the tokens when the learners of its rack have copied: alone, it would get some of their slots.
+slots. When the learners of a rack have copied, one takes the tokens for all: alone, it would get their slots.
 It also waits for new owners in other racks, so that a key has one new replica at a time.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import partial
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -51,12 +50,28 @@ class Pending:
         own = self.roster.members.own
         return bool(own.pending and own.incarnation)
 
+    @property
+    def is_held_up(self) -> bool:
+        """Whether this node must not get its tokens yet, even if it has copied."""
+        return self.is_waiting and bool(self._why_wait())
+
     def _learners(self) -> list[Member]:
-        """Return the members that copy. This node's share must not depend on another that is down."""
-        peers, known = self.roster.peers, self.roster.members.known.values()
-        new = [one for one in known if one.pending and one.incarnation and one.status is not Status.FORGOTTEN]
-        down = {name for name, peer in peers.items() if peer.liveness is Liveness.DOWN}
-        return [one for one in new if not (self.is_waiting and one.name in down)]
+        """Return the members that copy.
+
+        This node goes on without those that are down, unless its rack is new: it could get all keys."""
+        known = [one for one in self.roster.members.known.values() if one.status is not Status.FORGOTTEN]
+        new = [one for one in known if one.pending and one.incarnation]
+        if self.is_waiting and any([one.tokens for one in self._in_rack(known)]):
+            return [one for one in new if not self._is_down(one.name)]
+        return new
+
+    def _in_rack(self, members: list[Member]) -> list[Member]:
+        node = self.roster.node
+        return [one for one in members if (one.datacenter, one.rack) == (node.datacenter, node.rack)]
+
+    def _is_down(self, name: str) -> bool:
+        peer = self.roster.peers.get(name)
+        return peer is not None and peer.liveness is Liveness.DOWN
 
     def moves(self) -> list[Move] | None:
         """Return the slots that are being copied; None if there are none, and were none at the last call."""
@@ -75,11 +90,12 @@ class Pending:
 
     def tick(self) -> None:
         """Take this node's tokens when it is time."""
-        roster, own = self.roster, self.roster.members.own
+        roster = self.roster
         if not self.is_waiting or self._is_asking or roster.turn.mono_s < self._next_s:
             return
         self._next_s = roster.turn.mono_s + _ASK_S
         if self._cannot_learn():
+            self._report("")
             roster.members.own_tokens()
             return
         if self._learners() != self._followed:
@@ -87,14 +103,13 @@ class Pending:
         obstacle = self.learning.obstacle or self._why_wait()
         self._report(obstacle)
         if roster.has_served and self.learning.has_copied and not obstacle:
-            rack = [
-                one.name for one in self._followed if (one.datacenter, one.rack) == (own.datacenter, own.rack)
-            ]
             self._is_asking = True
-            self.proposals.ask(rack, partial(self._answered, rack))
+            self.proposals.ask([one.name for one in self._in_rack(self._followed)], self._answered)
 
     def _why_wait(self) -> str:
-        """Name the replicas of its slots in other racks that are taking slots over."""
+        """Name the learners of its rack that are down, or the replicas that are taking slots over."""
+        if down := sorted([one.name for one in self._in_rack(self._followed) if self._is_down(one.name)]):
+            return f"waits for the rest of its rack: start {', '.join(down)}, or use CLUSTER FORGET"
         rack = self.roster.node.rack
         peers = [peer for route in self.learning.table.routes if route.is_learned for peer in route.copies]
         serving = [peer for peer in peers if peer.is_serving and peer.node.rack != rack]
@@ -122,10 +137,9 @@ class Pending:
             return True
         return any([peer.is_serving and not peer.abilities & Ability.PLANS for peer in self.roster.awake])
 
-    def _answered(self, rack: list[str], answers: dict[str, Progress]) -> None:
+    def _answered(self, answers: dict[str, Progress]) -> None:
         self._is_asking = False
-        # A node that has taken its tokens meanwhile is not waited for.
-        copying = [one.name for one in self._learners() if one.name in rack]
-        have_copied = all([name in answers and answers[name].has_copied for name in copying])
+        others = [one for one in self._in_rack(self._learners()) if one.name != self.roster.node.name]
+        have_copied = all([one.name in answers and answers[one.name].has_copied for one in others])
         if have_copied and self.is_waiting and self.learning.has_copied and not self._why_wait():
-            self.roster.members.own_tokens()
+            self.roster.members.own_tokens(others)
