@@ -161,7 +161,10 @@ ENGINES: dict[str, Callable[[], Engine]] = {"memory": MemoryEngine, "rocksdb": R
 if not why_missing():
     ENGINES["memory native"] = lambda: MemoryEngine(NativeStore)
     ENGINES["rocksdb without core"] = lambda: RocksEngine(has_core=False)
-ENGINES |= {name: lambda kind=kind: RedisEngine(kind) for name, kind in zip(ON_REDIS, KINDS, strict=True)}
+ENGINES |= {
+    name: lambda kind=kind: RedisEngine(kind, has_core=kind == KINDS[0])
+    for name, kind in zip(ON_REDIS, KINDS, strict=True)
+}
 ENGINES["memcached"] = MemcachedEngine
 
 

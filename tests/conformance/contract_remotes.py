@@ -17,6 +17,7 @@ from trio_dynomite.protocol.resp_replies import ReplyScanner
 from trio_dynomite.storage.memcached.driver import MemcachedDriver
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.redis.library import load_step
+from trio_dynomite.storage.remote.in_core import listed_store_class
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
@@ -108,8 +109,7 @@ class RemoteEngine:
         self.settle(store)
         assert not store.cache.busy
         assert not store.gate.is_shut
-        store.cache.young.clear()
-        store.cache.old.clear()
+        store.cache.clear()
 
     def overwrites(self, store: Store, key: bytes) -> bool:
         """As in `Engine`."""
@@ -123,6 +123,8 @@ class RemoteEngine:
 class RedisEngine(RemoteEngine):
     """A Redis or a Valkey."""
 
+    has_core: bool = True
+
     def empty(self) -> None:
         """As in `RemoteEngine`; the functions are loaded."""
         self.wire.ask("FLUSHALL")
@@ -134,7 +136,8 @@ class RedisEngine(RemoteEngine):
     def make(self, slot_of: SlotOf) -> ListedStore:
         """As in `RemoteEngine`."""
         driver = RedisDriver(slot_of)
-        store = ListedStore(slot_of, driver=driver, cache_bytes=CACHE_BYTES, now_ms=lambda: NOW_MS)
+        make = listed_store_class(has_core=self.has_core)
+        store = make(slot_of, driver=driver, cache_bytes=CACHE_BYTES, now_ms=lambda: NOW_MS)
         store.connection = self.wire
         return store
 

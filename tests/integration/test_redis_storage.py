@@ -4,7 +4,11 @@ import socket
 import subprocess
 import time
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from itertools import chain
 from pathlib import Path
+from random import Random
 
 import pytest
 import redis
@@ -14,6 +18,7 @@ from redis.retry import Retry
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration.cluster import sized
 from tests.integration.storage_servers import program
+from trio_dynomite.native import why_missing
 from trio_dynomite.testing.local import LocalNode, wait_until
 
 pytestmark = [
@@ -50,6 +55,62 @@ def test_nothing_overtakes_a_command_that_waits_for_one_of_its_keys(tmp_path: Pa
             with redis.Redis(port=node.port) as client, client.pipeline(transaction=False) as pipeline:
                 pipeline.incr(f"{{tag}}cold:{node.name}").rename(source, target).set(source, "new")
                 assert pipeline.get(source).get(target).execute() == [1, True, True, b"new", b"old"]
+
+
+def some_command(rng, client):
+    """A command on one of few keys, which change their types and sizes."""
+    key, other = (f"{{{client}}}{rng.randrange(40)}" for _ in range(2))
+    value = rng.choice([b"7", b"word", b"x" * 1500, b"y" * 5000])
+    return rng.choice(
+        [
+            *[("SET", key, value), ("GET", key)] * 3,
+            *[("SET", key, value, "EX", 1000), ("SET", key, value, "EX", 0), ("SET", key, value, "NX")],
+            *[("INCR", key), ("APPEND", key, value), ("STRLEN", key), ("EXPIRE", key, 900), ("PERSIST", key)],
+            *[("MSET", key, value, other, "8"), ("MGET", key, other), ("DEL", key, other), ("TYPE", key)],
+            *[("HSET", key, other, value), ("HLEN", key), ("RPUSH", key, value), ("LRANGE", key, 0, -1)],
+            *[("RENAME", key, other), ("SORT", key, "BY", "nosort", "GET", f"{{{client}}}*")],
+            ("EVAL", "return redis.pcall('INCRBY', KEYS[1], 2)", 1, key),
+        ]
+    )
+
+
+def test_the_core_answers_as_in_memory_with_a_tiny_cache_and_the_server_has_it_all(tmp_path: Path) -> None:
+    def converse(port, number):
+        rng, replies = Random(number), []
+        with redis.Redis(port=port, db=number % 2) as client:
+            for _ in range(sized(60, 2000)):
+                commands = [some_command(rng, number) for _ in range(rng.choice([1, 3, 20]))]
+                may_join = all(name != "SORT" for name, *_ in commands)  # its patterns name cold keys
+                pipeline = client.pipeline(transaction=may_join and rng.random() < 0.3)
+                for command in commands:
+                    pipeline.execute_command(*command)
+                replies += zip(commands, map(str, pipeline.execute(raise_on_error=False)), strict=True)
+        return replies
+
+    def results(node):
+        with ThreadPoolExecutor() as pool:
+            return list(chain(*pool.map(partial(converse, node.port), range(4))))
+
+    def contents(node):
+        found = {name: line.rpartition(",")[0] for name, line in node.info("keyspace").items()}
+        for database in range(2):
+            with redis.Redis(port=node.port, db=database) as client:
+                for key in client.keys("*"):
+                    value = client.hgetall(key) if client.type(key) == b"hash" else client.dump(key)
+                    found[database, key] = value, client.ttl(key) > 0
+        return found
+
+    storage = {"engine": "redis", "path": str(tmp_path), "cache": "1mb"}
+    with PatientCluster({"dc1": [1]}, {"storage": storage}) as ours, PatientCluster({"dc1": [1]}) as like:
+        for result, wanted in zip(results(ours["node1"]), results(like["node1"]), strict=True):
+            assert result == wanted
+        if not why_missing():
+            assert int(ours["node1"].info("stats")["native_commands_processed"]) > 100
+        assert contents(ours["node1"]) == contents(like["node1"])
+        ours["node1"].kill()
+        ours["node1"].start()
+        ours.wait_stable()
+        assert contents(ours["node1"]) == contents(like["node1"])
 
 
 def test_a_rank_with_its_score_does_not_depend_on_the_server(node: LocalNode) -> None:

@@ -1,8 +1,7 @@
 """The records of a store on disk that are in memory, in the core's table (`storage/rocksdb/cache.py`).
 
 Strings without an expiry time, their tombstones and small collections of cells are encoded and decoded here.
-Everything else is left to the book (`storage/rocksdb/records.py`). Records leave as in a clock cache: a hand goes
-round the slots, and removes those that were not used since it last came by.
+Everything else is left to the book (`storage/rocksdb/records.py`).
 """
 
 cimport cython
@@ -10,15 +9,14 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.string cimport memcpy
 
-from trio_dynomite.native.records import Slot
-
 from trio_dynomite.native.body cimport SORTED_SET, Body, dead_count, due_ms, live_count, size_of
 from trio_dynomite.native.cell cimport is_before, read_stamp, write_stamp
 from trio_dynomite.native.cells cimport is_native, kind_of
+from trio_dynomite.native.clocked cimport Clocked
 from trio_dynomite.native.packing cimport cells_size, read_cells, write_cells
 from trio_dynomite.native.records cimport (
-    DELETED, HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_DEAD, IS_KNOWN, IS_OBJECT, WAS_USED, Entry, Places, Source,
-    Stamp, Table, key_of, stamp_as_int, stamp_from_int, value_of,
+    HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_DEAD, IS_KNOWN, IS_OBJECT, WAS_USED, Entry, Stamp, Table, key_of,
+    stamp_as_int, stamp_from_int, value_of,
 )
 from trio_dynomite.native.varints cimport Text
 
@@ -45,27 +43,19 @@ cdef inline int _slot_in(bytes name) noexcept:
 
 
 @cython.final
-cdef class Cache(Source):
+cdef class Cache(Clocked):
     """As Python's `Cache`."""
 
-    cdef Table table
     cdef object book, journal
     cdef dict notes
-    cdef list slots, changed
-    cdef int64_t bytes_max
+    cdef list changed
     cdef size_t packed_max, elements_max
-    cdef int hand
     cdef Stamp newest  # of the records that were encoded here
 
     def __init__(self, Table table not None, book, int64_t bytes_max) -> None:
-        self.table, self.book, self.journal, self.notes, self.bytes_max = table, book, book.journal, book.notes, bytes_max
+        super().__init__(table, bytes_max)
+        self.book, self.journal, self.notes, self.changed = book, book.journal, book.notes, []
         self.packed_max, self.elements_max = book.packed_max, book.elements_max
-        self.slots, self.changed = [Slot(table, slot) for slot in range(table.slot_count)], []
-        table.source = self
-
-    @property
-    def used(self) -> int:
-        return self.table.used + self.table.garbage
 
     @property
     def is_changed(self) -> bool:
@@ -235,35 +225,7 @@ cdef class Cache(Source):
         if is_before(self.newest, stamp):
             self.newest = stamp
 
-    # Memory
-
-    def trim(self) -> None:
-        cdef int _
-        for _ in range(2 * self.table.slot_count):
-            if self.table.used + self.table.garbage <= self.bytes_max:
-                return
-            self.hand = (self.hand + 1) % self.table.slot_count
-            self._sweep(self.hand, WAS_USED | IS_CHANGED)
-
-    def clear(self) -> None:
-        cdef int slot
-        for slot in range(self.table.slot_count):
-            self._sweep(slot, IS_CHANGED)
-
-    cdef int _sweep(self, int slot, uint32_t kept) except -1:
-        """Remove the entries of a slot that have none of the flags `kept`."""
-        cdef Places* places = &self.table.places[slot]
-        cdef uint32_t at = 0
-        cdef Entry* entry
-        while at < places.size:  # which is 0 after the last entry has gone
-            entry = places.entries[at]
-            if places.tags[at] <= DELETED:
-                pass
-            elif entry.listed & kept:
-                entry.listed &= ~WAS_USED
-            else:
-                if self.notes and entry.form & (IS_DATED | IS_OBJECT):
-                    self.notes.pop(_name_of(slot, key_of(entry), entry.key_size), None)
-                self.table.forget_at(slot, at)
-            at += 1
-        return 0
+    cdef bint lets_go(self, int slot, Entry* entry) except -1:
+        if self.notes and entry.form & (IS_DATED | IS_OBJECT):
+            self.notes.pop(_name_of(slot, key_of(entry), entry.key_size), None)
+        return True

@@ -194,7 +194,8 @@ cdef class Core:
         cdef const uint8_t* fetched = data + size  # the records of the requests up to here were asked for
         cdef list missing
         if self.keyspace.table.source is not None:
-            fetched = data + <int>client.has_fetched
+            # A turn can wait for a disk, but not for a server, whose key may be locked again by now.
+            fetched = data + <int>(client.has_fetched and self.runner.strings is None)
         client.has_fetched = False
         while tallies.untimed:  # an exception has ended another client's lap
             (<Command>tallies.untimed.pop()).untimed = tallies.number = 0
@@ -215,7 +216,9 @@ cdef class Core:
             if self.is_congested and route is not None and self._waits_to_write(client, route, &request):
                 break
             missing = None if route is None or at < fetched else self._missing(&request, None)
-            if missing is not None:
+            if missing is not None and not _may_fetch(self, &request, client.read_level):
+                route = None
+            elif missing is not None:
                 fetched = self._fetch(client, &request, missing)
                 if client.is_waiting:
                     break
@@ -292,7 +295,7 @@ cdef class Core:
             self.placer.ring.locate(request.args[at], request.sizes[at], &place)
             route = <Route>self.placer.routes[place.route]
             if route.is_ready() if writes else route.asks[0] >= 0:
-                if self.keyspace.table.held(place.slot, request.args[at], request.sizes[at]) == NULL:
+                if not _is_here(self, request, place.slot, at):
                     if missing is None:
                         missing = []
                     missing.append(request.args[at][:request.sizes[at]])
@@ -305,6 +308,10 @@ cdef class Core:
         cdef Item item = ONE
         cdef size_t wanted = 0
         cdef Route route
+        cdef int index = request.first
+        while self.runner.strings is not None and request.first < request.last >= index:
+            missing.append(request.args[index][:request.sizes[index]])  # so that none leaves while the others come
+            index += request.step
         for _ in range(AHEAD):
             if at >= self.end or len(missing) >= AHEAD:
                 break
@@ -316,7 +323,7 @@ cdef class Core:
                 break
             at = request.end
             route = self.placer.place_items(client, request) if item == SEVERAL else self.placer.place(client, request)
-            if route is not None:
+            if route is not None and _may_fetch(self, request, client.read_level):
                 self._missing(request, missing)
         if not self.when_here(missing, client.go_on):
             client.is_waiting = client.has_fetched = self.runner.has_news = True
@@ -492,9 +499,11 @@ cdef class Core:
         while at <= request.last:
             if request.last > request.first:
                 self.placer.ring.locate(request.args[at], request.sizes[at], &place)
-            entry = self.keyspace.table.find(place.slot, request.args[at], request.sizes[at])
+            entry = self.keyspace.table.held(place.slot, request.args[at], request.sizes[at])
             if entry != NULL:
                 size += UNKNOWN_BYTES if entry.form & IS_OBJECT else entry.value_size
+            elif self.keyspace.table.source is not None:
+                size += UNKNOWN_BYTES
             at += request.step
         return size
 
@@ -518,7 +527,9 @@ cdef class Core:
                     return DECLINED
             return 0
         if item == META_GET:  # it may have to write if the item is stale
-            entry = self.keyspace.table.find(request.slot, request.args[1], request.sizes[1])
+            entry = self.keyspace.table.held(request.slot, request.args[1], request.sizes[1])
+            if entry == NULL and self.keyspace.table.source is not None:
+                return DECLINED
             if entry != NULL and (entry.form & IS_OBJECT or (entry.form & IS_COUNTED and count_of(entry).total >> 32)):
                 return DECLINED
         return DECLINED if self._need(client, route, request) else 0
@@ -635,7 +646,7 @@ cdef class Core:
             for number in range(clients):
                 asked, digest = PackedList(), 0
                 for _ in range(requests.count if bundle is None else (<Portion*>bundle.portions.data)[number].count):
-                    if not read_packed(&data, &request) or self.placer.place(None, &request) is not route:
+                    if not _place_next(self, &data, &request, route):
                         return None
                     if (<Command>request.command).writes or replies.buffer.size > GROUP_BYTES + number * LONG_BYTES:
                         return None
@@ -731,13 +742,13 @@ cdef class Core:
 
     # Requests of other nodes
 
-    def missing(self, PackedList requests not None) -> list[bytes]:
+    def missing(self, PackedList requests not None, int read_level) -> list[bytes]:
         """Return the keys of a peer's requests whose records must be fetched."""
         cdef Packed data = Packed(requests.buffer.data, requests.buffer.data + requests.buffer.size)
         cdef Request request
         cdef list missing = []
         while read_packed(&data, &request):
-            if self.placer.place(None, &request) is not None:
+            if self.placer.place(None, &request) is not None and _may_fetch(self, &request, read_level):
                 self._missing(&request, missing)
         return missing
 
@@ -753,7 +764,7 @@ cdef class Core:
         self.enter()
         try:
             while replies.count < requests.count and replies.buffer.size <= GROUP_BYTES:
-                if not read_packed(&data, &request) or self.placer.place(None, &request) is not route:
+                if not _place_next(self, &data, &request, route):
                     return
                 writes = (<Command>request.command).writes
                 if writes and (need < 0 or not self.runner.make_room(&request)):
@@ -771,6 +782,31 @@ cdef class Core:
                     self._sample(&request)
         finally:
             self.leave()
+
+
+cdef inline bint _is_here(Core core, Request* request, int slot, int at) except -1:
+    """Whether a placed request needs no fetch for its key at an index."""
+    if core.runner.strings is not None:
+        return core.runner.strings.is_here(request, slot, at)
+    return core.keyspace.table.held(slot, request.args[at], request.sizes[at]) != NULL
+
+
+cdef inline bint _may_fetch(Core core, Request* request, int read_level) except -1:
+    return core.runner.strings is None or core.runner.strings.may_fetch(request, read_level != 0)
+
+
+cdef bint _place_next(Core core, Packed* data, Request* request, Route route) except -1:
+    """Place the next of some packed requests. Return whether it can run on this route now."""
+    if not read_packed(data, request) or core.placer.place(None, request) is not route:
+        return False
+    cdef int at = request.first
+    cdef Place place
+    while core.runner.strings is not None and at <= request.last:
+        core.placer.ring.locate(request.args[at], request.sizes[at], &place)
+        if not core.runner.strings.is_here(request, place.slot, at):
+            return False
+        at += request.step
+    return True
 
 
 cdef inline Buffer* _emptied(Buffer* reply) noexcept:

@@ -92,6 +92,11 @@ cdef inline int _add(Table table, int slot, const uint8_t* key, size_t size, Sum
     return 0 if table.source is None else table.source.touch(slot, key, size)
 
 
+cdef inline bint _is_in_table(Table table, int slot, const uint8_t* key, size_t size) noexcept:
+    """Whether a table knows the record of a key, or that it has none."""
+    return table.source is None or table.held(slot, key, size) != NULL
+
+
 cdef inline int _wrote(Keyspace keyspace, int slot, Entry* entry) except -1:
     return 0 if keyspace.usage is None else keyspace.usage.wrote(slot, entry, keyspace.now_ms)
 
@@ -200,9 +205,15 @@ cdef class Keyspace:
         """Return the joint digest of a key and the keys before it, which have `digest`.
 
         The sum of an unknown key is the timestamp max(floor, cutoff) of the slot."""
-        cdef Entry* entry = self.table.find(slot, key, size)
+        cdef Entry* entry = NULL
         cdef Sum total
-        if entry == NULL:
+        if _is_in_table(self.table, slot, key, size):
+            entry, record = self.table.find(slot, key, size), None
+        else:
+            record = self.table.source.record(slot, key[:size])
+        if record is not None:
+            read_sum(digest_of_record(record), &total)
+        elif entry == NULL:
             total = sum_of_stamp(self.table.absent_at[slot].clock, self.table.absent_at[slot].node)
         elif entry.form & IS_OBJECT:
             _digest_of_object(self.table, entry, &total)
@@ -470,6 +481,8 @@ cdef class Keyspace:
             return 0
         if not _is_newer(clock, node, absent_at.clock, absent_at.node):
             return kind != PATCH  # older than the last flush, or than tombstones that were collected
+        if not _is_in_table(self.table, slot, key, size):
+            return 0
         entry = self.table.find(slot, key, size)
         if entry != NULL and entry.form & IS_OBJECT:
             return 0

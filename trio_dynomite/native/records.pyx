@@ -8,8 +8,8 @@ Python object. Any other record is stored as its tuple.
 Two arrays point to entries, and the entries know their indexes there: the keys that may be evicted, and those
 that expire. So a key leaves both in the moment in which it is deleted, and neither copies its name.
 
-With a `Source`, a table is a cache (`cache.pyx`). It reads a missing record when it is asked for it, so no code
-that finds keys needs to know the difference. Whoever changes a record calls `Source.touch`.
+With a `Source`, a table is a cache (`clocked.pyx`). It asks its source for a missing record, so no code that finds
+keys needs to know the difference. Whoever changes a record calls `Source.touch`.
 
 The tables use Python's own hash of bytes. Its secret prevents attackers from choosing keys that collide.
 """
@@ -798,6 +798,11 @@ cdef uint8_t _form_of(object record) except 255:
             return IS_OBJECT  # only a faulty peer sends it, and `digest_of` would differ from Python's
         form |= IS_COUNTED
     return form
+
+
+def is_unboxed(tuple record not None) -> bool:
+    """Whether a table stores a record without its tuple."""
+    return _form_of(record) != IS_OBJECT
 
 
 @cython.final

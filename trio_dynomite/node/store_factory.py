@@ -126,12 +126,12 @@ def _on_server(settings: Settings, path: Path) -> Callable[[Partitioner], Store]
 def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     from trio_dynomite.storage.redis.driver import RedisDriver
     from trio_dynomite.storage.redis.room import Room
-    from trio_dynomite.storage.remote.listed import ListedStore
+    from trio_dynomite.storage.remote.in_core import listed_store_class
 
     # Of a server that has a file, and was started by the node, the disk is looked at.
     has_disk = settings.redis.address is None and settings.redis.append_only != NO_FILE
     room = Room(lambda: shutil.disk_usage(path).free, settings.storage.reserve) if has_disk else Room()
-    return lambda partitioner: ListedStore(
+    return lambda partitioner: listed_store_class()(
         partitioner.slot,
         driver=RedisDriver(partitioner.slot),
         cache_bytes=settings.storage.cache,

@@ -20,7 +20,6 @@ from trio_dynomite.access.grants import grants
 from trio_dynomite.commands.memcached.rows import NAMES, shown_as
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import find, lookup
-from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.bundles import Bundles
 from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
@@ -264,7 +263,9 @@ def _prepare(
             return None
         if row.waits_if is not None and row.waits_if(args):
             return None
-        if row.more_keys is not None and reads_more_keys(server.engine, row, args):
+        if row.more_keys is not None and (
+            server.engine.store.capabilities.is_remote or reads_more_keys(server.engine, row, args)
+        ):
             return None
         if session is not None:
             if server.modes & MONITORED and row.name in RUNS_SCRIPTS:
@@ -315,7 +316,7 @@ def native_server(server: Server) -> NativeServer | None:
     """Make the core for a server, where it can be of use."""
     engine = server.engine
     store = engine.store
-    if not isinstance(store, InCore) or type(engine) is not Engine:
+    if not isinstance(store, InCore):
         return None
     from trio_dynomite.native.core import Core  # compiled, or not
     from trio_dynomite.native.placing import Placer
@@ -341,4 +342,4 @@ def core_of(server: Server) -> str:
     """Describe which core runs commands, and why, if it is not the native one."""
     if server.native is not None:
         return "native"
-    return f"Python: {why_missing() or 'the native core needs storage in memory or RocksDB'}"
+    return f"Python: {why_missing() or 'the native core does not serve memcached or a plain cache'}"

@@ -1,5 +1,6 @@
 """What all stores have in common whose records are in the native core's table: all of them, or a cache."""
 
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -21,15 +22,14 @@ class InCore(Store):
 
     strings: "Keyspace" = field(init=False)
     """The native core's view of the store."""
-    merger: "Merger" = field(init=False)
-    """The same for its collections."""
     _table: "Table" = field(init=False)
+    _merge_other: Callable[..., bool] = field(init=False)
+    """Merges an effect that is not on strings, as `_apply` does."""
 
-    def _make_table(self, bodies: NativeBodies) -> None:
+    def _make_table(self) -> None:
         """Make the table, which also has the figures of the slots."""
         from trio_dynomite.native import records  # compiled, or not
         from trio_dynomite.native.keyspace import Keyspace
-        from trio_dynomite.native.merging import Merger
 
         self._table = table = records.Table(SLOTS)
         self.sums, self.dead, self.absent_at = (
@@ -38,8 +38,7 @@ class InCore(Store):
             records.AbsentAt(table),
         )
         self.dated, self.dates = records.Dated(table), records.Dates(table)
-        self.strings = Keyspace(table)
-        self.merger = Merger(table, self, bodies, super()._apply)
+        self.strings, self._merge_other = Keyspace(table), self._apply
 
     @property
     def is_numbered(self) -> bool:
@@ -72,11 +71,27 @@ class InCore(Store):
         """Merge effects; those in bytes are merged by the native core."""
         if type(effects) is list or self.on_new is not None:
             return super().apply(origin, effects)
-        return self.strings.join(effects, origin, self, self.merger.apply)
-
-    def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
-        return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)
+        return self.strings.join(effects, origin, self, self._merge_other)
 
     def slot_digests(self, slots: list[int], *, is_mixed: bool = True) -> list[int]:
         """Return the digest of each slot."""
         return self.sums.digests(slots, self.floors, is_mixed)  # type: ignore[attr-defined, no-any-return]
+
+
+@define(repr=False, slots=False)
+class BodiesInCore(InCore):
+    """One whose collections are native, too."""
+
+    merger: "Merger" = field(init=False)
+    """The native core's view of them."""
+    _bodies: NativeBodies = field(factory=NativeBodies, init=False)
+
+    def _make_table(self) -> None:
+        from trio_dynomite.native.merging import Merger  # compiled, or not
+
+        super()._make_table()
+        self.merger = Merger(self._table, self, self._bodies, super()._apply)
+        self._merge_other = self.merger.apply
+
+    def _apply(self, slot: int, kind: int, key: bytes, stamp: int, payload: Any, expires_ms: int) -> bool:
+        return self.merger.apply(slot, kind, key, stamp, payload, expires_ms)

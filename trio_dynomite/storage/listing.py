@@ -17,7 +17,7 @@ from trio_dynomite.storage.hidden import Hidden
 
 @define(repr=False)
 class Dates:
-    """Counts the keys that expire, in a store whose records are in memory."""
+    """Counts the keys that expire, in a store whose records are not on disk."""
 
     dated: list[int] = field(factory=lambda: [0] * SLOTS, init=False)
     """For each slot, how many records have a value that expires."""
@@ -27,8 +27,12 @@ class Dates:
     def _date(self, slot: int, record: Record, change: int) -> None:
         """Add a record to the count (1) or remove it (-1), if its value expires."""
         if record[EXPIRES] and record[VALUE] is not None:
+            self._count_expiry(slot, record[EXPIRES], change)
+
+    def _count_expiry(self, slot: int, expires_ms: int, change: int) -> None:
+        if expires_ms:
             self.dated[slot] += change
-            self.dates[slot] += change * record[EXPIRES]
+            self.dates[slot] += change * expires_ms
 
     def _date_again(self, slot: int, records: Iterable[Record]) -> None:
         """Count the records of a slot again."""

@@ -20,7 +20,7 @@ from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex
-from trio_dynomite.storage.in_core import InCore
+from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.store import Store
@@ -64,10 +64,9 @@ class MemoryStore(Store):
 
 
 @define(repr=False)
-class NativeStore(InCore, MemoryStore):
+class NativeStore(BodiesInCore, MemoryStore):
     """The same with the native core's table: a third of the memory, and no object for each record."""
 
-    _bodies: NativeBodies = field(factory=NativeBodies, init=False)
     _calendar: "Calendar" = field(init=False)
     _free_flushed: Callable[[], bool] = field(init=False)
 
@@ -76,7 +75,7 @@ class NativeStore(InCore, MemoryStore):
         from trio_dynomite.native.expiry import Calendar  # compiled, or not
         from trio_dynomite.native.records import Slot, free_flushed
 
-        self._make_table(self._bodies)
+        self._make_table()
         self.records = [Slot(self._table, slot) for slot in range(SLOTS)]
         self.expiry_index = self._calendar = Calendar(self.strings, self.slot_of)
         self._free_flushed = free_flushed

@@ -5,7 +5,7 @@ from typing import Any
 
 from attrs import define, field
 
-from trio_dynomite.storage.in_core import InCore
+from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.reads import NOT_READ
 from trio_dynomite.storage.sequences import ListView, StreamView
@@ -34,7 +34,7 @@ class NativeKeyspace(StoreKeyspace):
     def __attrs_post_init__(self) -> None:
         from trio_dynomite.native.views import Access  # compiled, or not
 
-        assert isinstance(self.store, InCore)
+        assert isinstance(self.store, BodiesInCore)
         access = Access(self.store.merger, self, StoreKeyspace, _VIEWS, NOT_READ)
         self.hash_at, self.set_at, self.sorted_set_at = access.hash_at, access.set_at, access.sorted_set_at
         self.list_at, self.stream_at = access.list_at, access.stream_at
@@ -45,4 +45,4 @@ class NativeKeyspace(StoreKeyspace):
 
 def keyspace_class(store: Store) -> type[StoreKeyspace]:
     """Return the fastest keyspace for a store."""
-    return NativeKeyspace if isinstance(store, InCore) else StoreKeyspace
+    return NativeKeyspace if isinstance(store, BodiesInCore) else StoreKeyspace

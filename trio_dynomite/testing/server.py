@@ -18,9 +18,10 @@ from trio_dynomite.data.effect import pack_record, unpack_record
 from trio_dynomite.data.record import ABSENT, Record, has_body, is_live, text
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, bulk, error
+from trio_dynomite.storage.redis.writes import is_simple
 from trio_dynomite.storage.remote.cache import Entry
-from trio_dynomite.storage.remote.driver import FullError, Head, Outcome, head_of
-from trio_dynomite.storage.remote.listed import ListedStore
+from trio_dynomite.storage.remote.driver import FullError, Head, Outcome, String, head_of
+from trio_dynomite.storage.remote.in_core import SplitCache, listed_store_class
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.pipe import LOST
 from trio_dynomite.topology.partitioner import Partitioner
@@ -32,6 +33,8 @@ if TYPE_CHECKING:
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 _BUNDLE_MAX = 3
 _REFUSED = b"refused"
+_ANY = b"any"
+"""In place of the version of a string."""
 _CACHE_BYTES = 40_000
 """So small that the cache evicts records all the time."""
 
@@ -76,16 +79,22 @@ class SimBundle:
     grown: int = 0
 
     @property
-    def is_full(self) -> bool:
-        """Whether the bundle has its few keys, so that a turn needs several."""
-        return len(self.keys) >= _BUNDLE_MAX
+    def room(self) -> int:
+        """Few keys fit, so that a turn needs several bundles."""
+        return _BUNDLE_MAX - len(self.keys)
+
+    def add_strings(self, strings: list[String]) -> None:
+        """Add keys that replace any version."""
+        for key, _, record, is_blind in strings:
+            self.add(key, Entry(record, _ANY, is_blind=is_blind))
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add a key."""
         if entry.is_blind:
             self.blind.add(key)
         is_string = entry.token and entry.record is not None and not has_body(entry.record)
-        self.keys.append((key, entry, None if entry.is_blind or is_string else entry.token))
+        takes_any = entry.is_blind or is_string or entry.token == _ANY
+        self.keys.append((key, entry, None if takes_any else entry.token))
 
     def request(self) -> tuple[bytes, int]:
         """The request that writes all keys."""
@@ -97,7 +106,7 @@ class SimBundle:
         for (key, entry, _), (version, packed) in zip(self.keys, _decode(replies[0]), strict=True):
             if key in self.blind and packed is not None:
                 was = head_of(unpack_record(packed))
-                outcome.was.append((key, was.newest, was.digest, was.kind is None))
+                outcome.was.append((key, was.newest, was.digest, was.kind is None, was.expires_ms))
             if not version:
                 outcome.refused.append(key)
             elif version == _REFUSED:
@@ -120,6 +129,20 @@ class SimListingDriver(SimDriver):
     """Implements `remote.driver.ListingDriver`."""
 
     slot_of: Callable[[bytes], int]
+
+    def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
+        """A request for several records."""
+        return _encode([b"records", *keys]), 1
+
+    def strings_in(self, keys: list[bytes], replies: Any) -> dict[bytes, Record | None]:
+        """The records in a reply that have no collection."""
+        found = [None if packed is None else unpack_record(packed) for packed in _decode(replies[0])]
+        both = zip(keys, found, strict=True)
+        return {key: record for key, record in both if record is None or is_simple(record)}
+
+    def entry_of(self, record: Record | None) -> Entry:
+        """The entry for such a record."""
+        return Entry(record, b"" if record is None else _ANY)
 
     def heads(self, slot: int) -> bytes:
         """A request for the records of a slot, which contain the heads."""
@@ -180,7 +203,7 @@ class SimServer:
     _free_s: float = 0.0
     _has_requests: bool = False
 
-    def open_store(self, partitioner: Partitioner) -> Store:
+    def open_store(self, partitioner: Partitioner, *, has_core: bool = True) -> Store:
         """Start a new run of the node."""
         self._run_number += 1
         if self.is_lost_with_node:
@@ -190,7 +213,7 @@ class SimServer:
         self._waiting.clear()
         self._slot_of = partitioner.slot
         driver = SimListingDriver(partitioner.slot)
-        store = ListedStore(
+        store = listed_store_class(has_core=has_core)(
             partitioner.slot, driver=driver, cache_bytes=_CACHE_BYTES, now_ms=lambda: self.now_ms()
         )
         store.connection = self
@@ -226,6 +249,8 @@ class SimServer:
         what, *words = _decode(data)
         if what == b"read":
             return _encode(self.held.get(words[0], (b"", None)))
+        if what == b"records":
+            return _encode([self.held.get(key, (b"", None))[1] for key in words])
         return self._beside(what, words)
 
     def _write(self, key: bytes, version: bytes, packed: Any) -> bytes:
@@ -295,11 +320,11 @@ def is_simulated(store: RemoteStore) -> bool:
 
 def looked_up(store: RemoteStore, key: bytes) -> Record:
     """The record of a key, from the cache or from the simulated server."""
-    entry = store.cache.find(key)
-    if entry is None:
-        server = store.connection
-        assert isinstance(server, SimServer)
-        entry = SimDriver().found(key, _encode(server.held.get(key, (b"", None))))
+    if store.cache.has(key):
+        return store.get(store.slot_of(key), key)
+    server = store.connection
+    assert isinstance(server, SimServer)
+    entry = SimDriver().found(key, _encode(server.held.get(key, (b"", None))))
     return entry.record or store.absent(store.slot_of(key))
 
 
@@ -308,6 +333,9 @@ def held_by(store: RemoteStore) -> dict[int, list[tuple[bytes, Record]]]:
     server = store.connection
     assert isinstance(server, SimServer)
     found: dict[int, list[tuple[bytes, Record]]] = {}
-    for key in {*server.held, *[key for key, entry in store.cache.items() if entry.record is not None]}:
+    cached = [key for key, _ in store.cache.items()]
+    if isinstance(store.cache, SplitCache):
+        cached += store.cache.strings.all_keys()
+    for key in {*server.held, *[key for key in cached if key in store.records[store.slot_of(key)]]}:
         found.setdefault(store.slot_of(key), []).append((key, looked_up(store, key)))
     return found

@@ -198,7 +198,7 @@ class SimNode:
 
     def _store_maker(self) -> Callable[[Partitioner], Store]:
         if self.server is not None:
-            return self.server.open_store
+            return partial(self.server.open_store, has_core=self.has_core)
         make = in_memory if self.has_core else _without_core
         return make if self.disk is None else partial(self.disk.open_store, make)
 

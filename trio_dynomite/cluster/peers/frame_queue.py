@@ -175,8 +175,9 @@ class FrameQueue:
             message = self._frames[0].message
             if message is None or not (self._frames[0].is_here and self._may_write(message)):
                 return
-            # They may have left the cache again, and a turn cannot wait for a server.
-            if store.capabilities.is_remote and not store.when_here(self._keys_of(message), self._go_on):
+            # They may have left the cache again, and a turn cannot wait for a server. Only requests can.
+            must_be_here = store.capabilities.is_remote and not isinstance(message, Groups)
+            if must_be_here and not store.when_here(self._keys_of(message), self._go_on):
                 return
             self._heartbeats -= isinstance(message, Report)
             try:

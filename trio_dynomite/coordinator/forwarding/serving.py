@@ -85,16 +85,14 @@ class Serving:
     """Returns what runs groups in the native core, if that may run any now."""
 
     def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
-        """Return the keys of some groups, or at least those that this node must read from its disk."""
+        """Return the keys of some groups, or at least those that this node must fetch."""
         keys: list[bytes] = []
-        if self.router.keyspace.store.capabilities.is_remote:
-            return keys  # each request waits for its own
         bundles = self.bundles()
         for group in groups:
             requests: Any = group.requests
             if bundles is not None and type(requests) is not list:
-                keys += bundles.core.missing(requests)
-            else:
+                keys += bundles.core.missing(requests, group.read_level)
+            elif not self.router.keyspace.store.capabilities.is_remote:  # else each waits for its own
                 keys += [key for args in requests for key in keys_here(self.router, args)]
         return keys
 
@@ -187,7 +185,7 @@ class Serving:
         before = self.router.keyspace.clock.last
         is_apart = need < 0 or self.router.keyspace.store.capabilities.is_remote
         here = Here(answer, 0, *terms)
-        if bundles is not None and not is_apart:
+        if bundles is not None and need >= 0:
             ran = bundles.run(route, terms, requests)
             answer.made(before)
             if len(ran.replies) == len(requests):

@@ -164,7 +164,7 @@ class ModuleRead(Request):
         if listed:
             store.look(listed, self._ask, is_full=False)
             return
-        busy = [key for key in self.keys if key in store.cache.busy]
+        busy = store.busy(self.keys)
         missing = store.missing(self.keys) if self._is_compared else list(filter(store.is_awaited, busy))
         if missing:
             store.fetch(missing, self._ask)

@@ -13,19 +13,15 @@ from attrs import define
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.requests.request import Request
 from trio_dynomite.protocol.replies import error
-from trio_dynomite.storage.remote.listed import ListedStore
+from trio_dynomite.storage.remote.listed import PASSED, ListedStore
 from trio_dynomite.storage.servers.pipe import LOST
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.coordinator.requests.request import Caller
 
-_STRINGS = ("get", "strlen", "getrange")
-_COLLECTIONS = ("llen", "lindex", "lrange", "scard", "sismember", "smismember", "zcard")
-_PASSABLE = frozenset((*_STRINGS, *_COLLECTIONS))
-"""Commands of one key whose replies are bulk strings, integers, arrays of those, or null."""
 _RANKS, _PLAIN_RANK = ("zrank", "zrevrank"), 3
-"""These are such commands without WITHSCORE. Redis 7.0 lacks that, and scores depend on the protocol."""
+"""These are passed only without WITHSCORE. Redis 7.0 lacks that, and scores depend on the protocol."""
 _NULL, _NULL_OF_3 = b"$-1\r\n", b"_\r\n"
 
 
@@ -45,7 +41,7 @@ class ReadThrough(Request):
 
 def is_passable(row: Row, args: list[bytes]) -> bool:
     """Whether every server answers this command as the node does."""
-    return row.name in _PASSABLE or (row.name in _RANKS and len(args) == _PLAIN_RANK)
+    return row.name in PASSED and (row.name not in _RANKS or len(args) == _PLAIN_RANK)
 
 
 def read_through(engine: Engine, store: ListedStore, row: Row, args: list[bytes], caller: Caller) -> None:

@@ -16,21 +16,20 @@ string would.
 
 from collections.abc import Callable
 from itertools import chain
-from typing import Any
 
-import hiredis
 from attrs import define, field
 
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRES, EXPIRY, STAMP, VALUE, Record, text
 from trio_dynomite.data.stamp import STAMP_BYTES
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.heads import encode_head, has_elements, listed_head
 from trio_dynomite.storage.redis.layout import cells_at, get_head_start, groups_at, heads_at, set_head_start
 from trio_dynomite.storage.redis.library import NAME
 from trio_dynomite.storage.redis.writes import Command, Held, changes_of, flat, is_simple, keys_of, replace
 from trio_dynomite.storage.remote.cache import Entry
-from trio_dynomite.storage.remote.driver import FullError, Outcome, Was
+from trio_dynomite.storage.remote.driver import FullError, Outcome, String, Was
 from trio_dynomite.storage.servers.handshake import failed, packed, takes_no_writes
 
 
@@ -46,7 +45,7 @@ _KEYS_MAX = 1000
 """The most keys in one transaction, since it blocks the server."""
 _BYTES_MAX = 16 << 20
 _KEYS_EACH = 4
-_KEY, _KEY_OR_BESIDE = 1, 2
+_NOWHERE, _KEY, _KEY_OR_BESIDE = b"0", b"1", b"2"
 """Where the server must have the value that is changed."""
 _CHANGED = b":1"
 _CHANGES = NAME + b"_changes"
@@ -55,7 +54,6 @@ _NULL_MAX = 5
 _HEAD_SET = b"%%b$%%d\r\n%%b\r\n$%d\r\n%%b\r\n" % STAMP_BYTES
 """The end of the request that sets a plain string's head, after `set_head_start`."""
 _MULTI, _EXEC = packed("MULTI"), packed("EXEC")
-_pack: Callable[[Any], bytes] = hiredis.pack_command
 
 
 @define(eq=False)
@@ -66,8 +64,10 @@ class Bundle:
     entries: list[Entry] = field(factory=list)
     grown: int = 0
     """By how many bytes the known records have grown."""
+    _keys: int = 0
     _size: int = 0
-    _blind: list[bytes] = field(factory=list)
+    _blind: dict[bytes, int] = field(factory=dict)
+    """The slots of keys that were not read."""
     _set: list[bytes] = field(factory=list)
     _gone: list[bytes] = field(factory=list)
     _others: list[bytes] = field(factory=list)
@@ -76,21 +76,36 @@ class Bundle:
     """Commands that set or delete heads."""
     _changed: list[bytes] = field(factory=list)
     """Four keys for each changed key."""
-    _changes: list[Any] = field(factory=list)
+    _changes: list[bytes] = field(factory=list)
     _replaced: set[bytes] = field(factory=set)
     """Keys that are replaced completely."""
 
     @property
-    def is_full(self) -> bool:
-        """Whether the next entry should go to another bundle."""
-        return len(self.entries) >= _KEYS_MAX or self._size >= _BYTES_MAX
+    def room(self) -> int:
+        """How many more keys it takes."""
+        return _KEYS_MAX - self._keys if self._size < _BYTES_MAX else 0
+
+    def add_strings(self, strings: list[String]) -> None:
+        """Add keys that replace whatever version the server has."""
+        self._keys += len(strings)
+        plain, heads = self._set, self._heads
+        for key, slot, record, is_blind in strings:
+            if is_blind:
+                self._blind[key] = slot
+            if record is None or record[COUNTS] is not None or record[EXPIRY] or record[VALUE] is None:
+                self._add_string(key, slot, record, b"" if record is None else encode_head(record))
+            else:
+                plain += (key, record[VALUE])
+                head = record[STAMP].to_bytes(STAMP_BYTES)
+                heads.append(_HEAD_SET % (set_head_start(slot), len(key), key, head))
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""
         record, held = entry.record, entry.held
         self.entries.append(entry)
+        self._keys += 1
         if entry.is_blind:
-            self._blind.append(key)
+            self._blind[key] = self.slot_of(key)
             held = entry.held = Held(None, is_sure=True)
         elif held is None or not held.is_sure or held.head != entry.token:
             held = entry.held = Held(None)
@@ -133,46 +148,46 @@ class Bundle:
     def _add_changes(self, key: bytes, slot: int, held: Held, head: bytes, changes: list[Command]) -> None:
         before = held.record
         assert before is not None
-        needed = 0
+        needed = _NOWHERE
         if before[VALUE] is not None:  # the server may have expired or evicted it
             needed = _KEY_OR_BESIDE if type(before[COUNTS]) is OpaqueBody else _KEY
         words = flat(changes)
         self._changed += keys_of(key, slot)
-        self._changes += (len(words), held.head, needed, head, *words)
-        growth = sum([len(word) for word in words if type(word) is bytes])
+        self._changes += (b"%d" % len(words), held.head, needed, head, *words)
+        growth = sum(map(len, words))
         self.grown += growth
         self._size += growth
 
     def _add_string(self, key: bytes, slot: int, record: Record | None, head: bytes) -> None:
         if record is None:
             self._gone.append(key)
-            self._heads.append(_pack((b"HDEL", heads_at(slot), key)))
+            self._heads.append(bulk_array((b"HDEL", heads_at(slot), key)))
             return
-        self._heads.append(_pack((b"HSET", heads_at(slot), key, head)))
+        self._heads.append(bulk_array((b"HSET", heads_at(slot), key, head)))
         if record[VALUE] is None:
             self._gone.append(key)
             return
         value = text(record)
         self._size += len(value)
         if record[EXPIRES]:
-            self._others.append(_pack((b"SET", key, value, b"PXAT", b"%d" % record[EXPIRES])))
+            self._others.append(bulk_array((b"SET", key, value, b"PXAT", b"%d" % record[EXPIRES])))
         else:
             self._set += (key, value)
 
     def request(self) -> tuple[bytes, int]:
         """Return the request, and its number of replies."""
-        parts = [
-            b"%b$%d\r\n%b\r\n" % (get_head_start(self.slot_of(key)), len(key), key) for key in self._blind
-        ]
+        blind = self._blind.items()
+        parts = [b"%b$%d\r\n%b\r\n" % (get_head_start(slot), len(key), key) for key, slot in blind]
         parts.append(_MULTI)
         if self._set:
-            parts.append(_pack((b"MSET", *self._set)))
+            parts.append(bulk_array((b"MSET", *self._set)))
         if self._gone:
-            parts.append(_pack((b"DEL", *self._gone)))
+            parts.append(bulk_array((b"DEL", *self._gone)))
         parts += self._others
         parts += self._heads
         if self._changed:
-            parts.append(_pack((b"FCALL", _CHANGES, len(self._changed), *self._changed, *self._changes)))
+            count = b"%d" % len(self._changed)
+            parts.append(bulk_array((b"FCALL", _CHANGES, count, *self._changed, *self._changes)))
         parts.append(_EXEC)
         return b"".join(parts), len(parts)
 
@@ -190,7 +205,7 @@ class Bundle:
         for entry in self.entries:
             held: Held = entry.held
             entry.token, held.is_sure = held.head, True
-        return Outcome(was, self._refused(last), _pack((b"UNLINK", *beside)) if beside else None)
+        return Outcome(was, self._refused(last), bulk_array((b"UNLINK", *beside)) if beside else None)
 
     def _wrong(self, replies: list[bytes]) -> bytes:
         """Return the first error in the replies."""
@@ -213,8 +228,8 @@ class Bundle:
             raise ProtocolError(f"the server cannot read a head: {failed(reply) or repr(reply[:100])}")
         if len(head) == STAMP_BYTES:
             stamp = int.from_bytes(head)
-            return key, stamp, stamp, False
+            return key, stamp, stamp, False, 0
         if has_elements(head) and key not in self._replaced:
             beside += (cells_at(key), groups_at(key))
         was = listed_head(head)
-        return key, was.newest, was.digest, was.kind is None
+        return key, was.newest, was.digest, was.kind is None, was.expires_ms

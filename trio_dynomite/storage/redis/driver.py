@@ -15,11 +15,12 @@ from attrs import frozen
 
 from trio_dynomite.data.record import VALUE, Record, digest
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.bundle import Bundle, mistake_in
-from trio_dynomite.storage.redis.heads import listed_head
-from trio_dynomite.storage.redis.layout import NOTES, OWN, cells_at, groups_at, heads_at
+from trio_dynomite.storage.redis.heads import encode_head, listed_head
+from trio_dynomite.storage.redis.layout import NOTES, OWN, cells_at, get_head_start, groups_at, heads_at
 from trio_dynomite.storage.redis.library import NAME
-from trio_dynomite.storage.redis.reads import record_in
+from trio_dynomite.storage.redis.reads import record_in, string_in
 from trio_dynomite.storage.redis.writes import Held
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Head, Reply
@@ -27,6 +28,8 @@ from trio_dynomite.storage.servers.handshake import failed, packed
 from trio_dynomite.wording import quoted_text
 
 _READ, _WIPE = NAME + b"_read", NAME + b"_wipe"
+_STRING_READ = b"%b$%d\r\n%b\r\n*2\r\n$3\r\nGET\r\n$%d\r\n%b\r\n"
+"""The rest of the requests for a head and a string, after `get_head_start`."""
 
 
 @frozen
@@ -47,7 +50,7 @@ class RedisDriver:
     def read(self, key: bytes) -> bytes:
         """Return the request for a key's head and value."""
         keys = (key, heads_at(self.slot_of(key)), cells_at(key), groups_at(key))
-        return packed("FCALL_RO", _READ, 4, *keys)
+        return bulk_array((b"FCALL_RO", _READ, b"4", *keys))
 
     def found(self, key: bytes, reply: Reply) -> Entry:
         """Return the record. Without a head, another program has written the key."""
@@ -61,13 +64,35 @@ class RedisDriver:
             entry.vanished = None if listed.kind is None else listed
         return entry
 
+    def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
+        """Return the requests for the head and the string of each key."""
+        slot_of = self.slot_of
+        parts = [_STRING_READ % (get_head_start(slot_of(key)), len(key), key, len(key), key) for key in keys]
+        return b"".join(parts), 2 * len(keys)
+
+    def strings_in(self, keys: list[bytes], replies: Any) -> dict[bytes, Record | None]:
+        """Return the records of the keys whose head and value say the same, and no more than a string."""
+        words = iter(_value_in(b"*%d\r\n%b" % (len(replies), b"".join(replies)), "read a key"))
+        strings: dict[bytes, Record | None] = {}
+        for key, head, native in zip(keys, words, words, strict=True):
+            if head is None and native is None:
+                strings[key] = None
+            elif type(head) is bytes and (record := string_in(head, native)) is not None:
+                strings[key] = record
+        return strings
+
+    def entry_of(self, record: Record | None) -> Entry:
+        """Return the entry for a record that the server has."""
+        head = b"" if record is None else encode_head(record)
+        return Entry(record, head, held=Held(record, head, True))
+
     def bundle(self) -> Bundle:
         """Make a transaction."""
         return Bundle(self.slot_of)
 
     def command(self, args: list[bytes]) -> bytes:
         """Return a client's command as it is."""
-        return packed(*args)
+        return bulk_array(args)
 
     def flush(self) -> bytes:
         """Return the request that empties the database. The functions stay."""

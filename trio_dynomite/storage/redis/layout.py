@@ -17,6 +17,7 @@ OWN = b"\x01"
 NOTES = OWN + b"n"
 
 
+@cache
 def heads_at(slot: int) -> bytes:
     """The key with the heads of a slot."""
     return b"\x01t:%d" % slot

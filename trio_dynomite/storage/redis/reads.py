@@ -42,6 +42,15 @@ def record_in(key: bytes, answer: list[Any]) -> Record | None:
     return record if value is not True else (record[STAMP], native, *record[VALUE + 1 :])
 
 
+def string_in(head: bytes, native: Any) -> Record | None:
+    """Return a string or a tombstone from the replies to HGET and GET; None if the key needs a full read."""
+    stamp, value, expiry, expires_ms, extra = decode_head(head)
+    if extra is not None and type(extra) is not tuple:
+        return None
+    is_consistent = native is None if value is None else type(native) is bytes
+    return (stamp, native if value is True else value, expiry, expires_ms, extra) if is_consistent else None
+
+
 def _opaque(key: bytes, record: Record, native: bytes | None, beside: bytes | None) -> Record | None:
     payload = native or beside
     if payload is None:

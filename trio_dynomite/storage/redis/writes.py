@@ -14,14 +14,14 @@ from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record, has_body, text
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.cells import encode, encode_cell, native_of
 from trio_dynomite.storage.redis.heads import STREAM
 from trio_dynomite.storage.redis.layout import cells_at, groups_at, heads_at
 from trio_dynomite.storage.redis.library import NAME
 from trio_dynomite.storage.redis.shelf import RedisShelf, adopt
-from trio_dynomite.storage.servers.handshake import packed
 
-_KEY, _CELLS, _GROUPS = 1, 3, 4
+_KEY, _CELLS, _GROUPS = b"1", b"3", b"4"
 """Indexes in a function's KEYS."""
 _ARGUMENTS_MAX = 1000
 """The most arguments of one command: Lua's stack has room for 8000."""
@@ -31,7 +31,7 @@ _REPLACE = NAME + b"_replace"
 _ADDS = {HASH: b"HSET", SET: b"SADD", SORTED_SET: b"ZADD"}
 _TAKES = {HASH: b"HDEL", SET: b"SREM", SORTED_SET: b"ZREM"}
 
-Command = list[Any]
+Command = list[bytes]
 """A name, the index of a key, and arguments."""
 
 
@@ -80,7 +80,7 @@ def replace(key: bytes, slot: int, record: Record | None, head: bytes) -> bytes:
         elif record[VALUE] is not None:
             commands = [[b"SET", _KEY, text(record)]]
         commands += _dated(record, None)
-    return packed("FCALL", _REPLACE, 4, *keys_of(key, slot), head, *flat(commands))
+    return bulk_array([b"FCALL", _REPLACE, b"4", *keys_of(key, slot), head, *flat(commands)])
 
 
 def _dated(record: Record, before: Record | None) -> list[Command]:
@@ -98,12 +98,16 @@ def keys_of(key: bytes, slot: int) -> tuple[bytes, bytes, bytes, bytes]:
     return key, heads_at(slot), cells_at(key), groups_at(key)
 
 
-def flat(commands: list[Command]) -> list[Any]:
+def flat(commands: list[Command]) -> list[bytes]:
     """Return commands as arguments for a function."""
-    return [word for command in commands for word in (len(command) - 2, *command)]
+    words = []
+    for command in commands:
+        words.append(b"%d" % (len(command) - 2))
+        words += command
+    return words
 
 
-def _many(name: bytes, where: int, arguments: list[bytes]) -> list[Command]:
+def _many(name: bytes, where: bytes, arguments: list[bytes]) -> list[Command]:
     """Split a command with many arguments."""
     cuts = range(0, len(arguments), _ARGUMENTS_MAX)
     return [[name, where, *arguments[at : at + _ARGUMENTS_MAX]] for at in cuts]

@@ -70,13 +70,17 @@ class Cache:
     """Entries that were changed and are not on the server yet."""
     weight: int = 0
     """Approximate bytes of the young entries."""
+    old_weight: int = 0
     dirty: dict[bytes, Entry] = field(factory=dict)
     """Entries that were changed in this turn."""
     locked: dict[bytes, Entry] = field(factory=dict)
     """Entries that requests cannot use now; never among the young ones."""
-    _pinned: dict[bytes, Entry] = field(factory=dict)
-    _pins: dict[bytes, int] = field(factory=dict)
+    pins: dict[bytes, int] = field(factory=dict)
     """How many requests need each key."""
+
+    def has(self, key: bytes) -> bool:
+        """Whether a key need not be fetched. That counts as a use."""
+        return self.find(key) is not None
 
     def find(self, key: bytes) -> Entry | None:
         """Return the entry of `key`, and make it young; None if it must be fetched."""
@@ -84,7 +88,7 @@ class Cache:
         if entry is None:
             if key in self.locked:
                 return self.locked[key]
-            entry = self.old.get(key) or self.busy.get(key) or self._pinned.get(key)
+            entry = self.old.get(key) or self.busy.get(key)
             if entry is not None:
                 self.keep(key, entry)
         return entry
@@ -102,24 +106,16 @@ class Cache:
         self.keep(key, self.locked.pop(key))
 
     def pin(self, key: bytes) -> None:
-        """Keep the entry of `key` until it was unpinned as often as pinned."""
-        entry = self.find(key)
-        if entry is not None:
-            self._pinned[key] = entry
-            self._pins[key] = self._pins.get(key, 0) + 1
+        """Keep `key` until it was unpinned as often as pinned. It was found or added in this turn."""
+        self.pins[key] = self.pins.get(key, 0) + 1
 
     def unpin(self, key: bytes) -> None:
         """Release one pin."""
-        count = self._pins.get(key, 0) - 1
+        count = self.pins.get(key, 0) - 1
         if count > 0:
-            self._pins[key] = count
+            self.pins[key] = count
         else:
-            self._pins.pop(key, None)
-            self._pinned.pop(key, None)
-
-    def is_pinned(self, key: bytes) -> bool:
-        """Whether a request needs the entry."""
-        return key in self._pins
+            self.pins.pop(key, None)
 
     def drop(self, key: bytes) -> None:
         """Remove the entry of `key`, unless the server lacks its changes."""
@@ -141,13 +137,24 @@ class Cache:
 
     def items(self) -> list[tuple[bytes, Entry]]:
         """Return all entries."""
-        return list({**self.locked, **self._pinned, **self.busy, **self.old, **self.young}.items())
+        return list({**self.locked, **self.busy, **self.old, **self.young}.items())
+
+    def clear(self) -> None:
+        """Drop all entries that no request needs, and that the server has."""
+        self.age(-1)
+        self.age(-1)
 
     def end_turn(self) -> None:
-        """Drop the old entries if the young ones have become large."""
-        if self.weight > self.bytes_max // 2:
+        """Drop what is too much."""
+        self.age(self.bytes_max)
+
+    def age(self, bytes_max: int) -> None:
+        """Drop the old entries if the young ones have half of these bytes."""
+        if self.weight > bytes_max // 2:
+            pinned = {key: self.old[key] for key in self.pins if key in self.old and key not in self.young}
             self.young, self.old = {}, self.young
-            self.weight = 0
+            self.old.update(pinned)
+            self.weight, self.old_weight = 0, self.weight
 
 
 class CachedSlot:
@@ -167,10 +174,10 @@ class CachedSlot:
 
     def __contains__(self, key: object) -> bool:
         assert isinstance(key, bytes)
-        return self._entry(key).record is not None
+        return self._record(key) is not None
 
     def __getitem__(self, key: bytes) -> Record:
-        record = self._entry(key).record
+        record = self._record(key)
         if record is None:
             raise KeyError(key)
         return record
@@ -185,8 +192,8 @@ class CachedSlot:
 
     def get(self, key: bytes, default: Record | None = None) -> Record | None:
         """The record of `key`. Raises NotFetchedError when it is not known here."""
-        entry = self._cache.young.get(key) or self._entry(key)
-        record = entry.record
+        entry = self._cache.young.get(key)
+        record = self._record(key) if entry is None else entry.record
         return default if record is None else record
 
     def __setitem__(self, key: bytes, record: Record) -> None:
@@ -199,6 +206,9 @@ class CachedSlot:
         entry = self._entry(key)
         entry.record = None
         self._cache.changed(key, entry)
+
+    def _record(self, key: bytes) -> Record | None:
+        return self._entry(key).record
 
     def _entry(self, key: bytes) -> Entry:
         entry = self._cache.find(key)

@@ -10,8 +10,12 @@ from trio_dynomite.data.record import COUNTS, EXPIRES, STAMP, VALUE, Record, dig
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.storage.remote.cache import Entry
 
-Was = tuple[bytes, int, int, bool]
-"""An existing key, the newest timestamp in its record, the record's digest, and whether it has no value."""
+Was = tuple[bytes, int, int, bool, int]
+"""An existing key, the newest timestamp in its record, the record's digest, whether it has no value, and its
+expiry time."""
+String = tuple[bytes, int, Record | None, bool]
+"""A changed key that has no entry, its slot, its record, and whether that overwrites one that was not read.
+Both the record and the server's version are a string, a tombstone or nothing."""
 Reply = Any
 """A server's reply as the connection returns it, or LOST."""
 
@@ -150,11 +154,14 @@ class Bundle(Protocol):
         """By how many bytes the known records have grown."""
 
     @property
-    def is_full(self) -> bool:
-        """Whether the next entry should go to another bundle."""
+    def room(self) -> int:
+        """How many more keys it takes."""
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""
+
+    def add_strings(self, strings: list[String]) -> None:
+        """Add keys that replace whatever version the server has."""
 
     def request(self) -> tuple[bytes, int]:
         """Return the request that writes the entries, and its number of replies."""
@@ -165,6 +172,16 @@ class Bundle(Protocol):
 
 class ListingDriver(Driver, Protocol):
     """For a kind of server that can list its keys."""
+
+    def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:
+        """Return a request for some keys that is cheaper than `read`, and its number of replies."""
+
+    def strings_in(self, keys: list[bytes], replies: Any) -> dict[bytes, Record | None]:
+        """Return the records of those keys that are a string, a tombstone or unknown, as this node has left
+        them. Raises ProtocolError."""
+
+    def entry_of(self, record: Record | None) -> Entry:
+        """Return the entry for such a record."""
 
     def heads(self, slot: int) -> bytes:
         """Return the request for the heads of all keys in a slot."""

@@ -14,16 +14,14 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.data.record import tombstone
+from trio_dynomite.data.record import ABSENT, tombstone
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
-from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
-from trio_dynomite.storage.remote.cache import Commit, Entry
-from trio_dynomite.storage.remote.driver import Bundle, FullError, Head, ListingDriver, Reply, Was
-from trio_dynomite.storage.remote.slots import ListedSlot, Look, counted_as
-from trio_dynomite.storage.remote.store import RemoteStore
-from trio_dynomite.storage.servers.pipe import LOST
+from trio_dynomite.storage.remote.batched import BatchedStore
+from trio_dynomite.storage.remote.cache import Entry
+from trio_dynomite.storage.remote.driver import Head, Reply, Was
+from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
 from trio_dynomite.storage.store import Store
 
 _FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
@@ -32,14 +30,17 @@ _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
 _SKEW_MS = 5000
 """A value that is gone so shortly before its time has expired, by the server's clock."""
+_STRINGS = ("get", "strlen", "getrange")
+_COLLECTIONS = ("llen", "lindex", "lrange", "scard", "sismember", "smismember", "zcard", "zrank", "zrevrank")
+PASSED = frozenset((*_STRINGS, *_COLLECTIONS))
+"""Reads that the server may answer: their replies are bulk strings, integers, arrays of those, or null."""
 
 
 @define(repr=False)
-class ListedStore(RemoteStore):
+class ListedStore(BatchedStore):
     """The records of one node, on a server that can list them."""
 
     capabilities: ClassVar[Capabilities] = ENGINES["redis"]
-    driver: ListingDriver = field(kw_only=True)
     records: list[ListedSlot] = field(init=False)
     passed: int = 0
     """Number of commands that the server answered itself."""
@@ -47,6 +48,8 @@ class ListedStore(RemoteStore):
     """Names of the commands of the server's modules."""
     _waiting: dict[int, list[Look]] = field(factory=dict)
     """Slots whose listing was requested."""
+    _has_listed: bool = False
+    """Whether that happened since `_note_unsent`."""
     _open: set[int] = field(factory=set)
     """Slots that are being read at this moment."""
     _is_full: bool = False
@@ -75,7 +78,8 @@ class ListedStore(RemoteStore):
             elif name[:1] == _FLOOR:
                 for slot in range(int.from_bytes(name[1:3]), int.from_bytes(name[3:]) + 1):
                     self.floors[slot] = max(self.floors[slot], unpack(value))
-        self.absent_at = [max(pair) for pair in zip(self.floors, self.cutoffs, strict=True)]
+        for slot, pair in enumerate(zip(self.floors, self.cutoffs, strict=True)):
+            self.absent_at[slot] = max(pair)
         left = [SLOTS]
         for slot in range(SLOTS):
             self._ask(self.driver.heads(slot), self.driver.listed, partial(self._count, slot, left, then))
@@ -101,6 +105,7 @@ class ListedStore(RemoteStore):
                 self.note_marked(slot, key, head.newest, has_value=is_live)
             self.sums[slot] += hash_of(key) * head.digest
             self.dead[slot] += head.kind is None
+            self._count_expiry(slot, head.expires_ms if head.kind else 0, 1)
             self.newest = max(self.newest, head.newest)
             for due_ms in (head.expires_ms if head.kind else 0, head.due_ms):
                 if due_ms:
@@ -150,15 +155,23 @@ class ListedStore(RemoteStore):
             waiting.append(look)
             return
         self._waiting[slot] = [look]
-        records = self.records[slot]
-        records.changes = {}
-        for key, entry in self.cache.busy.items():
-            if self.slot_of(key) == slot:  # it may reach the server after the question
-                records.note(key, entry.record)
+        self.records[slot].changes, self._has_listed = {}, True
         self._ask(self.driver.heads(slot), self.driver.listed, partial(self._listed, slot))
 
+    def _note_unsent(self) -> None:
+        """Add to the listings that were just requested what reaches the server after them."""
+        has_listed, self._has_listed = self._has_listed, False
+        for key in self._unsent() if has_listed else ():
+            records = self.records[self.slot_of(key)]
+            if records.changes is not None:
+                records.note(key, records.get(key))
+
+    def _unsent(self) -> list[bytes]:
+        return [*self.cache.busy]
+
     def _listed(self, slot: int, heads: dict[bytes, Head]) -> None:
-        self.records[slot].listed(heads)
+        self._note_unsent()
+        self.records[slot].listed(heads, self.floors[slot])
         for look in self._waiting.pop(slot):
             look.left -= 1
             if not look.left:
@@ -168,7 +181,7 @@ class ListedStore(RemoteStore):
         """Check whether the records are there, too: all listings have arrived."""
         if look.is_full:
             keys = [key for slot in look.slots for key in self.records[slot]]
-            fresh = [key for key in keys if key not in look.pinned and self.cache.find(key) is not None]
+            fresh = [key for key in keys if key not in look.pinned and self.cache.has(key)]
             self.pin(fresh)
             look.pinned.update(fresh)
             missing = self.missing(keys)
@@ -187,7 +200,7 @@ class ListedStore(RemoteStore):
             records = self.records[slot]
             records.users -= 1
             if not records.users:
-                records.heads = None
+                records.heads, records.flushed = None, NO_KEYS
 
     def heads(self, slot: int) -> dict[bytes, Head]:
         """Return the heads of all keys in an open slot."""
@@ -196,7 +209,9 @@ class ListedStore(RemoteStore):
     def _reconcile(self, key: bytes, entry: Entry, found: Entry) -> None:
         """As in `RemoteStore`, and counted."""
         slot, before = self.slot_of(key), counted_as(entry.record)
+        self._date(slot, entry.record or ABSENT, -1)
         super()._reconcile(key, entry, found)
+        self._date(slot, entry.record or ABSENT, 1)
         after = counted_as(entry.record)
         self.records[slot].size += after[0] - before[0]
         self.dead[slot] += after[1] - before[1]
@@ -219,10 +234,13 @@ class ListedStore(RemoteStore):
 
     def may_overwrite(self, key: bytes) -> bool:
         """Whether a plain string may replace a value that was not read. If so, an entry is prepared."""
-        if self.on_new is not None or key in self._wanted:
+        if not self._needs_no_read(key):
             return False
         self.cache.young[key] = Entry(None, is_blind=True)
         return True
+
+    def _needs_no_read(self, key: bytes) -> bool:
+        return self.on_new is None and key not in self._wanted and self.driver.refusal(key) is None
 
     def overwritten(self, key: bytes) -> None:
         """Go on after the write was made or refused."""
@@ -232,70 +250,15 @@ class ListedStore(RemoteStore):
         else:
             del self.cache.young[key]
 
-    def _send_all(self, changed: list[tuple[bytes, Entry]]) -> None:
-        """Send the changes in a few requests."""
-        bundle, bundled, commits = self.driver.bundle(), [], []
-        for sent in changed:
-            key, entry = sent
-            bundle.add(key, entry)
-            entry.is_dirty, entry.is_blind, entry.is_sent = False, False, True
-            bundled.append(sent)
-            commits += entry.commits
-            entry.commits.clear()
-            if bundle.is_full:
-                self._send_bundle(bundle, bundled, commits)
-                bundle, bundled, commits = self.driver.bundle(), [], []
-        if bundled:
-            self._send_bundle(bundle, bundled, commits)
-
-    def _send_bundle(self, bundle: Bundle, sent: list[tuple[bytes, Entry]], commits: list[Commit]) -> None:
-        self.sent += len(sent)
-        request, count = bundle.request()
-        self.cache.weight += bundle.grown  # what stays is not weighed again
-
-        def replied(replies: Reply) -> None:
-            if replies is LOST:
-                return
-            try:
-                outcome = bundle.done(replies)
-            except FullError as why:
-                self._overwrote(why.was)
-                self._not_taken(sent, commits, str(why))
-                return
-            except MISTAKES as mistake:
-                self.connection.close(str(mistake) or repr(mistake))
-                return
-            if outcome.leftovers is not None:
-                self.connection.send(outcome.leftovers, lambda reply: None)
-            if outcome.was:
-                self._overwrote(outcome.was)
-            if outcome.refused:
-                sent[:] = self._refused(set(outcome.refused), sent, set(commits))
-            self._arrived(sent, commits)
-
-        self.connection.send_all(request, count, replied)
-
-    def _refused(
-        self, keys: set[bytes], sent: list[tuple[bytes, Entry]], commits: set[Commit]
-    ) -> list[tuple[bytes, Entry]]:
-        """Read the keys of which the server has other versions."""
-        self.conflicts += len(keys)
-        for key, entry in sent:
-            if key in keys:
-                entry.commits += commits
-                for commit in commits:
-                    commit.left += 1
-                self._read(key)
-        return [(key, entry) for key, entry in sent if key not in keys]
-
     def _overwrote(self, before: Sequence[Was]) -> None:
         """Count the records that were overwritten without reading."""
-        for key, newest, digest_, is_dead in before:
+        for key, stamp, digest_, is_dead, expires_ms in before:
             slot = self.slot_of(key)
-            if newest >= self.floors[slot]:  # else it was not counted any more
+            if stamp >= self.floors[slot]:  # else it was not counted any more
                 self.records[slot].size -= 1
                 self.sums[slot] -= hash_of(key) * digest_
                 self.dead[slot] -= is_dead
+                self._count_expiry(slot, 0 if is_dead else expires_ms, -1)
 
     def may_pass(self, key: bytes) -> bool:
         """Whether the server would answer a read of this uncached key as this node does."""
@@ -347,48 +310,49 @@ class ListedStore(RemoteStore):
 
     def commit(self) -> None:
         """Send the changes of the turn."""
+        self._note_unsent()
         if self._notes:
             notes, self._notes = self._notes, {}
-            requests = {name: self.driver.note(name, value) for name, value in notes.items()}
+            self._requests |= {name: self.driver.note(name, value) for name, value in notes.items()}
             if self.unwritten.keeps:
-                self.unwritten.requests |= requests
+                self.unwritten.subjects |= dict.fromkeys(notes)
             else:
                 commit = self._new_commit(len(notes))
-                for name, request in requests.items():
-                    self._write(name, request, [commit])
+                for name in notes:
+                    self._write(name, [commit])
         super().commit()
 
     def _rebuild(self, slot: int, floor: int) -> None:
-        self.sums[slot] = self.dead[slot] = 0
+        self.sums[slot] = self.dead[slot] = self.dated[slot] = self.dates[slot] = 0
         if self.records[slot].size:
             self.look([slot], lambda: self._delete_flushed(slot), is_full=False)
 
     def _delete_flushed(self, slot: int) -> None:
         """Delete on the server what is older than the last flush, and count the rest."""
-        floor, heads = self.floors[slot], self.heads(slot)
-        kept = [key for key, head in heads.items() if head.newest >= floor]
-        if not kept:
+        records = self.records[slot]
+        records.set_aside(self.floors[slot])
+        flushed, records.flushed = records.flushed, NO_KEYS
+        if not records.heads:
             self._wipe(slot)
-            heads.clear()
             self._recount(slot)
             return
-        for key in heads.keys() - set(kept):
+        for key in flushed - records.heads.keys():
             if self.cache.find(key) is None:
                 self.cache.keep(key, Entry(None))
             entry = self.cache.find(key)
             assert entry is not None
             entry.record = None
             self.cache.changed(key, entry)
-            del heads[key]
         self.look([slot], lambda: self._rewrite(slot), is_full=True)
 
     def _wipe(self, slot: int) -> None:
         self._unwiped[slot] = None
         wiped = partial(self._unwiped.pop, slot, None)
-        self._ask(self.driver.wipe(slot), self.driver.done, lambda _: wiped(), self._not_wiped)
+        self._ask(self.driver.wipe(slot), self.driver.done, lambda _: wiped(), partial(self._not_wiped, slot))
 
-    def _not_wiped(self, why: str) -> None:
-        self.unwritten.requests[_TRIAL] = self.driver.note(_TRIAL, b"")
+    def _not_wiped(self, slot: int, why: str) -> None:
+        self._unwiped[slot] = None  # an earlier wipe may have ended meanwhile
+        self._requests[_TRIAL], self.unwritten.subjects[_TRIAL] = self.driver.note(_TRIAL, b""), None
         self._not_taken([], [], why)
 
     def _accepted(self) -> None:
@@ -412,6 +376,7 @@ class ListedStore(RemoteStore):
         records = self.records[slot]
         records.size = len(self.heads(slot))
         self.sums[slot], self.dead[slot] = self.counted(slot)
+        self._date_again(slot, records.values())
 
     # As in `Store`
 

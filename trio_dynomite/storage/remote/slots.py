@@ -14,11 +14,13 @@ from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.remote.cache import Cache, CachedSlot
 from trio_dynomite.storage.remote.driver import Head, head_of
 
+NO_KEYS: frozenset[bytes] = frozenset()
+
 
 class ListedSlot(CachedSlot):
     """Implements `contract.Records` for one slot."""
 
-    __slots__ = ("changes", "heads", "number", "size", "sums", "users")
+    __slots__ = ("changes", "flushed", "heads", "number", "size", "sums", "users")
 
     def __init__(
         self, cache: Cache, check: Callable[[bytes, Record], None], sums: list[int], number: int
@@ -31,6 +33,8 @@ class ListedSlot(CachedSlot):
         """The requests that use the listing, or wait for it."""
         self.heads: dict[bytes, Head] | None = None
         """The listing, while there is one."""
+        self.flushed = NO_KEYS
+        """The keys that were left out of it, because they are older than the last flush."""
         self.changes: dict[bytes, Head | None] | None = None
         """Changes since the listing was requested; None: the key was deleted."""
 
@@ -76,13 +80,23 @@ class ListedSlot(CachedSlot):
         else:
             self.heads[key] = head_of(record)
 
-    def listed(self, heads: dict[bytes, Head]) -> None:
+    def listed(self, heads: dict[bytes, Head], floor: int) -> None:
         """Take the listing."""
         changes, self.changes = self.changes or {}, None
         heads.update({key: head for key, head in changes.items() if head is not None})
         for key in [key for key, head in changes.items() if head is None]:
             heads.pop(key, None)
         self.heads = heads
+        if floor:
+            self.set_aside(floor)
+
+    def set_aside(self, floor: int) -> None:
+        """Move the keys that a flush has deleted from the listing to `flushed`."""
+        heads = self.heads or {}
+        older = [key for key, head in heads.items() if head.newest < floor]
+        self.flushed = self.flushed.union(older)
+        for key in older:
+            del heads[key]
 
     def items(self) -> list[tuple[bytes, Record]]:
         """Return all keys and records. Raises NotFetchedError if one is missing."""

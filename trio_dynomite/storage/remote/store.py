@@ -65,13 +65,18 @@ class RemoteStore(Store):
     """Keys that are being fetched, and the requests that wait for them."""
     _when_idle: dict[bytes, list[Callable[[], None]]] = field(factory=dict)
     """For locked keys, what to call when all of their changes are on the server."""
+    _requests: dict[bytes, bytes] = field(factory=dict)
+    """The last request of each subject, such as a flush. An earlier one is never sent again."""
     _commits: deque[Commit] = field(factory=deque)
     """Commits that the server has not confirmed, in order."""
 
     def __attrs_post_init__(self) -> None:
         super().__attrs_post_init__()
-        self.cache = Cache(self.cache_bytes)
+        self.cache = self._make_cache()
         self.records = self._make_slots()
+
+    def _make_cache(self) -> Cache:
+        return Cache(self.cache_bytes)
 
     def _make_slots(self) -> Any:
         return [CachedSlot(self.cache, self.driver.check) for _ in range(SLOTS)]
@@ -84,10 +89,12 @@ class RemoteStore(Store):
 
     def missing(self, keys: Iterable[bytes]) -> list[bytes]:
         """As in `Store`."""
-        find, locked = self.cache.find, self.cache.locked
-        if locked:
-            return [key for key in keys if key in locked or find(key) is None]
-        return [key for key in keys if find(key) is None]
+        has, locked = self.cache.has, self.cache.locked
+        return [key for key in keys if key in locked or not has(key)]
+
+    def busy(self, keys: Iterable[bytes]) -> list[bytes]:
+        """Return the keys with changes that the server has not confirmed."""
+        return [key for key in keys if self.cache.find(key) is not None and key in self.cache.busy]
 
     def refusal(self, keys: Iterable[bytes]) -> str | None:
         """As in `Store`."""
@@ -102,10 +109,10 @@ class RemoteStore(Store):
 
     def fetch(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
         """Fetch the missing ones of these keys, and call `then` in a later turn."""
-        ticket, wanted = Ticket(0, then), self._wanted
+        ticket, wanted, cache, new = Ticket(0, then), self._wanted, self.cache, []
         for key in dict.fromkeys(keys):
-            if key not in self.cache.locked and self.cache.find(key) is not None:
-                self.cache.pin(key)
+            if key not in cache.locked and cache.has(key):
+                cache.pin(key)
                 ticket.keys.append(key)
                 continue
             ticket.left += 1
@@ -113,13 +120,15 @@ class RemoteStore(Store):
                 wanted[key].append(ticket)
             else:
                 wanted[key] = [ticket]
-                self._read(key)
+                new.append(key)
+        self.fetched += len(new)
+        self._read_all(new)
 
     def lock(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
         """Hide these cached keys from requests until `unlock`.
 
         `then` is called when the server has all of their changes: immediately, or in a later turn."""
-        busy = set(keys) & self.cache.busy.keys()
+        busy = set(self.busy(keys))
 
         def is_idle(key: bytes) -> None:
             busy.discard(key)
@@ -145,6 +154,7 @@ class RemoteStore(Store):
     def pin(self, keys: Iterable[bytes]) -> None:
         """As in `Store`."""
         for key in keys:
+            self.cache.has(key)
             self.cache.pin(key)
 
     def unpin(self, keys: Iterable[bytes]) -> None:
@@ -163,7 +173,14 @@ class RemoteStore(Store):
         connection is closed.
 
         `refused`: called with the error, if the server accepts no writes now."""
+        self.connection.send(request, self._reader(read, then, refused))
 
+    def _reader(
+        self,
+        read: Callable[[Reply], Read],
+        then: Callable[[Read], None],
+        refused: Callable[[str], None] | None = None,
+    ) -> Callable[[Reply], None]:
         def replied(reply: Reply) -> None:
             if reply is LOST:
                 return
@@ -177,14 +194,17 @@ class RemoteStore(Store):
                 return
             then(result)
 
-        self.connection.send(request, replied)
+        return replied
+
+    def _read_all(self, keys: list[bytes]) -> None:
+        for key in keys:
+            self._read(key)
 
     def _read(self, key: bytes) -> None:
-        self.fetched += 1
         self._ask(self.driver.read(key), partial(self.driver.found, key), partial(self._found, key))
 
     def _found(self, key: bytes, found: Entry) -> None:
-        found.record = _cut(found.record, self.floors[self.slot_of(key)])
+        found.record = cut(found.record, self.floors[self.slot_of(key)])
         if found.record is not None:
             self.observe(newest(found.record))
         entry = self.cache.find(key)
@@ -258,14 +278,13 @@ class RemoteStore(Store):
     def _arrived(self, changed: list[tuple[bytes, Entry]], commits: list[Commit]) -> None:
         """Process a confirmed write."""
         again = []
-        busy = self.cache.busy
         for sent in changed:
             entry = sent[1]
             entry.is_sent = False
             if entry.commits:
                 again.append(sent)
-            elif not entry.is_dirty:
-                busy.pop(sent[0], None)
+            elif not entry.is_dirty and sent[0] not in self.unwritten.entries:  # those are sent again
+                self._idle(*sent)
         for commit in commits:
             commit.left -= 1
         self._confirm_commits()
@@ -274,6 +293,10 @@ class RemoteStore(Store):
             self._accepted()
         if self._when_idle:
             self._notify_idle([key for key, _ in changed])
+
+    def _idle(self, key: bytes, entry: Entry) -> None:
+        """Note that the server has all changes of a key."""
+        self.cache.busy.pop(key, None)
 
     def _notify_idle(self, keys: list[bytes]) -> None:
         """Notify those who have locked keys whose changes are now all on the server."""
@@ -321,8 +344,8 @@ class RemoteStore(Store):
         trial = self.unwritten.to_try(now_s)
         if trial is None:
             return
-        if trial in self.unwritten.requests:
-            self._write(trial, self.unwritten.requests[trial], [])
+        if trial in self.unwritten.subjects:
+            self._write(trial, [])
         else:
             self._send_all([(trial, self.unwritten.entries[trial])])
 
@@ -337,24 +360,24 @@ class RemoteStore(Store):
 
     def _accepted(self) -> None:
         """Send everything that the server lacks: it accepts writes again."""
-        entries, requests = self.unwritten.take()
+        entries, subjects = self.unwritten.take()
         self._judge()
         for entry in entries.values():
             entry.is_dirty = True
-        commit = self._commit(entries, len(entries) + len(requests))
+        commit = self._commit(entries, len(entries) + len(subjects))
         self.unwritten.commit = commit.number
-        for about, request in requests.items():
-            self._write(about, request, [commit])
+        for about in subjects:
+            self._write(about, [commit])
         self._confirm_commits()
 
-    def _write(self, about: bytes, request: bytes, commits: list[Commit]) -> None:
-        """Send a request that is about no single key, and that must succeed eventually."""
+    def _write(self, about: bytes, commits: list[Commit]) -> None:
+        """Send the last request of a subject that is no single key. It must succeed eventually."""
 
         def refused(why: str) -> None:
-            self.unwritten.requests.setdefault(about, request)
+            self.unwritten.subjects[about] = None
             self._not_taken([], commits, why)
 
-        self._ask(request, self.driver.done, lambda _: self._written(about, commits), refused)
+        self._ask(self._requests[about], self.driver.done, lambda _: self._written(about, commits), refused)
 
     def _written(self, about: bytes, commits: list[Commit]) -> None:
         for commit in commits:
@@ -368,7 +391,7 @@ class RemoteStore(Store):
         for key, entry in self.cache.items():
             slot = self.slot_of(key)
             if first <= slot <= last and stamp > self.floors[slot]:
-                before, entry.record = entry.record, _cut(entry.record, stamp)
+                before, entry.record = entry.record, cut(entry.record, stamp)
                 if entry.record is not before and key in self.cache.busy:
                     self.cache.changed(key, entry)
         super().flush(first, last, stamp)
@@ -393,7 +416,7 @@ class RemoteStore(Store):
             self.cache.young[key] = own
 
 
-def _cut(record: Record | None, floor: int) -> Record | None:
+def cut(record: Record | None, floor: int) -> Record | None:
     """Return what a flush has left of a record."""
     if record is None or not floor or record[STAMP] > floor:
         return record

@@ -76,7 +76,7 @@ class UnlistedStore(RemoteStore):
 
     def _found(self, key: bytes, found: Entry) -> None:
         super()._found(key, found)
-        if self.is_cold and self.is_unknown(key) and not self.cache.is_pinned(key):
+        if self.is_cold and self.is_unknown(key) and key not in self.cache.pins:
             self.cache.drop(key)
 
     def figures(self) -> dict[str, object]:

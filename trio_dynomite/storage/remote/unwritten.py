@@ -24,8 +24,8 @@ class Unwritten:
     why: str | None = None
     """The server's last error; None: it accepts writes, as far as is known."""
     entries: dict[bytes, Entry] = field(factory=dict)
-    requests: dict[bytes, bytes] = field(factory=dict)
-    """Requests by subject: a later one replaces an earlier one."""
+    subjects: dict[bytes, None] = field(factory=dict)
+    """The subjects of requests that are about no single key."""
     trial: bytes | None = None
     """The request that was sent to see whether the server accepts writes: a key, or a subject."""
     is_news: bool = False
@@ -61,13 +61,13 @@ class Unwritten:
             return None
         self._pause_s = min(self._pause_s * 2, _PAUSE_MAX_S)
         free = (key for key, entry in self.entries.items() if not entry.is_sent)
-        self.trial = next(iter(self.requests), None) or next(free, None)
+        self.trial = next(iter(self.subjects), None) or next(free, None)
         return self.trial
 
-    def take(self) -> tuple[dict[bytes, Entry], dict[bytes, bytes]]:
+    def take(self) -> tuple[dict[bytes, Entry], dict[bytes, None]]:
         """Return all writes: the server accepts them again."""
         entries, self.entries = self.entries, {}
-        requests, self.requests = self.requests, {}
+        subjects, self.subjects = self.subjects, {}
         self.why = self.trial = None
         self._taken_s = self._now_s
-        return entries, requests
+        return entries, subjects

@@ -31,9 +31,8 @@ from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
-from trio_dynomite.storage.in_core import InCore
+from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
-from trio_dynomite.storage.native_bodies import NativeBodies
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
 from trio_dynomite.storage.rocksdb.disk import Area, Disk
 from trio_dynomite.storage.rocksdb.fetching import Fetcher
@@ -370,15 +369,13 @@ class RocksStore(Store):
 
 
 @define(repr=False)
-class NativeRocksStore(InCore, RocksStore):
+class NativeRocksStore(BodiesInCore, RocksStore):
     """The same with the native core, whose table is the cache."""
-
-    _bodies: NativeBodies = field(factory=NativeBodies, init=False)
 
     def _make_book(self) -> Book:
         from trio_dynomite.native.cache import Cache  # compiled, or not
 
-        self._make_table(self._bodies)
+        self._make_table()
         journal = Journal(self.disk, self.sums, self.dead, self.with_dead_cells)
         journal.columns = self.sums.columns  # type: ignore[attr-defined]
         packing, make_cache = NativePacking(self._bodies), partial(Cache, self._table)

@@ -19,7 +19,7 @@ from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
 from trio_dynomite.storage.redis.driver import RedisDriver
-from trio_dynomite.storage.remote.listed import ListedStore
+from trio_dynomite.storage.remote.in_core import listed_store_class
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import make
@@ -95,8 +95,8 @@ class RemoteNode(Node):
         super().__init__(number, now_ms)
 
     def make_store(self) -> RemoteStore:
-        driver, cache_bytes = RedisDriver(SLOT_OF), 64 << 20
-        store = ListedStore(SLOT_OF, driver=driver, cache_bytes=cache_bytes, now_ms=lambda: self.now_ms)
+        driver, make = RedisDriver(SLOT_OF), listed_store_class()
+        store = make(SLOT_OF, driver=driver, cache_bytes=64 << 20, now_ms=lambda: self.now_ms)
         store.connection = self.wire
         return store
 
@@ -121,8 +121,7 @@ class RemoteNode(Node):
         assert isinstance(self.store, RemoteStore)
         cache = self.store.cache
         assert not cache.busy
-        cache.young.clear()
-        cache.old.clear()
+        cache.clear()
 
 
 def plain(record: Record) -> Any:

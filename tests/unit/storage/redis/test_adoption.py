@@ -4,6 +4,7 @@ import pytest
 
 from tests.unit.storage.redis.node import SLOT_OF, RemoteNode
 from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import digest
 from trio_dynomite.storage.contract import hash_of
 
@@ -38,4 +39,4 @@ def test_a_key_counts_from_its_first_change_on(
     for _ in range(2):
         assert not node.run(*words).startswith(b"-ERR")
         assert len(node.store.records[slot]) == 1
-        assert node.store.sums[slot] == hash_of(b"k") * digest(node.record(b"k"))
+        assert node.store.sums[slot] == hash_of(b"k") * digest(node.record(b"k")) & SUM_MASK

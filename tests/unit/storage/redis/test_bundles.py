@@ -72,8 +72,9 @@ def test_a_string_over_what_nobody_has_looked_at(
     assert plain(record) == plain(like.record(b"k"))
     assert seen(wire, b"k") == expected(record)
     assert litter(wire, {b"k": record}) == []
-    assert node.store.sums == like.store.sums
-    assert node.store.dead == like.store.dead
+    slots = [SLOT_OF(b"k")]
+    assert node.store.slot_digests(slots) == like.store.slot_digests(slots)
+    assert node.store.expiring([(0, SLOTS - 1)], NOW) == like.store.expiring([(0, SLOTS - 1)], NOW)
     assert node.store.key_count(0, SLOTS - 1) == like.store.key_count(0, SLOTS - 1)
 
 

@@ -9,6 +9,7 @@ from tests.servers import connected
 from tests.unit.storage.redis.looks import expected, litter, seen
 from tests.unit.storage.redis.node import SLOT_OF, Node, RemoteNode, plain
 from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import digest, is_stripped
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.storage.contract import hash_of
@@ -120,7 +121,7 @@ def test_a_key_that_the_server_removed_is_not_counted(wire: SyncConnection, kind
         node.end_turn()
     record = store.records[slot].get(b"k")
     assert len(store.records[slot]) == store.dead[slot] == (record is not None) == (cause == "expired")
-    assert store.sums[slot] == (0 if record is None else hash_of(b"k") * digest(record))
+    assert store.sums[slot] == (0 if record is None else hash_of(b"k") * digest(record) & SUM_MASK)
     assert events == ([("expired", b"k")] if cause == "expired" else [])
     assert wire.ask("EXISTS", cells_at(b"k")) == 0
 

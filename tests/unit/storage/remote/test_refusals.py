@@ -144,7 +144,7 @@ def test_what_is_refused_again_stays() -> None:
 
 def test_a_string_that_was_put_over_the_unknown_is_counted_once() -> None:
     store, server = full()
-    store.cache.young.clear()
+    store.cache.clear()
     assert store.may_overwrite(KEY)
     put(store, b"2", STAMP + TICK)
     store.overwritten(KEY)
@@ -163,7 +163,7 @@ def test_a_string_that_was_put_over_the_unknown_is_counted_once() -> None:
 @pytest.mark.parametrize("is_older", [True, False])
 def test_a_flush_that_is_refused_hides_what_it_killed(is_older: bool) -> None:
     store, server = full()
-    store.cache.young.clear()
+    store.cache.clear()
     if not is_older:
         fetch(store, server, KEY)
         put(store, b"2", STAMP + 5 * TICK)

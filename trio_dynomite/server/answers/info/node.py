@@ -252,10 +252,8 @@ def keyspace_fields(server: Server, share: Callable[[Route], bool] | None = None
         slots = [(part.first, part.last) for part in ranges if share(engine.table.of_position(part.first))]
     numbered = server.census.tallies(slots)
     keys = sum([store.key_count(first, last) for first, last in slots])
-    in_memory = store.capabilities.is_in_memory
-    expires, left_ms = (
-        store.expiring(slots, engine.turn.now_ms) if in_memory else (len(store.expiry_index), 0)
-    )
+    on_disk = store.capabilities.is_on_disk
+    expires, left_ms = (len(store.expiry_index), 0) if on_disk else store.expiring(slots, engine.turn.now_ms)
     keys -= sum([tally[0] for tally in numbered.values()])
     expires = max(0, min(keys, expires - sum([tally[1] for tally in numbered.values()])))
     lines: Fields = {"db0": f"keys={keys},expires={expires},avg_ttl={left_ms}"} if keys > 0 else {}

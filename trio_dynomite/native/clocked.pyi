@@ -1,0 +1,9 @@
+"""The class of `clocked.pyx` that Python code uses."""
+
+class Clocked:
+    bytes_max: int
+
+    @property
+    def used(self) -> int: ...
+    def trim(self) -> None: ...
+    def clear(self) -> None: ...

@@ -1,0 +1,252 @@
+"""The short strings of a store on a server, in the core's table (`storage/remote/in_core.py` has the rules).
+
+Native functions run only on these keys (`running.pyx`).
+"""
+
+cimport cython
+from libc.stdint cimport uint8_t, uint32_t
+
+from trio_dynomite.native.clocked cimport Clocked
+from trio_dynomite.native.keys cimport mark_size
+from trio_dynomite.native.records cimport (
+    DELETED, HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_KNOWN, WAS_USED, Entry, Places, Table, date_of, key_of,
+    stamp_from_int,
+)
+from trio_dynomite.native.requests cimport Request
+from trio_dynomite.native.table cimport Command
+
+from trio_dynomite.native.records import is_unboxed
+
+cdef enum:
+    VALUE_MAX = 2048  # a change of the expiry time sends the value again, which costs little up to here
+    HIDDEN_MARK = 15
+
+cdef enum:  # more flags of an entry
+    IS_BLIND = 16  # it overwrites a record that was not read
+    NUMBER_AT = 8  # the bits from here on have the number of its last sending
+    NUMBER_MASK = 0xFFFFFF
+
+
+cdef bint _overwrites(Request* request) except -1:
+    """Whether a placed request sets a string, whatever was at its key."""
+    cdef Command command = <Command>request.command
+    if command.native == NULL or not command.writes:
+        return False
+    if command.name != b"set":
+        return command.name == b"setex" or command.name == b"psetex"
+    if request.count != 5:
+        return request.count == 3
+    cdef const uint8_t* option = request.args[3]
+    return request.sizes[3] == 2 and option[1] | 32 == c"x" and (option[0] | 32 == c"e" or option[0] | 32 == c"p")
+
+
+cdef inline bint _fits(bytes key, tuple record) except -1:
+    if mark_size(key, len(key)) == HIDDEN_MARK:  # the store keeps an index of these
+        return False
+    return record is None or (is_unboxed(record) and (record[1] is None or len(<bytes>record[1]) <= VALUE_MAX))
+
+
+@cython.final
+cdef class ShortStrings(Clocked):
+    """The records in the table, and their state."""
+
+    def __init__(self, Table table not None, store, home_of, frozenset passed not None) -> None:
+        """`home_of` returns the `Home` of a key that is not in the table. The server answers the commands in
+        `passed` itself, since they need only a part of a value."""
+        super().__init__(table, store.cache_bytes)
+        self.cache, self.pins, self.home_of, self.passed = store.cache, store.cache.pins, home_of, passed
+        self.plan, self.refusal = store.expiry_index.plan, store.driver.refusal
+        self.changed, self.outgrown = [], []
+
+    def count_in(self, list listed not None) -> None:
+        """Count new and removed records in these slots."""
+        self.listed = listed
+
+    # Requests of the core
+
+    cdef Home find_home(self, int slot, const uint8_t* key, size_t size) except? AWAITED:
+        return IN_MEMORY if self.table.held(slot, key, size) != NULL else <Home><int>self.home_of(key[:size])
+
+    cdef bint is_here(self, Request* request, int slot, int at) except -1:
+        """Whether a placed request can run now, as far as its key at an index is concerned."""
+        cdef Home home = self.find_home(slot, request.args[at], request.sizes[at])
+        return home == IN_MEMORY or (home == ON_SERVER and _overwrites(request))
+
+    cdef bint may_fetch(self, Request* request, bint is_compared) except -1:
+        """Whether the missing records of a placed request should be fetched. Otherwise Python takes it."""
+        cdef int at = request.first
+        if not is_compared and (<Command>request.command).name in self.passed:
+            return False
+        while at <= request.last:
+            if self.refusal(request.args[at][:request.sizes[at]]) is not None:
+                return False
+            at += request.step
+        return True
+
+    cdef bint begin_overwrite(self, Request* request) except -1:
+        """Let a key that was not read count as absent, if a request only overwrites it. Return whether it does."""
+        if not _overwrites(request) or self.find_home(request.slot, request.args[1], request.sizes[1]) != ON_SERVER:
+            return False
+        self.table.renew(request.slot, request.args[1], request.sizes[1], NULL, IS_ABSENT, 0).listed = IS_BLIND
+        return True
+
+    cdef int end_overwrite(self, Request* request) except -1:
+        """Forget that absence if the request was refused."""
+        cdef Entry* entry = self.table.held(request.slot, request.args[1], request.sizes[1])
+        if entry != NULL and not entry.listed & IS_CHANGED:
+            self.table.forget(request.slot, request.args[1], request.sizes[1])
+        return 0
+
+    cdef bint has_others_changed(self) except -1:
+        """Whether Python has records to send."""
+        return bool(self.cache.dirty)
+
+    cdef int load(self, int slot, const uint8_t* key, size_t size) except -1:
+        raise RuntimeError("a native function has asked for a record that is not in the table")
+
+    cdef int touch(self, int slot, const uint8_t* key, size_t size) except -1:
+        cdef Entry* entry = self.table.held(slot, key, size)
+        cdef bytes name = key[:size]
+        if entry.form & IS_DATED and entry.form & HAS_VALUE and date_of(entry).expires_ms:
+            self.plan(name, date_of(entry).expires_ms)
+        if entry.value_size > VALUE_MAX:
+            self.outgrown.append(name)
+        return self._count(slot, name, entry)
+
+    cdef int _count(self, int slot, bytes key, Entry* entry) except -1:
+        """Note a change, as `ListedSlot.__setitem__` does."""
+        listed = self.listed[slot]
+        if not entry.listed & IS_CHANGED:
+            self.changed.append((slot, key))
+            self.has_changes = True
+        entry.listed |= WAS_USED | IS_CHANGED
+        if (entry.form == IS_ABSENT) == (entry.listed & IS_KNOWN != 0):
+            entry.listed ^= IS_KNOWN
+            listed.size += -1 if entry.form == IS_ABSENT else 1
+        if listed.users:
+            listed.note(key, _record_of(self.table, entry))
+        return 0
+
+    # Records for Python
+
+    cdef Entry* _held(self, int slot, bytes key) except? NULL:
+        return self.table.held(self.table.checked(slot), key, len(key))
+
+    def has(self, int slot, bytes key not None) -> bool:
+        """Whether the table has a key. That counts as a use."""
+        cdef Entry* entry = self._held(slot, key)
+        if entry != NULL:
+            entry.listed |= WAS_USED
+        return entry != NULL
+
+    def get(self, int slot, bytes key not None, elsewhere):
+        """Return the record of a key; None if it has none; `elsewhere` if the table does not have the key."""
+        cdef Entry* entry = self._held(slot, key)
+        if entry == NULL:
+            return elsewhere
+        entry.listed |= WAS_USED
+        return _record_of(self.table, entry)
+
+    def record(self, int slot, bytes key not None):
+        """As in `Clocked`, wherever it is."""
+        return self.listed[slot].get(key)
+
+    def keep(self, int slot, bytes key not None, tuple record) -> bool:
+        """Add a record that the server has. Return False if it does not belong here."""
+        if not _fits(key, record):
+            return False
+        self._keep(self.table.checked(slot), key, record).listed = WAS_USED | (0 if record is None else IS_KNOWN)
+        return True
+
+    def put(self, int slot, bytes key not None, tuple record) -> bool:
+        """Change or remove a record. Return False unless the old one is here, and the new one belongs here."""
+        if self._held(slot, key) == NULL or not _fits(key, record):
+            return False
+        self._count(slot, key, self._keep(slot, key, record))
+        return True
+
+    cdef Entry* _keep(self, int slot, bytes key, tuple record) except NULL:
+        if record is None or self.table.held(slot, key, len(key)) == NULL:
+            self.table.renew(slot, key, len(key), NULL, IS_ABSENT, 0)
+        if record is not None:
+            self.slots[slot][key] = record
+        return self.table.held(slot, key, len(key))
+
+    def remove(self, int slot, bytes key not None):
+        """Take a key out of the table. Return its record, whether it is changed, whether it is blind, and the
+        number of its unanswered sending or None. Return None if the table does not have the key."""
+        cdef Entry* entry = self._held(slot, key)
+        if entry == NULL:
+            return None
+        number = entry.listed >> NUMBER_AT if self._is_sent(entry) else None
+        state = _record_of(self.table, entry), entry.listed & IS_CHANGED != 0, entry.listed & IS_BLIND != 0, number
+        self.table.forget(slot, key, len(key))
+        return state
+
+    def cut(self, int slot, floor) -> list[bytes]:
+        """Let the records that are older than a flush count as absent. Return the keys that are partly older, or
+        not on the server yet, which stay as they are."""
+        cdef Places* places = &self.table.places[self.table.checked(slot)]
+        cdef Entry* entry
+        cdef uint32_t at
+        cdef list left = []
+        cdef bytes key
+        clock = stamp_from_int(floor).clock
+        for at in range(places.size):
+            entry = places.entries[at]
+            if places.tags[at] <= DELETED or entry.form == IS_ABSENT or entry.clock > clock:
+                continue
+            key = key_of(entry)[:entry.key_size]
+            if max(entry.clock, date_of(entry).clock) >= clock or entry.listed & IS_CHANGED or self._is_sent(entry):
+                left.append(key)
+            else:
+                self._keep(slot, key, None).listed = 0
+        return left
+
+    def all_keys(self) -> list[bytes]:
+        """Return the keys in the table."""
+        return [key for slot in self.slots for key in slot]
+
+    # Sending
+
+    def unsent(self) -> list[bytes]:
+        """Return the keys that were changed since the last sending."""
+        return [key for _, key in self.changed]
+
+    def take_outgrown(self) -> list[bytes]:
+        """Return the keys whose values have become too long for the table."""
+        outgrown, self.outgrown = self.outgrown, []
+        return outgrown
+
+    def take(self) -> tuple[int, list]:
+        """Return the number of a new sending, and its keys, each with its slot, its record, and whether it is
+        blind. They stay in the table until that number is answered."""
+        cdef list changes = []
+        cdef uint32_t number = (self.sent + 1) & NUMBER_MASK
+        cdef Entry* entry
+        cdef bytes key
+        for slot, key in self.changed:
+            entry = self.table.held(slot, key, len(key))
+            if entry != NULL and entry.listed & IS_CHANGED:
+                changes.append((key, slot, _record_of(self.table, entry), entry.listed & IS_BLIND != 0))
+                entry.listed = number << NUMBER_AT | entry.listed & (WAS_USED | IS_KNOWN)
+        self.changed, self.has_changes = [], False
+        if changes:
+            self.sent = number
+        return number, changes
+
+    def answer(self, uint32_t number) -> None:
+        """Note that the server has answered the sendings up to this one."""
+        self.answered = number
+
+    cdef bint _is_sent(self, Entry* entry) noexcept:
+        """The numbers wrap around. A key that is taken for sent by mistake only stays, or is sent again."""
+        cdef uint32_t number = entry.listed >> NUMBER_AT
+        return (number - self.answered - 1) & NUMBER_MASK < (self.sent - self.answered) & NUMBER_MASK
+
+    cdef bint lets_go(self, int slot, Entry* entry) except -1:
+        return not self._is_sent(entry) and not (self.pins and key_of(entry)[:entry.key_size] in self.pins)
+
+
+cdef inline object _record_of(Table table, Entry* entry):
+    return None if entry.form == IS_ABSENT else table.record(entry)

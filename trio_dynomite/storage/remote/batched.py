@@ -1,0 +1,137 @@
+"""A remote store that reads and writes many keys with one request."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from functools import partial
+
+from attrs import define, field
+
+from trio_dynomite.data.record import Record, newest
+from trio_dynomite.protocol.frames import MISTAKES
+from trio_dynomite.storage.remote.cache import Commit, Entry
+from trio_dynomite.storage.remote.driver import Bundle, FullError, ListingDriver, Reply, String, Was
+from trio_dynomite.storage.remote.store import RemoteStore, cut
+from trio_dynomite.storage.servers.pipe import LOST
+
+
+@define(eq=False)
+class Parcel:
+    """A bundle, and what waits for its reply."""
+
+    bundle: Bundle
+    entries: list[tuple[bytes, Entry]] = field(factory=list)
+    commits: list[Commit] = field(factory=list)
+    strings: list[String] = field(factory=list)
+    sending: int | None = None
+    """The number of the sending that it ends (`in_core.py`)."""
+
+
+@define(repr=False)
+class BatchedStore(RemoteStore):
+    """The records of one node, on a server that has transactions."""
+
+    driver: ListingDriver = field(kw_only=True)
+    _parcel: Parcel | None = None
+    """The one that is being filled."""
+
+    # Fetching
+
+    def _read_all(self, keys: list[bytes]) -> None:
+        """Ask for the keys as strings first, which costs both sides a fraction of a full read."""
+        if keys:
+            request, count = self.driver.read_strings(keys)
+            read = partial(self.driver.strings_in, keys)
+            self.connection.send_all(request, count, self._reader(read, partial(self._found_strings, keys)))
+
+    def _found_strings(self, keys: list[bytes], strings: dict[bytes, Record | None]) -> None:
+        floors = self.floors
+        self.observe(max([newest(record) for record in strings.values() if record is not None], default=0))
+        for key in keys:
+            if not self.cache.has(key):  # a flush may have added it
+                record = strings.get(key)
+                if key not in strings or cut(record, floors[self.slot_of(key)]) is not record:
+                    self._read(key)
+                    continue
+                self._keep_string(key, record)
+            if key not in self.cache.locked:
+                self._serve(key)
+
+    def _keep_string(self, key: bytes, record: Record | None) -> None:
+        self.cache.keep(key, self.driver.entry_of(record))
+
+    # Sending
+
+    def commit(self) -> None:
+        """As in `RemoteStore`."""
+        self._begin_sending()
+        super().commit()
+        self._send_parcel()
+
+    def _send_all(self, changed: list[tuple[bytes, Entry]]) -> None:
+        """Send the changes in a few requests."""
+        for sent in changed:
+            key, entry = sent
+            parcel = self._parcel
+            if parcel is None or not parcel.bundle.room:
+                self._send_parcel()
+                parcel = self._parcel = Parcel(self.driver.bundle())
+            parcel.bundle.add(key, entry)
+            entry.is_dirty, entry.is_blind, entry.is_sent = False, False, True
+            parcel.entries.append(sent)
+            parcel.commits += entry.commits
+            entry.commits.clear()
+        self._send_parcel()
+
+    def _send_parcel(self) -> None:
+        parcel, self._parcel = self._parcel, None
+        if parcel is not None:
+            self.sent += len(parcel.entries) + len(parcel.strings)
+            request, count = parcel.bundle.request()
+            self.cache.weight += parcel.bundle.grown  # what stays is not weighed again
+            self.connection.send_all(request, count, partial(self._delivered, parcel))
+
+    def _delivered(self, parcel: Parcel, replies: Reply) -> None:
+        if replies is LOST:
+            return
+        sent, commits = parcel.entries, parcel.commits
+        try:
+            outcome = parcel.bundle.done(replies)
+        except FullError as why:
+            self._overwrote(why.was)
+            self._answered(parcel, is_refused=True)
+            self._not_taken(sent, commits, str(why))
+            return
+        except MISTAKES as mistake:
+            self.connection.close(str(mistake) or repr(mistake))
+            return
+        self._answered(parcel, is_refused=False)
+        if outcome.leftovers is not None:
+            self.connection.send(outcome.leftovers, lambda reply: None)
+        if outcome.was:
+            self._overwrote(outcome.was)
+        if outcome.refused:
+            sent = self._refused(set(outcome.refused), sent, set(commits))
+        self._arrived(sent, commits)
+
+    def _begin_sending(self) -> None:
+        """Put the turn's changes of keys without an entry into parcels. Here, all have one."""
+
+    def _answered(self, parcel: Parcel, *, is_refused: bool) -> None:
+        """Process the server's answer for those keys."""
+
+    def _refused(
+        self, keys: set[bytes], sent: list[tuple[bytes, Entry]], commits: set[Commit]
+    ) -> list[tuple[bytes, Entry]]:
+        """Read the keys of which the server has other versions."""
+        self.conflicts += len(keys)
+        for key, entry in sent:
+            if key in keys:
+                entry.commits += commits
+                for commit in commits:
+                    commit.left += 1
+                self._read(key)
+        return [(key, entry) for key, entry in sent if key not in keys]
+
+    def _overwrote(self, before: Sequence[Was]) -> None:
+        raise NotImplementedError
