@@ -172,12 +172,15 @@ class Blocked(Request):
         """Try a stake whose keys were written. A pop tries the keys before them first."""
         if not self.is_expired and stake in self.stakes:
             earlier = [] if self.row.name in STREAMS else self.stakes[: self.stakes.index(stake)]
-            for one in (*earlier, stake):
-                one.is_due = True
-            self._passed = 0
+            self._make_due(*earlier, stake)
             if self.move is not None:
                 self.move.is_due = self.move.has_waited = True
         self._go_on()
+
+    def _make_due(self, *stakes: Stake) -> None:
+        for stake in stakes:
+            stake.is_due = True
+        self._passed = 0
 
     def _go_on(self) -> None:
         """Try the stakes that are due, one at a time."""
@@ -248,8 +251,8 @@ class Blocked(Request):
 
     def _note_parked(self, stake: Stake) -> None:
         until_s = self.blocking.turn.mono_s + self.blocking.groups.deadlines.patience_s
-        stake.is_due, stake.is_parked, stake.awaited_until_s = True, True, stake.awaited_until_s or until_s
-        self._passed = 0
+        stake.is_parked, stake.awaited_until_s = True, stake.awaited_until_s or until_s
+        self._make_due(stake)
 
     def _unpark(self, stake: Stake) -> None:
         stake.is_parked = False
@@ -317,8 +320,8 @@ class Blocked(Request):
     def _replied(self, stake: Stake, reply: bytes) -> None:
         """Take the reply of a stake. That of streams is kept until the others were tried."""
         if self.move is not None and not is_error(reply):  # its source has elements
-            self.move.is_due, self.move.has_waited, stake.is_due = True, False, True
-            self._passed = 0
+            self.move.is_due, self.move.has_waited = True, False
+            self._make_due(stake)
         elif self.row.name in STREAMS and len(self.stakes) > 1 and not is_error(reply):
             stake.reply = reply
             self._routes = {one.route for one in self.stakes if one.reply is None}
@@ -402,7 +405,8 @@ class Blocked(Request):
             moved_there = stake.peer is not None and stake.peer is not stake.route.primary
             if (moved_here or moved_there) and not stake.is_asking:
                 self._leave(stake)
-                stake.number, stake.is_due, self._passed = 0, True, 0
+                stake.number = 0
+                self._make_due(stake)
         self._go_on()
 
 
