@@ -128,7 +128,7 @@ def test_the_core_itself_runs_a_push_that_has_waited() -> None:
         assert cluster.ask(HERE, ONE, b"EXISTS", queue.encode()) == exists
     node.front.catch_up()
     assert node.front.native is not None
-    assert node.front.native.commands == 2
+    assert node.front.statistics.native_commands == 2
 
 
 def test_pushes_do_not_wait_for_writes_on_their_own_route(cluster: Simulation) -> None:

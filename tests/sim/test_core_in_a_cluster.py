@@ -39,7 +39,7 @@ def in_python(simulation: Simulation) -> int:
     server = simulation.nodes[HOME].front
     server.catch_up()
     assert server.native is not None
-    return server.statistics.commands - server.native.commands
+    return server.statistics.commands - server.statistics.native_commands
 
 
 def own_key(simulation: Simulation) -> str:

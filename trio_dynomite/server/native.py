@@ -65,8 +65,6 @@ class NativeServer:
     """Called with an exception from a client's request. Its connection is closed, and the turn continues."""
     on_items: Callable[[bytes, int], None] = lambda verb, count: None
     """Counts requests of memcached's clients."""
-    commands: int = 0
-    """The commands of this node's clients that the core has run or forwarded, as of `catch_up`."""
     _view: View | None = field(default=None, init=False)
     """The ring whose routes the core knows."""
     _served: dict[Paced, Client] = field(factory=dict, init=False)
@@ -240,7 +238,7 @@ class NativeServer:
             session.commands += count
             session.last_command, session.last_active_s = name, server.engine.turn.mono_s
             statistics.commands += count
-            self.commands += count
+            statistics.native_commands += count
         for reply, times in ran.take_errors():
             if reply.startswith(FAILURES):
                 tallies.gave_failure(reply, times)

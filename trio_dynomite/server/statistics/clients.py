@@ -40,6 +40,8 @@ class Statistics:
     """Clients that were disconnected because they left too much unread."""
     protocol_errors: int = 0
     commands: int = 0
+    native_commands: int = 0
+    """Those that the native core has run or forwarded."""
     traffic: Traffic = field(factory=Traffic)
     """Of Redis's and memcached's clients."""
     peer_traffic: Traffic = field(factory=Traffic)
@@ -76,7 +78,7 @@ class Statistics:
 
     def reset(self) -> None:
         """Reset the counters, except that of connections, which gives clients their ids."""
-        self.commands = self.rejected = self.protocol_errors = self.cut_off = 0
+        self.commands = self.native_commands = self.rejected = self.protocol_errors = self.cut_off = 0
         self.tallies.reset()
         self.traffic.received = self.traffic.sent = 0
         self.peer_traffic.received = self.peer_traffic.sent = 0

@@ -75,8 +75,6 @@ def config_resetstat(session: Session, args: list[bytes]) -> bytes:
     """CONFIG RESETSTAT: reset the counters, except that of connections, which gives clients their ids."""
     server, engine = session.server, session.server.engine
     server.statistics.reset()
-    if server.native is not None:
-        server.native.commands = 0
     engine.keyspace.hits = engine.keyspace.misses = 0
     engine.eviction.evicted = engine.expiry.expired = 0
     engine.counters.reset()

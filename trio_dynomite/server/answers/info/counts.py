@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 def count_fields(server: Server) -> Fields:
     """# Stats."""
     engine, denied = server.engine, server.users.log.counts
-    in_core = 0 if server.native is None else server.native.commands
+    in_core = server.statistics.native_commands
     own: Fields = {
         "total_connections_received": server.statistics.connections,
         "total_commands_processed": server.statistics.commands,
