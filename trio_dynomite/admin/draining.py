@@ -127,7 +127,8 @@ def _successors(engine: Engine, lacks: Callable[[Peer], bool]) -> list[Peer]:
 def _awaited(engine: Engine, before_s: float = inf) -> list[Peer]:
     """Return the peers that must still acknowledge writes. One with a full disk counts only as last copy."""
     peers = [peer for peer in engine.roster.peers.values() if _awaits_writes(engine, peer, before_s)]
-    return [peer for peer in peers if peer.acknowledges or peer.name in left_behind(engine, before_s)]
+    last = [] if all([peer.acknowledges for peer in peers]) else left_behind(engine, before_s)
+    return [peer for peer in peers if peer.acknowledges or peer.name in last]
 
 
 def _awaits_writes(engine: Engine, peer: Peer, before_s: float = inf) -> bool:
