@@ -81,9 +81,7 @@ async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: t
         has_run = True
         await process.run(stop, status)
         if process.storage is not None and process.storage.lost and not stop.is_set():
-            log.warning(
-                "the storage server is lost, and this life of the node with it", why=process.storage.lost
-            )
+            log.warning("the storage server is lost; the node waits for it", why=process.storage.lost)
         if trio.current_time() < began_s + _SHORT_S:
             with trio.move_on_after(_PAUSE_S):
                 await stop.wait()

@@ -192,7 +192,7 @@ class RequestReader:
     def _read_bulk(self, data: bytes, at: int) -> tuple[int, int]:
         """Return where the value of the bulk string at `at` begins, and where it ends or -1 if it is
         incomplete."""
-        plain = _plain_length(data, at)  # the usual case, in a quarter of the time
+        plain = _plain_length(data, at)  # the usual case, without a call
         if plain is not None and (size := int(plain[1])) <= self.limits.bulk:
             body = plain.end()
             if (end := body + size + 2) <= len(data):
