@@ -125,7 +125,7 @@ class Engine:
     """Called before a request with a deadline: begins the turn again if the process was paused."""
     on_state: Callable[[NodeState], None] = lambda state: None
     on_routes: Callable[[], None] = lambda: None
-    """Called after a peer, a primary or the ring has changed."""
+    """Called after a peer, a lease, a primary or the ring has changed."""
     blocking: Blocking = field(init=False)
     written_keys: WrittenKeys = field(init=False)
     common: Common = field(init=False)
@@ -482,6 +482,7 @@ class Engine:
             if route.is_replica:
                 route.check_ready()
         self._retry_all()
+        self.on_routes()
 
     def _retry_all(self) -> None:
         """Try again what waits: something may be possible now."""

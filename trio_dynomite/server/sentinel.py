@@ -86,13 +86,30 @@ class Sentinel:
             return False
         return all(route.write_shortfall[Level.DC_QUORUM] for route in self.engine.table.routes)
 
+    def _may_name(self, node: Node) -> bool:
+        """Whether a new choice cannot be the mere result of being cut off.
+
+        `is_cut_off` comes too late, since peers are lost one by one. Silent ones have lost their leases by
+        then. When connections break, only the takeover shows that a majority still answers."""
+        table = self.engine.table
+        own, first = [route for route in table.routes if route.is_replica], table.of_position(0)
+        if self.write_level() is Level.DC_ONE or not own:
+            return not self.is_cut_off
+        if node == self.engine.node and first.is_replica and not first.is_ready:
+            return False
+        return any(
+            sum([peer.is_open and peer.grants_lease for peer in route.copies]) >= route.others_needed
+            for route in own
+        )
+
     def look(self) -> None:
         """Choose the master again, and announce a change to the subscribers on this node."""
         old = self.master
-        if old is not None and self.is_cut_off:
+        new = next(iter(self.serving()), old)
+        if new is None or new == old or (old is not None and not self._may_name(new)):
             return
-        new = self.master = next(iter(self.serving()), old)
-        if old is None or new is None or old == new:
+        self.master = new
+        if old is None:
             return
         asked = dict.fromkeys([*self.listed_names, *self._names])
         for is_secure in (False, True):

@@ -1,5 +1,7 @@
 """SENTINEL names a serving node, and every node announces a change."""
 
+from functools import partial
+
 import pytest
 from attrs import evolve
 
@@ -63,21 +65,38 @@ def test_a_change_is_announced_under_the_names_that_clients_use() -> None:
     assert client.raw("SENTINEL", "CKQUORUM", "shop").startswith(b"-NOQUORUM")
 
 
-def test_a_node_that_is_cut_off_draws_no_clients_that_need_a_quorum() -> None:
+@pytest.mark.parametrize(("name", "links_break"), [(SECOND, False), (SECOND, True), (THIRD, False)])
+def test_a_node_that_is_cut_off_draws_no_clients_that_need_a_quorum(name: str, links_break: bool) -> None:
     cluster = Cluster()
-    cluster.servers[THIRD].set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
-    client, subscriber = cluster.client(THIRD), cluster.client(THIRD)
+    cluster.servers[name].set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
+    client, subscriber = cluster.client(name), cluster.client(name)
     subscriber("SUBSCRIBE", "+switch-master")
 
-    cluster.simulation.isolate([THIRD])
+    cluster.simulation.isolate([name])
+    for peer in cluster.servers[name].engine.roster.peers.values() if links_break else ():
+        cluster.turn(name, partial(peer.link.close, "reset"))
     cluster.pass_time(3)
 
-    assert f" {THIRD} 1\r\n".encode() not in subscriber.heard()
-    assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[0] != THIRD.encode()
+    assert f" {name} 1\r\n".encode() not in subscriber.heard()
+    assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[0] != name.encode()
     assert pairs(client("SENTINEL", "MASTER", "mymaster"))[b"flags"] == b"s_down,master"
     client("CONFIG", "SET", "write-consistency", "DC_ONE")
     master = pairs(client("SENTINEL", "MASTER", "mymaster"))
-    assert (master[b"ip"], master[b"flags"]) == (THIRD.encode(), b"master")
+    assert (master[b"ip"], master[b"flags"]) == (name.encode(), b"master")
+
+
+def test_a_change_that_was_held_back_is_made_when_a_majority_answers() -> None:
+    cluster = Cluster()
+    cluster.servers[SECOND].set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
+    client = cluster.client(SECOND)
+    cluster.simulation.nodes[THIRD].keep_busy(0.78)
+    cluster.pass_time(0.68)  # its lease has ended, and it is not down yet
+
+    cluster.crash(FIRST)
+
+    for master in (FIRST, SECOND):
+        assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[0] == master.encode()
+        cluster.pass_time(0.3)
 
 
 def test_clients_with_tls_get_the_port_for_tls() -> None:
