@@ -74,6 +74,22 @@ def test_what_is_deleted_or_has_expired_is_forgotten_by_all(racks: tuple[list[in
     ]
 
 
+@pytest.mark.parametrize("racks", [([1],), ([1, 1, 1], [1])])
+def test_an_emptied_collection_is_forgotten_before_its_expiry_time(racks: tuple[list[int], ...]) -> None:
+    simulation = a_cluster(*racks)
+    writes = ["SADD s a", "ZADD z 1 a", "HSETEX h PX 1500 FIELDS 1 a 1", "SADD kept a b"]
+    writes += [f"EXPIRE {key} 9000" for key in ("s", "z", "h", "kept")]
+    do(simulation, *[one.encode().split() for one in [*writes, "SREM s a", "ZPOPMIN z", "SREM kept a"]])
+
+    simulation.run_for(14.0)
+
+    assert all_dead(simulation) == [0] * len(simulation.nodes)
+    do(simulation, [b"SADD", b"s", b"new"])
+    for name in simulation.nodes:
+        assert simulation.ask(name, Level.DC_ONE, b"TTL", b"s") == b":-1\r\n"
+        assert int(simulation.ask(name, Level.DC_ONE, b"TTL", b"kept")[1:]) > 8000
+
+
 @pytest.mark.parametrize("fault", ["isolate", "pause", "crash"])
 def test_nothing_is_forgotten_before_a_replica_that_is_away_has_heard_of_it(fault: str) -> None:
     simulation = a_cluster([1, 1, 1])

@@ -51,7 +51,7 @@ def churn(made: Simulation, name: str, *forms: str, level: Level = QUORUM) -> in
         connection.send(requests, [replies.append] * len(requests))
         made.run_for(0.05)
         most = max(most, sum(made.nodes[name].engine.store.dead[:]))
-    assert replies == [b"OK", 1][: len(forms)] * 1000
+    assert replies == [b"OK" if form.startswith("SET") else 1 for form in forms] * 1000
     return most
 
 
@@ -70,6 +70,13 @@ def test_evicted_keys_leave_nothing_behind(racks: int) -> None:
         assert len(node.engine.store.expiry_index) < FEW
         assert node.front.native is None or node.front.native.core.is_on
     assert sum([node.engine.eviction.evicted for node in made.nodes.values()]) > 800
+
+
+def test_emptied_collections_do_not_stay_until_they_expire() -> None:
+    made = cache(3, "allkeys-lru")
+    made.crash(C)
+    made.run_for(3.0)
+    assert churn(made, A, "SADD {} v", "EXPIRE {} 9000", "SREM {} v") < FEW
 
 
 def test_noeviction_collects_early_and_waits_for_a_replica_without_refusing() -> None:

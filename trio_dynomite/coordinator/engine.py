@@ -175,6 +175,7 @@ class Engine:
         self.common = Common(self.broadcasts, self.keyspace.clock)
         self.common.topics[TERMS] = Topic(self.terms.written, self.terms.merge)
         self.repair = AntiEntropy(roster)
+        self.repair.tombstones.on_emptied = self._emptied
         self.moves = Moves(roster, self.table, self.repair.handoff, self.doubts)
         garbage = EarlyCollection(roster, self.table, self.repair.tombstones, self.terms)
         self.eviction = Eviction(
@@ -360,6 +361,13 @@ class Engine:
                 self.keyspace.event("del", key)
             else:
                 self.keyspace.on_expiry(event, key)
+
+    def _emptied(self, key: bytes, cutoff: int) -> None:
+        """End the expiry time of a collection without elements, if this node is its primary."""
+        route = self.table.of_key(key)
+        if route.is_ready and key not in self.store.watched.lent:
+            self.executor.collect(route, route.batch)
+            self.keyspace.end_expiry(key, cutoff)
 
     def _written_ms(self, stamp: int) -> int | None:
         """As `Store.written_ms`. Timestamps follow the clock that is furthest ahead."""

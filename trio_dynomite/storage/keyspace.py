@@ -46,6 +46,7 @@ from trio_dynomite.data.record import (
     total,
     version,
     with_body,
+    with_expiry,
     written,
 )
 from trio_dynomite.data.sequence import LIST
@@ -220,6 +221,15 @@ class StoreKeyspace(Reads):
         self.store.set(slot, key, record)
         self.add_effect(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
         return record
+
+    def end_expiry(self, key: bytes, cutoff: int) -> None:
+        """Remove the expiry time of a collection that was empty at `cutoff`, so that it can be collected.
+
+        The timestamp follows the cutoff, so every write that is unknown here is newer."""
+        slot = self.store.slot_of(key)
+        record = with_expiry(self.store.get(slot, key), cutoff + 1, 0)
+        self.store.set(slot, key, record)
+        self.add_effect(RECORD, slot, key, self.clock.next() >> NODE_BITS, pack_record(record), 0)
 
     def _live(self, key: bytes) -> Record | None:
         """Return the record at `key` if it is live."""

@@ -23,7 +23,7 @@ from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.merge import refresh_value
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, Record, digest, newest, tombstone
-from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial, milliseconds
+from trio_dynomite.data.stamp import CLOCKS_MS, MINORITY, NODE_MASK, is_partial, milliseconds
 from trio_dynomite.storage.contract import KEYS_A_STEP
 from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.store import Store
@@ -79,10 +79,23 @@ class Sweep:
     keys: Iterator[bytes]
 
 
-def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page | Sweep]]:
+@frozen
+class Emptied:
+    """A collection that had no elements at the cutoff, and is kept only for its expiry time.
+
+    No replica may drop it by itself: its next write there would not end that time on the others."""
+
+    key: bytes
+    cutoff: int
+
+
+Left = Page | Sweep | Emptied
+
+
+def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Left]]:
     """Set the cutoff of `slot` and remove the tombstones up to it.
 
-    Return how many records and elements were removed, and what is left to `purge` and `sweep`."""
+    Return how many records and elements were removed, and what is left to do."""
     if cutoff <= store.cutoffs[slot]:
         return 0, []
     is_clean = not has_garbage(store, slot) and not (store.usage is not None and store.dated[slot])
@@ -92,15 +105,15 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Page |
     store.with_dead_cells.discard(slot)
     if store.is_huge(slot):
         return 0, [Sweep(slot, cutoff, store.keys(slot))]
-    gone, rest = 0, list[Page | Sweep]()
+    gone, rest = 0, list[Left]()
     with store.beside_damage():
         gone, rest = _collect_all(store, slot, cutoff, store.walk(slot))
     return gone, rest
 
 
-def sweep(store: Store, left: Sweep) -> tuple[int, list[Page | Sweep]]:
+def sweep(store: Store, left: Sweep) -> tuple[int, list[Left]]:
     """Process the next keys of a huge slot. The result is like that of `raise_cutoff`."""
-    gone, rest = 0, list[Page | Sweep]()
+    gone, rest = 0, list[Left]()
     with store.beside_damage():
         keys = list(islice(left.keys, KEYS_A_STEP))
         gone, rest = _collect_all(store, left.slot, left.cutoff, store.found(left.slot, keys))
@@ -110,18 +123,27 @@ def sweep(store: Store, left: Sweep) -> tuple[int, list[Page | Sweep]]:
 
 def _collect_all(
     store: Store, slot: int, cutoff: int, records: Iterable[tuple[bytes, Record]]
-) -> tuple[int, list[Page | Sweep]]:
-    gone, pages = 0, list[Page | Sweep]()
+) -> tuple[int, list[Left]]:
+    gone, rest = 0, list[Left]()
     for key, record in [one for one in records if _may_be_garbage(one[1], cutoff)]:
         if record[VALUE] is not None and 0 < record[EXPIRES] <= milliseconds(cutoff):
             expire_key(store, key, milliseconds(cutoff))  # other replicas collect what is left of it
             record = store.records[slot][key]
         body = record[COUNTS]
         if isinstance(body, Cells) and body.dead and body.live + body.dead > _LARGE:
-            pages.append(Page(slot, key, cutoff))
+            rest.append(Page(slot, key, cutoff))
         else:
             gone += _collect(store, slot, key, record, cutoff)
-    return gone, pages
+            if _is_emptied(record, cutoff):
+                rest.append(Emptied(key, cutoff))
+    return gone, rest
+
+
+def _is_emptied(record: Record, cutoff: int) -> bool:
+    """Whether the record is as in `Emptied`, and does not expire soon anyway."""
+    body = record[COUNTS]
+    is_empty = isinstance(body, Cells) and not body.live and not body.dead
+    return is_empty and newest(record) <= cutoff and record[EXPIRES] > milliseconds(cutoff) + CLOCKS_MS
 
 
 def _may_be_garbage(record: Record, cutoff: int) -> bool:

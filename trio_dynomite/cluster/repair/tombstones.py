@@ -18,6 +18,7 @@ Source: ScyllaDB's `tombstone_gc = repair`, and what Riak's `kv679` tests found.
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from itertools import groupby
 from operator import itemgetter
 from typing import TYPE_CHECKING
@@ -28,6 +29,8 @@ from trio_dynomite.data.stamp import cutoff_at, is_partial, pack, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.calls import RaiseCutoff
 from trio_dynomite.storage.tombstones import (
+    Emptied,
+    Left,
     Page,
     Sweep,
     has_garbage,
@@ -133,6 +136,8 @@ class TombstoneCollection:
     """Replicas that are down, and therefore prevent a collection."""
     is_hurried: bool = False
     """Whether memory is limited, so that the removal goes on in every turn, not only in ticks."""
+    on_emptied: Callable[[bytes, int], None] = lambda key, cutoff: None
+    """Called with each `Emptied` collection. Its primary ends the expiry time, for the next round."""
     _goes_on: bool = False
     _next_s: float = 0.0
     _slots: deque[tuple[int, int]] = field(factory=deque)
@@ -250,20 +255,24 @@ class TombstoneCollection:
         store = self.roster.store
         if cutoff > store.cutoffs[slot]:
             self.roster.keyspace.clock.hear(cutoff)
-            self._note(*raise_cutoff(store, slot, cutoff))
+            gone, left = raise_cutoff(store, slot, cutoff)
+            self._note(gone, [one for one in left if not isinstance(one, Emptied)])  # elements may follow
             self._hurry()
 
-    def _note(self, gone: int, left: list[Page | Sweep]) -> None:
+    def _note(self, gone: int, left: list[Left]) -> None:
         self.collected += gone
         self._pages.extend([one for one in left if isinstance(one, Page)])
         self._sweeps.extend([one for one in left if isinstance(one, Sweep)])
+        for one in left:
+            if isinstance(one, Emptied):
+                self.on_emptied(one.key, one.cutoff)
 
     def adopt_all(self, slots: list[int], cutoff: int) -> None:
         """Like `adopt`, for open slots and a cutoff that the clock has heard."""
         gone, rest = self.roster.store.collect_plain(slots, cutoff)
         self.collected += gone
         for slot in rest:
-            self.adopt(slot, cutoff)
+            self._note(*raise_cutoff(self.roster.store, slot, cutoff))
         self._hurry()
 
     def was_left_out(self, slot: int, cutoff: int) -> bool:
