@@ -5,9 +5,11 @@ from random import Random
 import pytest
 from attrs import evolve
 
+from tests.sim.spanning import Cluster
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.config.settings import Limits, Repair
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
+from trio_dynomite.data.record import COUNTS
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
@@ -79,6 +81,48 @@ def test_emptied_collections_do_not_stay_until_they_expire() -> None:
     assert churn(made, A, "SADD {} v", "EXPIRE {} 9000", "SREM {} v") < FEW
 
 
+def test_the_slot_of_a_key_that_is_always_lent_is_collected() -> None:
+    cluster = Cluster(cache(3, "noeviction"))
+    client, key = cluster.client(level=QUORUM), cluster.keys["$a"]
+    store = cluster.simulation.nodes[cluster.primary(key)].engine.store
+    for number in range(130):
+        members = " ".join([f"{number}:{one}" for one in range(5)])
+        replies = client("MULTI", f"SADD $a kept {members}", f"SREM $a {members}", "HINCRBY $b f 1", "EXEC")
+        assert replies[1:] == [5, number + 1]
+        cluster.simulation.run_for(0.05)
+    assert store.records[store.slot_of(key)][key][COUNTS].dead < 400
+    assert client.all("SMEMBERS $a", "HGET $b f") == [[b"kept"], b"130"]
+    cluster.simulation.run_for(0.5)
+    assert are_alike(cluster.simulation)
+
+
+@pytest.mark.parametrize(
+    ("owner", "step", "count"), [(EarlyCollection, "_step", 300), (TombstoneCollection, "_go_on", 1100)]
+)
+def test_a_partial_cutoff_deletes_no_count_on_a_key_that_was_lent_during_the_round(
+    owner: type, step: str, count: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    cluster = Cluster(made := cache(3, "allkeys-lru"))
+    client, key = cluster.client(level=QUORUM), cluster.keys["$a"]
+    engine, held = made.nodes[cluster.primary(key)].engine, list[object]()
+    made.crash(cluster.primary(cluster.keys["$b"]))
+    made.run_for(3.0)
+    fields = [f"{number:020}" for number in range(count)]
+    with monkeypatch.context() as patch:
+        patch.setattr(EarlyCollection, "tick", lambda self: None)
+        client("MULTI", ["HSET", "$a", "kept", "1", *sorted(2 * fields)], ["HDEL", "$a", *fields], "EXEC")
+        made.run_for(0.5)  # so that the cutoff is after these tombstones
+    with monkeypatch.context() as patch:
+        patch.setattr(owner, step, lambda self: held.append(self))
+        cluster.run_until(lambda: held)
+    replies = client.send("MULTI", f"HINCRBY $a {fields[0]} 1", "SET $b 1", "SET $c 1", "EXEC")
+    cluster.run_until(lambda: key in engine.store.hidden.loans)
+    engine.turn.soon(getattr(held[0], step))
+    made.run_for(1.0)
+    assert replies[-1][0] == 1
+    assert client(f"HMGET $a kept {fields[0]}") == [b"1", b"1"]
+
+
 def test_noeviction_collects_early_and_waits_for_a_replica_without_refusing() -> None:
     made = cache(3, "noeviction")
     assert churn(made, A, *SET_AND_DELETE) < FEW
@@ -113,7 +157,7 @@ def test_a_replica_that_was_left_out_copies_afresh(fault: str) -> None:
     assert churn(made, C, FILL) < FEW
 
 
-@pytest.mark.parametrize("successor", ["native", "python", "on a server"])
+@pytest.mark.parametrize("successor", ["native", "python", "on a server", "lending"])
 def test_a_cutoff_that_only_a_cut_off_primary_has_deletes_no_new_counter(
     successor: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -149,6 +193,8 @@ def test_a_cutoff_that_only_a_cut_off_primary_has_deletes_no_new_counter(
     made.run_for(4.0)
     counts = ("INCRBY {t}new", "INCRBY {t}deleted", "HINCRBY {t}hash field", "HINCRBY {t}old field")
     requests = [*(f"{count} 1" for count in counts), "ZINCRBY {t}scores 1 member"]
+    if successor == "lending":
+        requests = [f"EVAL return(redis.call(unpack(ARGV))) 6 a b c d e f {one}" for one in requests]
     connection, replies = Connection.open(made.nodes[second], QUORUM), list[object]()
 
     def count() -> None:

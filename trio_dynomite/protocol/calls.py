@@ -562,6 +562,8 @@ class Copy(Fields):
     """That of the record, if there are changes."""
     uses: tuple[int | None, int] | None = None
     """Its LFU counter (None: another policy) and idle seconds, if the lender tracks uses."""
+    may_lack_cutoffs: bool = False
+    """As in the lender's `Store`."""
 
 
 class Lent(Fields):

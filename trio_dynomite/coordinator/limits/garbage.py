@@ -14,6 +14,9 @@ minority first lets tombstones take the room that its keys leave: keys that only
 A primary may fail before it has told anyone of a partial cutoff. Counts have no timestamp of their own, so
 that cutoff would later delete the counters that its successor has begun. Under a `volatile` policy, a node
 therefore begins counters with a written value until it has read all replicas (`Store.may_lack_cutoffs`).
+
+Effects on a lent key may still come, with timestamps after that of its loan. So its slot gets a cutoff from
+before the loan. It gets no partial one, which would delete the counts that the borrower begins meanwhile.
 """
 
 from __future__ import annotations
@@ -25,7 +28,15 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.repair.tombstones import RECORDS_A_TURN
-from trio_dynomite.data.stamp import MAJORITY, MINORITY, cutoff_at, pack, partial_cutoff
+from trio_dynomite.data.stamp import (
+    MAJORITY,
+    MINORITY,
+    cutoff_at,
+    is_partial,
+    milliseconds,
+    pack,
+    partial_cutoff,
+)
 from trio_dynomite.protocol.calls import AskMixedSlotDigests, RaiseCutoff
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.storage.tombstones import slots_with_garbage
@@ -132,16 +143,21 @@ class EarlyCollection:
         cutoff_ms = roster.clocks.slowest_ms(connected, roster.turn.now_ms, roster.turn.mono_s)
         cutoff_ms -= _EXPIRY_MS if len(store.expiry_index) else 0
         roster.coordinator.send_batches()
-        for route, slots in self._garbage().items():
+        garbage, hidden = slots_with_garbage(store), store.hidden
+        lent_ms = min([cutoff_ms, *[milliseconds(stamp) for _, stamp in hidden.records.values()]])
+        self._ask_about(garbage - hidden.slots, cutoff_ms, may_leave_out=may_leave_out)
+        self._ask_about(garbage & hidden.slots, lent_ms, may_leave_out=False)
+
+    def _ask_about(self, garbage: set[int], cutoff_ms: int, *, may_leave_out: bool) -> None:
+        for route, slots in self._by_route(garbage).items() if garbage else ():
             question = self._question(route, slots, cutoff_ms, may_leave_out=may_leave_out)
             if question is not None:
                 self._ask(question, cutoff_at(cutoff_ms))
 
-    def _garbage(self) -> dict[Route, list[int]]:
-        """Return the slots with tombstones that this node is primary for, as a whole."""
-        store, view = self.roster.store, self.table.view
-        garbage, size = slots_with_garbage(store), view.partitioner.ring_size // len(store.records)
-        garbage -= store.hidden.slots  # effects of lent keys may still come, with older timestamps
+    def _by_route(self, garbage: set[int]) -> dict[Route, list[int]]:
+        """Return those of some slots that this node is primary for, as a whole."""
+        view = self.table.view
+        size = view.partitioner.ring_size // len(self.roster.store.records)
         found: dict[Route, list[int]] = {}
         for part in view.ranges:
             route = self.table.of_position(part.first)
@@ -222,10 +238,11 @@ class EarlyCollection:
         question, cutoff, left = self._steps[0]
         store, slots, looked = self.roster.store, list[int](), 0
         if question.is_valid:
-            records = store.records
+            records, lent = store.records, store.hidden.slots if is_partial(cutoff) else ()
             while left and looked < RECORDS_A_TURN:
-                slots.append(left.pop())
-                looked += len(records[slots[-1]]) + 1
+                if (slot := left.pop()) not in lent:
+                    slots.append(slot)
+                    looked += len(records[slot]) + 1
             self.tombstones.adopt_all(slots, cutoff)
         self._tell(slots)
 

@@ -147,6 +147,8 @@ class Copies:
     """That of the journal, which gets the effects."""
     inherited: set[bytes] = field(factory=set)
     """Keys whose first patch must be sent as the whole value."""
+    _unsure: set[bytes] = field(factory=set)
+    """Keys whose lenders may lack cutoffs."""
     _executor: Noting = field(init=False)
     _keyspace: Borrowed = field(init=False)
     _store: MemoryStore = field(init=False)
@@ -179,6 +181,7 @@ class Copies:
         store.floors[slot] = max(store.floors[slot], unpack(copy.floor))
         store.set_cutoff(slot, max(store.cutoffs[slot], unpack(copy.cutoff)))
         (self.inherited.add if copy.is_inherited else self.inherited.discard)(key)
+        (self._unsure.add if copy.may_lack_cutoffs else self._unsure.discard)(key)
         if copy.uses is not None:
             self._keyspace.uses[key] = copy.uses[0], self._keyspace.now_ms - 1000 * copy.uses[1]
         for body in copy.changes:
@@ -202,6 +205,7 @@ class Copies:
         """End the use of a copy. Return whether it is kept, so that the next loan need not send it."""
         self.need(key)
         self.inherited.discard(key)
+        self._unsure.discard(key)
         self._keyspace.uses.pop(key, None)
         size = weight_of_any(key, self._store.records[self._store.slot_of(key)].get(key, ABSENT))
         if size <= LARGE_BYTES:
@@ -244,6 +248,7 @@ class Copies:
         keyspace.wants_events, keyspace.event_classes = own.wants_events, own.event_classes
         keyspace.effects = effects = list[Any]()
         self._executor.run = run = Run()
+        self._store.may_lack_cutoffs = bool(self._unsure)
         self._store.on_expired = lambda name, key: self._expired(run, name, key)
         self._store.on_new = partial(own.event, "new") if "n" in own.event_classes else None
         undo, now_ms = Undo(keyspace), keyspace.now_ms

@@ -123,6 +123,7 @@ class Lender:
             changes=changes,
             digest=now if changes else 0,
             uses=None if keyspace.accesses is None else (keyspace.frequency(key), keyspace.idle_s(key)),
+            may_lack_cutoffs=store.may_lack_cutoffs,
         )
 
     def _apply(self, call: Apply, answer: Reply) -> None:
