@@ -536,3 +536,31 @@ def test_a_version_without_plans_is_refused_by_a_planned_ring() -> None:
 
     assert "upgrade the older node" in simulation.nodes[C].engine.roster.peers[A].refusal
     assert simulation.nodes[C].engine.own.state is not NodeState.NORMAL
+
+
+def test_scripts_reach_undeclared_keys_while_the_only_route_is_divided_and_united() -> None:
+    settings = layout([1, 1, 1])
+    simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), 3)
+    for node in simulation.settings.nodes:
+        simulation.add(node, [A, B])
+    simulation.start()
+    settle(simulation)
+    script = b"redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])"
+    replies, keys = list[Any](), cycle(KEYS[:7])
+
+    def go_on(connection: Connection, reply: object = 0) -> None:
+        replies.append(reply)
+        request = [b"EVAL", script, b"1", next(keys), next(keys)]
+        simulation.timeline.after(0.01, partial(connection.send, [request], [partial(go_on, connection)]))
+
+    for name in (A, B, C):
+        go_on(Connection.open(simulation.nodes[name], Level.DC_QUORUM))
+    add(simulation, "new")
+    until(simulation, lambda: len(simulation.nodes[A].engine.table.routes) == 2)
+    settle(simulation)
+    ask(simulation, A, partial(changes.remove, names=["new"]))
+    until(simulation, lambda: len(simulation.nodes[A].engine.table.routes) == 1)
+    settle(simulation)
+
+    assert len(replies) > 100
+    assert {str(reply) for reply in replies if not isinstance(reply, int)} == set()

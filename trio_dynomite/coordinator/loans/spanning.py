@@ -246,8 +246,11 @@ class Spanning:
 
     def may_stray(self) -> bool:
         """Whether a script may need keys that the primary of its declared keys cannot give it."""
-        is_simple = len(self.router.table.routes) == 1 and not self.is_wide
-        return (not is_simple or self.roster.store.capabilities.is_remote) and self.is_possible
+        routes, store = self.router.table.routes, self.roster.store
+        is_simple = len(routes) == 1 and not self.is_wide and not store.capabilities.is_remote
+        # The only route can be divided before the script runs, and loans can be left from a larger ring.
+        is_settled = is_simple and routes[0].is_settled and not store.hidden.records
+        return not is_settled and self.is_possible
 
     def note_straying(self, script: int) -> None:
         """Send a script directly to the borrower for a while."""

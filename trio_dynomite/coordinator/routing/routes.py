@@ -269,6 +269,11 @@ class Route:
             self.formers, self.unsynced = (), frozenset()
 
     @property
+    def is_settled(self) -> bool:
+        """Whether this node has a copy, and no change of the ring is being prepared or finished."""
+        return self.is_replica and not (self.learners or self.formers or self.unsynced)
+
+    @property
     def has_left(self) -> bool:
         """Whether no write can be acknowledged by a former ring any more."""
         return all([former.is_left for former in self.formers])
