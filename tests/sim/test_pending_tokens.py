@@ -1,12 +1,14 @@
 """A node with tokens that is new in a running cluster copies first, and owns later."""
 
 import pytest
+from attrs import evolve
 
 from tests.sim.joining import Writer, a_node, diverged, nobody_yet, wait_serving
 from trio_dynomite.admin.health import why_not_ready
 from trio_dynomite.config.settings import Cluster
 from trio_dynomite.coordinator.moves.pending import Pending
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
+from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
 from trio_dynomite.testing.simulation import Simulation
 
@@ -173,3 +175,77 @@ def test_a_token_of_another_partitioner_may_cut_a_slot() -> None:
     wait_serving(simulation)
     assert owners(simulation) == {"a", "new"}
     assert is_readable(simulation)
+
+
+def processes(simulation: Simulation, *seeds: str) -> list[SimNode]:
+    """Add the two nodes of one table, whose file lists both."""
+    nodes = (a_node("new", "rack-a", (4095,)), a_node("new-2", "rack-a", (8191,)))
+    listed = tuple([evolve(one, host="machine", announce_host=one.name) for one in nodes])
+    made = [simulation.add(one, list(seeds)) for one in listed]
+    for node in made:
+        cluster = evolve(node.settings.cluster, processes=2)
+        node.settings = evolve(node.settings, cluster=cluster, nodes=listed)
+    return made
+
+
+@pytest.mark.parametrize("pause_s", [0.0, 0.5])
+def test_all_processes_of_a_new_machine_copy_first(pause_s: float) -> None:
+    simulation = filled("a", "b")
+    nodes = processes(simulation, "a")
+    for node in nodes:
+        node.start()
+        node.engine.moves.learning.rate = 100
+        simulation.run_for(pause_s)
+    simulation.run_for(0.5)
+    assert owners(simulation) == {"a", "b"}
+    assert is_readable(simulation)
+
+    for node in nodes:
+        hurry(node)
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "b", "new", "new-2"}
+    assert is_readable(simulation)
+
+
+def test_a_process_that_has_never_started_owns_nothing() -> None:
+    simulation = filled("a", "b")
+    node, _ = processes(simulation, "a")
+    for _ in range(2):  # as a new node, then as an owner without its data
+        node.start()
+        simulation.run_for(0.1)
+        while node.engine.moves.pending.is_waiting:
+            simulation.run_for(0.1)
+        simulation.run_for(2.0)
+        assert len({simulation.nodes[name].engine.table.view.ring for name in ("a", "b", "new")}) == 1
+        assert owners(simulation) == {"a", "b", "new"}
+        simulation.crash("new")
+
+
+def test_the_processes_of_the_first_machine_begin_the_ring_together() -> None:
+    simulation = nobody_yet()
+    first, _ = processes(simulation, "new", "nobody")
+    first.start()
+    while not first.engine.roster.members.is_introduced:
+        simulation.run_for(0.1)
+    assert [node.tokens for node in first.engine.table.view.nodes.values()] == [(4095,), (8191,)]
+
+
+def test_a_drained_node_takes_no_tokens_and_its_rack_says_so() -> None:
+    simulation = filled("a")
+    slow = start_slowly(simulation, "slow", "rack-b", 8191, "a")
+    drained = start_slowly(simulation, "drained", "rack-b", 16383, "a")
+    simulation.run_for(0.3)
+    hurry(drained)
+    while not drained.engine.moves.learning.has_copied:
+        simulation.run_for(0.05)
+    drained.turn(lambda: drained.engine.set_state(NodeState.STANDBY))
+    hurry(slow)
+    simulation.run_for(6.0)
+    assert owners(simulation) == {"a"}
+    assert why_not_ready(slow.engine) == "it waits for drained, which is drained: let it serve again"
+    for node in (slow, drained):  # `data_missing` would advise to give data up
+        assert [one.kind for one in Troubles(node.front).look()] == ["tokens_pending"]
+
+    drained.turn(lambda: drained.engine.set_state(NodeState.NORMAL))
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "slow", "drained"}

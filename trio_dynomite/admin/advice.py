@@ -247,6 +247,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{reason}",
             "It asks again by itself, and forwards its clients' requests meanwhile.",
         ),
+        "tokens_pending": Advice(
+            WARNING,
+            "{name} cannot take its tokens",
+            "{reason}",
+            "It goes on by itself afterwards. The present owners serve its keys meanwhile.",
+        ),
         "rings_differ": Advice(
             WARNING,
             "{everybody} have different rings",

@@ -23,7 +23,7 @@ def why_not_ready(engine: Engine) -> str:
     state = engine.own.state
     if state is NodeState.NORMAL and engine.moves.pending.is_waiting:
         doing = engine.moves.learning.obstacle or "copies the slots of its tokens"
-        return engine.roster.holdings.waits_for or f"it {doing}"
+        return engine.roster.holdings.waits_for or engine.moves.pending.obstacle or f"it {doing}"
     if state is NodeState.NORMAL and engine.moves.awaits_rack:
         return "its rack has no copy of the keys yet"
     if state is NodeState.NORMAL:

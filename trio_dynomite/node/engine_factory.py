@@ -140,6 +140,7 @@ def _roster_settings(
     has_tokens = node.tokens is not None or not cluster.may_be_planned
     rack_size = sum([one.place == node.place for one in settings.nodes]) if node.may_be_first else None
     is_divided = not has_tokens and (rack_size or 0) > 1
+    here = {one.name for one in settings.nodes if (one.host, one.place) == (node.host, node.place)}
     return RosterSettings(
         cluster=settings.cluster.name,
         fingerprint=fingerprint_of(settings, partitioner, able),
@@ -148,6 +149,7 @@ def _roster_settings(
         weight=node.weight,
         rack_size=rack_size,
         without_seeds=evolve(settings, cluster=evolve(cluster, seeds=None)).members if is_divided else (),
+        siblings=frozenset(here - {name} if cluster.processes != 1 else ()),
         replaces=node.replaces or "",
         spreads=settings.cluster.spreads,
         request_s=settings.timeouts.request,

@@ -21,6 +21,7 @@ WARNINGS = {
     "clock.off": "set this machine's clock; until then, the node serves no reads",
     "collection.held": "start these nodes, or remove them with CLUSTER FORGET",
     "members.alone": "start the other nodes, or correct cluster.seeds; until then, tombstones stay",
+    "tokens.pending": "the node goes on by itself afterwards; until then, it owns no slots",
     "plan.refused": "the node asks again by itself; until then, it owns no slots",
     "data.missing": (
         "start the nodes with this data, change the settings back, or start this node without the data:"

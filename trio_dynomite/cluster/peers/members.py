@@ -9,7 +9,8 @@ The plan of the ring travels with them (`known_plan.py`). If a change affects th
 
 A node with configured tokens and no data announces them as **pending**, without an incarnation, so what
 others know of it stays valid. If they know it as an owner, or nobody serves, it owns its tokens immediately.
-Otherwise it is new in a running cluster, and copies first (`coordinator/moves/pending.py`).
+Otherwise it is new in a running cluster, and copies first (`coordinator/moves/pending.py`). It assumes the
+same of the other processes of its machine, which its file cannot help listing.
 """
 
 from __future__ import annotations
@@ -142,6 +143,20 @@ class Members:
         is_new = was_pending or not (stored or store.is_restored)
         if is_new and settings.has_tokens and store.capabilities.can_list and not settings.accepts_loss:
             self._withhold()
+            for one in self._unheard_siblings():
+                self._put(evolve(one, tokens=(), pending=one.tokens))
+
+    def _unheard_siblings(self) -> list[Member]:
+        """The other processes of this machine that have not announced themselves."""
+        siblings = self.roster.settings.siblings
+        return [one for one in self.known.values() if one.name in siblings and not one.incarnation]
+
+    def _stop_withholding(self, told: Collection[Member] = ()) -> None:
+        """Own the pending tokens. If this node is not new, neither are processes that only its file knows."""
+        names = {member.name for member in told}
+        siblings = [one for one in self._unheard_siblings() if self._may_be_owner and one.name not in names]
+        for one in (self.own, *siblings):
+            self._put(as_owner(one))
 
     def _withhold(self) -> None:
         self._withheld_s = self.roster.turn.mono_s
@@ -171,7 +186,8 @@ class Members:
             evolve(as_owner(one), incarnation=after(after(one.incarnation)), status=Status.ALIVE)
             for one in others
         ]
-        for member in (as_owner(self.own), *owners):
+        self._stop_withholding()
+        for member in owners:
             self._put(member)
         self._renew(owners)
 
@@ -266,7 +282,7 @@ class Members:
         if self._may_be_owner:
             is_owner = bool(before.tokens) and before.status is not Status.FORGOTTEN
             if is_owner or self.plans.plan is not None:
-                self._put(as_owner(own))
+                self._stop_withholding(told)
                 self._announce(own.pending)
             return not self._may_be_owner
         tokens = before.tokens if self._may_keep(before, told) else own.tokens
@@ -344,7 +360,10 @@ class Members:
         """A hash that is equal on nodes that know the same members and the same plan."""
         if self._digest is None:
             members = sorted([(member.name, *member.precedence) for member in self.known.values()])
-            self._digest = int(xxhash.xxh3_64_intdigest(repr(members).encode() + self.plans.packed))
+            # These can become owners without a new version.
+            unsure = sorted([one.name for one in self.known.values() if one.pending and not one.incarnation])
+            text = repr(members) + "".join(unsure)
+            self._digest = int(xxhash.xxh3_64_intdigest(text.encode() + self.plans.packed))
         return self._digest
 
     def _put(self, member: Member) -> None:
@@ -453,6 +472,8 @@ class Members:
 
     def _corrects(self, member: Member, known: Member) -> bool:
         """Whether another node knows better than this one's file which tokens a silent member has."""
+        if known.pending and not known.incarnation:  # a file lists it as an owner
+            return bool(member.tokens) and member.status is known.status
         if self.roster.has_served or self.roster.settings.has_tokens:
             return False
         is_guess = not known.incarnation and member.status is known.status
@@ -604,7 +625,9 @@ class Members:
         self.hear(told, plan)
         reason = self._find_out(name, told)
         self._is_refused = reason is not None
-        if reason is None and not (self._may_be_owner and self._does_any_serve):  # then that one decides
+        # A node that serves decides if this one is new. Another process of this machine knows no more.
+        must_wait = self._may_be_owner and (self._does_any_serve or name in self.roster.settings.siblings)
+        if reason is None and not must_wait:
             self._introduced("a seed sent the members")
         return reason
 

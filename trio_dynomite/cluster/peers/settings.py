@@ -34,6 +34,8 @@ class RosterSettings:
     """How many nodes its file lists in its rack; None if it only joins, since that file lists no others."""
     without_seeds: tuple[Node, ...] = ()
     """The ring that its file gives without seeds, if this node shares a rack and has no tokens."""
+    siblings: frozenset[str] = frozenset()
+    """The other nodes that `cluster.processes` runs for its rack on its machine."""
     replaces: str = ""
     """The node whose slots this one takes when it joins."""
     hints_per_peer_max: int

@@ -16,7 +16,7 @@ from msgspec.structs import replace
 
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.coordinator.moves.learning import GATHER_S, Learning
-from trio_dynomite.coordinator.moves.pending import Pending
+from trio_dynomite.coordinator.moves.pending import IS_DRAINED, Pending
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
 from trio_dynomite.coordinator.moves.voting import Voting
 from trio_dynomite.model import NodeState
@@ -137,7 +137,7 @@ class Moves:
         if reason := roster.holdings.waits_for or (own.no_quorum and f"a quorum {own.no_quorum}"):
             obstacle = f"lacks data: {reason}"
         elif own.state is NodeState.STANDBY:
-            obstacle = "is drained: let it serve again"
+            obstacle = IS_DRAINED
         has_hints = any(
             [peer.is_open and (peer.hints or peer.is_delivering) for peer in roster.peers.values()]
         )

@@ -15,6 +15,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.membership.member import Member, Status
 from trio_dynomite.membership.ring import as_owner, nodes_of
+from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.topology.plan import Move
 from trio_dynomite.topology.view import View
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.moves.proposals import Proposals
     from trio_dynomite.protocol.calls import Progress
 
+IS_DRAINED = "is drained: let it serve again"
 _ASK_S = 0.1
 
 
@@ -37,12 +39,14 @@ class Pending:
     proposals: Proposals
     follow: Callable[[], None]
     """Called when the moves have changed, although the members have not."""
+    obstacle: str = ""
+    """Why this node has not got its tokens, once that has lasted."""
     _followed: list[Member] = field(factory=list)
     """The learners of the last moves."""
     _is_asking: bool = False
     _next_s: float = 0.0
     _stuck_s: float | None = None
-    """Since when this node has an obstacle."""
+    """Since when this node is held up."""
 
     @property
     def is_waiting(self) -> bool:
@@ -95,16 +99,21 @@ class Pending:
             return
         self._next_s = roster.turn.mono_s + _ASK_S
         if self._cannot_learn():
-            self._report("")
             roster.members.own_tokens()
             return
         if self._learners() != self._followed:
             self.follow()
-        obstacle = self.learning.obstacle or self._why_wait()
-        self._report(obstacle)
+        obstacle = self._own_obstacle()
         if roster.has_served and self.learning.has_copied and not obstacle:
             self._is_asking = True
             self.proposals.ask([one.name for one in self._in_rack(self._followed)], self._answered)
+        else:
+            self._report(obstacle)
+
+    def _own_obstacle(self) -> str:
+        if self.roster.own.state is NodeState.STANDBY:  # it may be about to stop
+            return IS_DRAINED
+        return self.learning.obstacle or self._why_wait()
 
     def _why_wait(self) -> str:
         """Name the learners of its rack that are down, or the replicas that are taking slots over."""
@@ -119,14 +128,13 @@ class Pending:
     def _report(self, obstacle: str) -> None:
         """Say why this node does not go on, after the time that an initial sync may wait."""
         roster, now_s = self.roster, self.roster.turn.mono_s
-        if not roster.own.has_all_data:
-            return  # the initial sync reports
-        self._stuck_s = (self._stuck_s or now_s) if obstacle else None
+        is_held_up = obstacle and roster.own.has_all_data  # until then, the initial sync reports
+        self._stuck_s = (self._stuck_s or now_s) if is_held_up else None
         is_stuck = self._stuck_s is not None and now_s - self._stuck_s > roster.settings.warm_up_s
         reason = f"it {obstacle}" if is_stuck else ""
-        if reason and reason != roster.holdings.waits_for:
-            roster.log("data.missing", reason=reason)
-        roster.holdings.waits_for = reason
+        if reason and reason != self.obstacle:
+            roster.log("tokens.pending", reason=reason)
+        self.obstacle = reason
 
     def _cannot_learn(self) -> bool:
         """Whether a plan decides now, no owner is left, or an older node would not send its slots."""
@@ -140,6 +148,8 @@ class Pending:
     def _answered(self, answers: dict[str, Progress]) -> None:
         self._is_asking = False
         others = [one for one in self._in_rack(self._learners()) if one.name != self.roster.node.name]
+        held = [f"{name}, which {one.obstacle}" for name, one in sorted(answers.items()) if one.obstacle]
+        self._report(f"waits for {held[0]}" if held else "")
         have_copied = all([one.name in answers and answers[one.name].has_copied for one in others])
-        if have_copied and self.is_waiting and self.learning.has_copied and not self._why_wait():
+        if have_copied and self.is_waiting and self.learning.has_copied and not self._own_obstacle():
             self.roster.members.own_tokens(others)

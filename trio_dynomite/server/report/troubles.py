@@ -187,6 +187,8 @@ def _of_moves(engine: Engine) -> Iterator[Trouble]:
     moves, plan = engine.moves, engine.roster.members.plans.plan
     if moves.refusal:
         yield Trouble("share_refused", reason=moves.refusal)
+    if moves.pending.is_waiting and moves.pending.obstacle:
+        yield Trouble("tokens_pending", reason=moves.pending.obstacle)
     if moves.is_steering and plan is not None:
         leaving, slots = (
             sum([one.is_leaving for one in plan.shares]),
