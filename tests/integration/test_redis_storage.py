@@ -1,5 +1,7 @@
 """One node with a Redis of its own, as its operator and its clients see it."""
 
+import os
+import signal
 import socket
 import subprocess
 import time
@@ -19,7 +21,7 @@ from tests.clusters import PatientCluster, wait_logged
 from tests.integration.cluster import sized
 from tests.integration.storage_servers import program
 from trio_dynomite.native import why_missing
-from trio_dynomite.testing.local import LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
 pytestmark = [
     pytest.mark.integration,
@@ -55,6 +57,33 @@ def test_nothing_overtakes_a_command_that_waits_for_one_of_its_keys(tmp_path: Pa
             with redis.Redis(port=node.port) as client, client.pipeline(transaction=False) as pipeline:
                 pipeline.incr(f"{{tag}}cold:{node.name}").rename(source, target).set(source, "new")
                 assert pipeline.get(source).get(target).execute() == [1, True, True, b"new", b"old"]
+
+
+def test_requests_time_out_while_the_server_hangs_and_do_not_run_later(tmp_path: Path) -> None:
+    settings = {
+        "storage": {"engine": "redis", "path": str(tmp_path)},
+        "redis": {"silent_after": "10m"},
+        "timeouts": {"request": "200ms"},
+    }
+    with PatientCluster({"dc1": [1]}, settings) as cluster:
+        node = cluster["node1"]
+        server = int(node.info("all")["storage_server_pid"])
+        with socket.create_connection((node.host, node.port), PATIENCE_S) as client:
+            replies = client.makefile("rb")
+            # Behind a write that the server has not confirmed, all replies would wait.
+            client.sendall(b"PING\r\n")
+            assert replies.readline() == b"+PONG\r\n"
+            os.kill(server, signal.SIGSTOP)
+            try:
+                client.sendall(b"*2\r\n$3\r\nGET\r\n$1\r\na\r\n")
+                assert replies.readline().startswith(b"-TIMEOUT")
+                client.sendall(b"*2\r\n$4\r\nINCR\r\n$1\r\nb\r\n")
+                assert b"nothing was written" in replies.readline()
+            finally:
+                os.kill(server, signal.SIGCONT)
+                replies.close()
+        wait_until(lambda: node.info("all")["storage_server_waiting"] == "0", "the server has answered")
+        assert node.command("KEYS", "b") == []
 
 
 def some_command(rng, client):

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from itertools import takewhile
 from time import perf_counter_ns
 from typing import TYPE_CHECKING
 from weakref import WeakKeyDictionary, proxy
@@ -48,6 +49,8 @@ if TYPE_CHECKING:
     from trio_dynomite.topology.view import View
 
 _NEVER_S = 1e9
+_LATE_S = 0.05
+"""If a storage server takes longer for records, Python takes the requests: only there they can time out."""
 
 
 def _fail(error: Exception) -> None:
@@ -71,6 +74,10 @@ class NativeServer:
     """The clients that Python has served in this turn."""
     _rights: WeakKeyDictionary[User, tuple[object, dict[int, Rights]]] = field(factory=WeakKeyDictionary)
     """For each user: its selectors, and the rights that follow from them in each database."""
+    _fetches: dict[object, tuple[float, Callable[[], None]]] = field(factory=dict, init=False)
+    """For each wait for a storage server: when it began, and what lets its client go on."""
+    _is_late: bool = field(default=False, init=False)
+    """Whether such clients go on in this turn without their records."""
 
     # Clients
 
@@ -129,6 +136,26 @@ class NativeServer:
         elif data:
             self.received(session, client, data)
 
+    def when_fetched(self, keys: list[bytes], go_on: Callable[[], None]) -> bool:
+        """As `Store.when_here`, but `go_on` is called early if the storage server is late."""
+        engine, wait = self.server.engine, object()
+        if engine.store.when_here(keys, partial(self._end_wait, wait)):
+            return True
+        self._fetches[wait] = engine.turn.mono_s, go_on
+        return False
+
+    def _end_wait(self, wait: object) -> None:
+        if wait in self._fetches:
+            self._fetches.pop(wait)[1]()
+
+    def _end_late_waits(self) -> bool:
+        """Let the clients go on whose records are late. Return whether there are any."""
+        fetches, late_s = self._fetches, self.server.engine.turn.mono_s - _LATE_S
+        late = list(takewhile(lambda wait: fetches[wait][0] < late_s, fetches))
+        for wait in late:
+            self._end_wait(wait)
+        return bool(late)
+
     def rights_of(self, user: User, database: int) -> Rights:
         """Return what a limited user may do in a database, as the core checks it."""
         selectors, known = self._rights.get(user, (None, {}))
@@ -155,7 +182,7 @@ class NativeServer:
         core.is_congested = self.server.engine.store.is_congested
         core.tallies.times_each = bool(modes & TIMED)
         core.tallies.slow_ns = int(min(self.server.statistics.tallies.slow_s, _NEVER_S) * 1e9)
-        core.is_on = not ((pause.is_on and pause.is_for_all) or self._has_trouble())
+        core.is_on = not ((pause.is_on and pause.is_for_all) or self._is_late or self._has_trouble())
         return core.is_on
 
     def _show(self, session: Session, data: bytes) -> None:
@@ -173,6 +200,7 @@ class NativeServer:
 
     def end(self) -> None:
         """End a turn: go on with the requests that the core has kept, and send those for other nodes."""
+        self._is_late = bool(self._fetches) and self._end_late_waits()
         if resumed := self.core.resumed:
             clients = resumed[:]
             resumed.clear()
@@ -185,6 +213,7 @@ class NativeServer:
                         client.resume()
                 except Exception as error:
                     self.fail(client.session, error)
+        self._is_late = False
         self.bundles.send()
         if self.core.sampled:
             self._repair_reads()
@@ -327,10 +356,11 @@ def native_server(server: Server) -> NativeServer | None:
         placer, engine.executor, engine.sender, engine.eviction, engine.written_keys.notice, NOT_READ
     )
     core = Core(runner, Tallies(perf_counter_ns), engine.turn, partial(_log_slow, server), failure_of)
-    core.when_here, core.when_writable = store.when_here, store.when_writable
     core.script_announces = partial(of_script, engine)
     core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance
     native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
+    core.when_here = native.when_fetched if store.capabilities.is_remote else store.when_here
+    core.when_writable = store.when_writable
     engine.serving.bundles = native.for_groups
     engine.own.abilities |= int(Ability.ANY_GROUPS)
     return native

@@ -139,13 +139,15 @@ class Paced(Outbox):
         raise NotImplementedError
 
     def _run_fetched(self, commands: list[Any]) -> None:
-        """Run commands, some at a time, when the disk has delivered their records and keeps up."""
+        """Run commands, some at a time, when the disk has delivered their records, and storage keeps up."""
         store = self.server.engine.store
-        if store.capabilities.is_in_memory or store.capabilities.is_remote:
+        if not (store.capabilities.is_on_disk or store.is_congested):
             self._run(commands)
             return
         for at in range(0, len(commands), _AHEAD):
             names, writes = self._needs_of(some := commands[at : at + _AHEAD])
+            if store.capabilities.is_remote:
+                names = []  # each request waits for its own
             if not (
                 (not writes or store.when_writable(self._stored)) and store.when_here(names, self._stored)
             ):

@@ -150,7 +150,9 @@ class Store(Listing):
     shortage: str | None = None
     """Why writes that need memory should be refused now."""
     is_congested: bool = False
-    """Whether writes should wait now (`when_writable`), since storage would hold up the whole turn."""
+    """Whether writes should wait now (`when_writable`), since storage does not keep up."""
+    _writers: list[Callable[[], None]] = field(factory=list, init=False)
+    """What waits for the end of a congestion."""
     has_unstored: bool = False
     """Whether some writes are only in memory, because storage refused them."""
     on_refused: Callable[[], None] = lambda: None
@@ -237,7 +239,14 @@ class Store(Listing):
 
     def when_writable(self, then: Callable[[], None]) -> bool:
         """Whether storage keeps up with writes. If not, `then` is called in a later turn, when it does."""
-        return True
+        if self.is_congested:
+            self._writers.append(then)
+        return not self.is_congested
+
+    def _end_congestion(self) -> list[Callable[[], None]]:
+        """Note that storage has caught up. Return what has waited for that."""
+        writers, self._writers, self.is_congested = self._writers, [], False
+        return writers
 
     def missing(self, keys: Iterable[bytes]) -> list[bytes]:
         """Return the keys that must be fetched from a storage server."""

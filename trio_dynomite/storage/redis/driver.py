@@ -72,7 +72,7 @@ class RedisDriver:
 
     def strings_in(self, keys: list[bytes], replies: Any) -> dict[bytes, Record | None]:
         """Return the records of the keys whose head and value say the same, and no more than a string."""
-        words = iter(_value_in(b"*%d\r\n%b" % (len(replies), b"".join(replies)), "read a key"))
+        words = iter(_value_in(b"".join([b"*%d\r\n" % len(replies), *replies]), "read a key"))
         strings: dict[bytes, Record | None] = {}
         for key, head, native in zip(keys, words, words, strict=True):
             if head is None and native is None:

@@ -14,6 +14,9 @@ from trio_dynomite.storage.remote.driver import Bundle, FullError, ListingDriver
 from trio_dynomite.storage.remote.store import RemoteStore, cut
 from trio_dynomite.storage.servers.pipe import LOST
 
+UNANSWERED_MAX = 16 << 20
+"""With more bytes of unanswered writes, writers wait: the node keeps several copies of them."""
+
 
 @define(eq=False)
 class Parcel:
@@ -34,6 +37,8 @@ class BatchedStore(RemoteStore):
     driver: ListingDriver = field(kw_only=True)
     _parcel: Parcel | None = None
     """The one that is being filled."""
+    _unanswered: int = 0
+    """Bytes of the parcels that are on their way."""
 
     # Fetching
 
@@ -89,11 +94,20 @@ class BatchedStore(RemoteStore):
             self.sent += len(parcel.entries) + len(parcel.strings)
             request, count = parcel.bundle.request()
             self.cache.weight += parcel.bundle.grown  # what stays is not weighed again
-            self.connection.send_all(request, count, partial(self._delivered, parcel))
+            self._unanswered += len(request)
+            self.is_congested |= self._unanswered > UNANSWERED_MAX
+            self.connection.send_all(request, count, partial(self._replied, parcel, len(request)))
 
-    def _delivered(self, parcel: Parcel, replies: Reply) -> None:
+    def _replied(self, parcel: Parcel, size: int, replies: Reply) -> None:
         if replies is LOST:
             return
+        self._unanswered -= size
+        self._delivered(parcel, replies)
+        if self.is_congested and self._unanswered <= UNANSWERED_MAX // 2:
+            for go_on in self._end_congestion():
+                go_on()
+
+    def _delivered(self, parcel: Parcel, replies: Reply) -> None:
         sent, commits = parcel.entries, parcel.commits
         try:
             outcome = parcel.bundle.done(replies)

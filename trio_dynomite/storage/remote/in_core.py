@@ -64,7 +64,7 @@ class SplitCache(Cache):
         record, is_changed, is_blind, sending = state
         if sending is not None:
             # The server may refuse that write, so the next one waits for its reply, and replaces everything.
-            entry = Entry(record, is_sent=True)
+            entry = Entry(record, is_sent=True, is_blind=is_blind)
             self.sendings[sending].entries.append((key, entry))
         else:
             entry = self.entry_of(None if is_changed else record)

@@ -18,6 +18,7 @@ from trio_dynomite.data.record import ABSENT, tombstone
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
+from trio_dynomite.storage.expiry_index import ExpiryIndex
 from trio_dynomite.storage.remote.batched import BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Head, Reply, Was
@@ -42,6 +43,7 @@ class ListedStore(BatchedStore):
 
     capabilities: ClassVar[Capabilities] = ENGINES["redis"]
     records: list[ListedSlot] = field(init=False)
+    expiry_index: ExpiryIndex = field(factory=ExpiryIndex)
     passed: int = 0
     """Number of commands that the server answered itself."""
     module_commands: frozenset[str] = frozenset()
@@ -379,6 +381,11 @@ class ListedStore(BatchedStore):
         self._date_again(slot, records.values())
 
     # As in `Store`
+
+    def forget(self, slot: int, key: bytes) -> None:
+        """As in `Store`. A deleted key must not stay in the calendar until it would have expired."""
+        self.expiry_index.discard(key)
+        super().forget(slot, key)
 
     def digests(self, slot: int) -> Iterator[tuple[bytes, int]]:
         """As in `Store`, of an open slot."""

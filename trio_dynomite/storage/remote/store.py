@@ -37,6 +37,8 @@ class Ticket:
 
     left: int
     then: Callable[[], None]
+    is_ahead: bool
+    """Whether it reads ahead, as for a peer's frame. Requests of earlier frames may get tickets after it."""
     keys: list[bytes] = field(factory=list)
     """The keys that have arrived."""
 
@@ -104,12 +106,12 @@ class RemoteStore(Store):
         """As in `Store`."""
         if not self.missing(keys):
             return True
-        self.fetch(keys, then)
+        self.fetch(keys, then, is_ahead=True)
         return False
 
-    def fetch(self, keys: Iterable[bytes], then: Callable[[], None]) -> None:
+    def fetch(self, keys: Iterable[bytes], then: Callable[[], None], *, is_ahead: bool = False) -> None:
         """Fetch the missing ones of these keys, and call `then` in a later turn."""
-        ticket, wanted, cache, new = Ticket(0, then), self._wanted, self.cache, []
+        ticket, wanted, cache, new = Ticket(0, then, is_ahead), self._wanted, self.cache, []
         for key in dict.fromkeys(keys):
             if key not in cache.locked and cache.has(key):
                 cache.pin(key)
@@ -221,8 +223,10 @@ class RemoteStore(Store):
         """Count a key whose value the server has removed by itself. Only listed keys are counted."""
 
     def _serve(self, key: bytes) -> None:
-        """Notify the requests that wait for a key: it is here."""
+        """Notify the requests that wait for a key: it is here. Those that have begun come first."""
         tickets = self._wanted.pop(key, [])
+        if len(tickets) > 1:
+            tickets.sort(key=lambda ticket: ticket.is_ahead)
         for ticket in tickets:
             self.cache.pin(key)
             ticket.keys.append(key)

@@ -76,8 +76,6 @@ class RocksStore(Store):
     _look_s: float = 0.0
     _has_hidden: bool = False
     _has_numbered: bool = False
-    _writers: list[Callable[[], None]] = field(factory=list)
-    """What waits for the end of a congestion."""
     _congested_s: float = inf
     """When the present congestion was first seen."""
     _looked_at: int = 0
@@ -135,12 +133,6 @@ class RocksStore(Store):
         """As in `Store`."""
         slot_of = self.slot_of
         return not keys or self._book.fetcher.when_here([HEADS[slot_of(key)] + key for key in keys], then)
-
-    def when_writable(self, then: Callable[[], None]) -> bool:
-        """As in `Store`."""
-        if self.is_congested:
-            self._writers.append(then)
-        return not self.is_congested
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
@@ -340,9 +332,8 @@ class RocksStore(Store):
         """End a congestion if RocksDB has caught up, or the writers have waited as long as it would have."""
         self._congested_s = min(self._congested_s, now_s)
         if self.disk.stall_s() <= now_s - self._congested_s + _STALL_MAX_S:
-            self.is_congested, self._congested_s = False, inf
-            writers, self._writers = self._writers, []
-            for go_on in writers:
+            self._congested_s = inf
+            for go_on in self._end_congestion():
                 with self.beside_damage():
                     go_on()
 

@@ -4,6 +4,7 @@ import pytest
 
 from tests.unit.storage.remote.server import (
     KEY,
+    NOW_MS,
     SLOT,
     STAMP,
     TICK,
@@ -16,6 +17,7 @@ from tests.unit.storage.remote.server import (
 from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.record import digest
 from trio_dynomite.storage.contract import hash_of
+from trio_dynomite.storage.remote import batched
 from trio_dynomite.storage.remote.cache import NotFetchedError
 from trio_dynomite.topology.partitioner import redis_slot
 
@@ -25,6 +27,45 @@ def test_what_was_not_fetched_is_a_mistake_in_words() -> None:
     assert store.missing([KEY, b"other"]) == [KEY, b"other"]
     with pytest.raises(NotFetchedError, match="'key' must be among the declared keys"):
         store.get(SLOT, KEY)
+
+
+def test_a_held_request_runs_before_a_later_frame_that_asked_for_its_key_first() -> None:
+    store, server = connected()
+    ran: list[str] = []
+    assert not store.when_here([KEY], lambda: ran.append("GET"))
+    store.fetch([KEY], lambda: ran.append("SET"))
+    store.fetch([KEY], lambda: ran.append("INCR"))
+    server.answer()
+    assert ran == ["SET", "INCR", "GET"]
+
+
+@pytest.mark.parametrize("has_core", [False, True])
+def test_a_key_that_is_forgotten_leaves_the_calendar(has_core: bool) -> None:
+    store, server = connected(has_core=has_core)
+    fetch(store, server, KEY)
+    store.put(SLOT, KEY, STAMP, b"1", NOW_MS + 10**9)
+    assert len(store.expiry_index) == 1
+    put(store, None, STAMP + TICK)
+    store.forget(SLOT, KEY)
+    assert len(store.expiry_index) == 0
+
+
+@pytest.mark.parametrize("has_core", [False, True])
+def test_writers_wait_while_the_server_is_far_behind(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(batched, "UNANSWERED_MAX", 4500)
+    store, server = connected(has_core=has_core)
+    keys, released = [b"%d" % number for number in range(5)], []
+    fetch(store, server, *keys)
+    for key in keys:
+        assert store.when_writable(lambda: released.append(False))
+        put(store, bytes(1000), STAMP, key)
+        store.commit()
+    assert not store.when_writable(lambda: released.append(True))
+    server.answer(2)
+    assert not released
+    server.answer(1)
+    assert released == [True]
+    assert not store.is_congested
 
 
 def test_a_write_is_safe_when_the_server_has_it() -> None:
