@@ -8,7 +8,7 @@ written anew.
 """
 
 from collections.abc import Callable
-from typing import Any
+from typing import Any, Literal
 
 import hiredis
 from attrs import frozen
@@ -30,6 +30,7 @@ from trio_dynomite.wording import quoted_text
 _READ, _WIPE = NAME + b"_read", NAME + b"_wipe"
 _STRING_READ = b"%b$%d\r\n%b\r\n*2\r\n$3\r\nGET\r\n$%d\r\n%b\r\n"
 """The rest of the requests for a head and a string, after `get_head_start`."""
+_NULLS = (b"$-1\r\n", b"_\r\n")
 
 
 @frozen
@@ -72,7 +73,7 @@ class RedisDriver:
 
     def strings_in(self, keys: list[bytes], replies: Any) -> dict[bytes, Record | None]:
         """Return the records of the keys whose head and value say the same, and no more than a string."""
-        words = iter(_value_in(b"".join([b"*%d\r\n" % len(replies), *replies]), "read a key"))
+        words = map(_bulk_in, replies)
         strings: dict[bytes, Record | None] = {}
         for key, head, native in zip(keys, words, words, strict=True):
             if head is None and native is None:
@@ -138,6 +139,13 @@ def _value_in(reply: bytes, what: str) -> Any:
     if value is False:
         raise ProtocolError(f"the server's answer is no reply: {quoted_text(reply[:100])}")
     return value
+
+
+def _bulk_in(reply: bytes) -> bytes | Literal[False] | None:
+    """Return the string in a reply, None for null, or False for an error. hiredis would copy it twice."""
+    if reply in _NULLS:
+        return None
+    return reply.startswith(b"$") and reply[reply.index(b"\n") + 1 : -2]
 
 
 def _pairs_in(reply: bytes) -> dict[bytes, bytes]:

@@ -42,7 +42,7 @@ def record_in(key: bytes, answer: list[Any]) -> Record | None:
     return record if value is not True else (record[STAMP], native, *record[VALUE + 1 :])
 
 
-def string_in(head: bytes, native: Any) -> Record | None:
+def string_in(head: bytes, native: object) -> Record | None:
     """Return a string or a tombstone from the replies to HGET and GET; None if the key needs a full read."""
     stamp, value, expiry, expires_ms, extra = decode_head(head)
     if extra is not None and type(extra) is not tuple:
