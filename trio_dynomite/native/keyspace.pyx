@@ -21,6 +21,7 @@ from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
     read_signed, read_unsigned, skip, write_number,
 )
+from trio_dynomite.native.cell cimport is_before
 from trio_dynomite.native.effects cimport Effects, read_effects
 from trio_dynomite.native.keys cimport mark_size, weight_of
 from trio_dynomite.native.records cimport (
@@ -317,8 +318,8 @@ cdef class Keyspace:
             if entry.form & HAS_VALUE and 0 < date.expires_ms <= self.now_ms:
                 return 0
             if not entry.form & HAS_VALUE:
-                if entry.form:
-                    return 0
+                if entry.form or is_before(Stamp(entry.clock, entry.node), stamp):
+                    return 0  # the second is left to `Store.may_count_on`
                 was_dead = True
             elif not total_of(entry, result) or add_overflows(result[0], delta, result):
                 return 0

@@ -24,7 +24,9 @@ from trio_dynomite.native.body cimport (
     HASH, SET, SORTED_SET, Body, Walk, count_below, due_ms, find_live, is_large, live_count, next_cell, walk_from,
 )
 from trio_dynomite.native.buffers cimport Buffer, add, add_array, add_bulk, as_bytes, pack_signed, release
-from trio_dynomite.native.cell cimport NOTHING, Cell, Tally, is_same, packed_stamp, plain_value, score_at, tally_of
+from trio_dynomite.native.cell cimport (
+    NOTHING, Cell, Tally, is_before, is_same, packed_stamp, plain_value, score_at, tally_of,
+)
 from trio_dynomite.native.cells cimport elements_of, integer_in, is_native, text_in, texts_from
 from trio_dynomite.native.effects cimport Effects
 from trio_dynomite.native.fields cimport Field, assign, field_of, is_none, read
@@ -404,8 +406,10 @@ cdef class CellsView(View):
         cdef Stamp origin = stamp_from_int(read(self.access.origin))
         cdef Tally mine = Tally(0, 0, 0, 0), one
         cdef size_t at
-        if cell.type == NOTHING and self.access.merger.store.may_lack_cutoffs:
-            return False
+        cdef Merger merger = self.access.merger
+        if cell.type == NOTHING:
+            if merger.store.may_lack_cutoffs or is_before(cell.stamp, merger.table.absent_at[self.slot]):
+                return False  # see `Store.may_count_on`
         for at in range(cell.tally_count):
             one = tally_of(cell, at)
             if is_same(Stamp(one.clock, one.node), origin):

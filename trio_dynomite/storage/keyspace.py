@@ -382,11 +382,11 @@ class StoreKeyspace(Reads):
         slot = self.store.slot_of(key)
         record = self.store.get(slot, key)
         if not is_live(record, self.clock.now_ms) or self._is_empty(record):
-            if self.store.may_lack_cutoffs:
-                self.put(key, b"%d" % delta)
-                return delta
             if record[EXPIRES] or (record[COUNTS] is not None and type(record[COUNTS]) is not tuple):
                 record = self.reset(slot, key, record)  # else the count would expire, or have another type
+            if not self.store.may_count_on(slot, record):
+                self.put(key, b"%d" % delta)
+                return delta
         elif type(record[VALUE]) is str:
             raise CommandError(WRONG_TYPE)
         elif record[VALUE] is not None and not is_counted(record[COUNTS]):

@@ -388,6 +388,13 @@ class Store(Listing):
         absent_at = self.absent_at[slot]
         return (absent_at, None, 0, 0, None) if absent_at else ABSENT
 
+    def may_count_on(self, slot: int, dead: Record) -> bool:
+        """Whether counts may begin on this tombstone of a key or element. If not, a value must be written.
+
+        Counts have no timestamp of their own. A replica with a partial cutoff after their base drops them."""
+        cutoff = self.cutoffs[slot]
+        return not (self.may_lack_cutoffs or (dead[STAMP] < cutoff and is_partial(cutoff)))
+
     def cutoff_of(self, slot: int, key: bytes) -> int:
         """Return the cutoff that a key has got: that of its slot, or an early one."""
         return max([self.cutoffs[slot], *[of(slot, key) for of in self.early_cutoffs.values()]])

@@ -126,8 +126,6 @@ def _collect_all(
 ) -> tuple[int, list[Left]]:
     gone, rest = 0, list[Left]()
     for key, record in [one for one in records if _may_be_garbage(one[1], cutoff)]:
-        if _must_wait(store, slot, key, cutoff):
-            continue
         if record[VALUE] is not None and 0 < record[EXPIRES] <= milliseconds(cutoff):
             expire_key(store, key, milliseconds(cutoff))  # other replicas collect what is left of it
             record = store.records[slot][key]
@@ -139,15 +137,6 @@ def _collect_all(
             if _is_emptied(record, cutoff):
                 rest.append(Emptied(key, cutoff))
     return gone, rest
-
-
-def _must_wait(store: Store, slot: int, key: bytes, cutoff: int) -> bool:
-    """Whether a key is left to a later round: it was lent since a partial cutoff was set, and its borrower
-    may count on the tombstones."""
-    is_lent = key in store.hidden.loans and is_partial(cutoff)
-    if is_lent:
-        store.with_dead_cells.add(slot)
-    return is_lent
 
 
 def _is_emptied(record: Record, cutoff: int) -> bool:
@@ -176,7 +165,7 @@ def purge(store: Store, page: Page, limit: int) -> tuple[int, Page | None]:
 def _purge_page(store: Store, page: Page, limit: int) -> tuple[int, Page | None]:
     record = store.records[page.slot].get(page.key, ABSENT)
     body = record[COUNTS]
-    if not isinstance(body, Cells) or _must_wait(store, page.slot, page.key, page.cutoff):
+    if not isinstance(body, Cells):
         return 0, None
     before = store.digest_here(page.slot, page.key)
     cursor, cells = body.cells.page(page.cursor, limit)

@@ -104,7 +104,7 @@ class CellsView:
     def _tally(self, element: bytes, delta: int, record: Record) -> bool:
         """Add to the count of the cell `record`; False if the caller must write the sum instead."""
         ks = self._ks
-        if record[VALUE] is None and ks.store.may_lack_cutoffs:
+        if record[VALUE] is None and not ks.store.may_count_on(self._slot, record):
             return False
         mine = [count for count in record[COUNTS] or () if count[0] == ks.origin]
         sequence, running = (mine[0][1] + 1, mine[0][2] + delta) if mine else (1, delta)

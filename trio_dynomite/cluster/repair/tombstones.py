@@ -164,11 +164,6 @@ class TombstoneCollection:
         return bool(self._slots or self._opening or self._pages or self._sweeps)
 
     @property
-    def is_sweeping(self) -> bool:
-        """Whether a huge slot still has tombstones of keys below its cutoff."""
-        return bool(self._sweeps)
-
-    @property
     def may_begin(self) -> bool:
         """Whether tombstones are collected at all, and this node knows its replicas."""
         roster = self.roster
@@ -284,8 +279,8 @@ class TombstoneCollection:
         return self.roster.node.name in view.range_at(position).placement.all
 
     def _hurry(self) -> None:
-        is_awaited = self.is_sweeping and self.roster.store.capabilities.is_in_memory  # by early rounds
-        if (is_awaited or (self.is_hurried and self.is_busy)) and not self._goes_on:
+        is_sweeping = self._sweeps and self.roster.store.capabilities.is_in_memory  # comparisons wait
+        if (is_sweeping or (self.is_hurried and self.is_busy)) and not self._goes_on:
             self._goes_on = True
             self.roster.turn.soon(self._go_on)
 

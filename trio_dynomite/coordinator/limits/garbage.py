@@ -232,9 +232,9 @@ class EarlyCollection:
         self._steps.extend([step for step in steps if step[2]])
 
     def _step(self) -> None:
-        """Collect some slots, and then tell the replicas.
+        """Give some slots their cutoff, and then tell the replicas.
 
-        In this order, no count of the primary arrives with a base that a partial cutoff has deleted."""
+        In this order, no count arrives with a base that a partial cutoff has deleted (`may_count_on`)."""
         question, cutoff, left = self._steps[0]
         store, slots, looked = self.roster.store, list[int](), 0
         if question.is_valid:
@@ -244,13 +244,6 @@ class EarlyCollection:
                     slots.append(slot)
                     looked += len(records[slot]) + 1
             self.tombstones.adopt_all(slots, cutoff)
-        self._tell(slots)
-
-    def _tell(self, slots: list[int]) -> None:
-        question, cutoff, left = self._steps[0]
-        if self.tombstones.is_sweeping:
-            self.roster.turn.soon(partial(self._tell, slots))
-            return
         if slots:
             self.roster.coordinator.send_batches()
             for peer, equal in question.equal.items():
