@@ -12,6 +12,8 @@ from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.data.record import COUNTS
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.model import Level
+from trio_dynomite.storage.memory import NativeStore
+from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.server import SimServer
@@ -121,6 +123,76 @@ def test_a_partial_cutoff_deletes_no_count_on_a_key_that_was_lent_during_the_rou
     made.run_for(1.0)
     assert replies[-1][0] == 1
     assert client(f"HMGET $a kept {fields[0]}") == [b"1", b"1"]
+
+
+@pytest.mark.parametrize("core", ["1", "0"])
+def test_a_replica_that_is_first_to_collect_keeps_new_counts(
+    core: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if core == "0":
+        monkeypatch.setenv("TRIO_DYNOMITE_NATIVE", "0")
+    monkeypatch.setattr(Store, "is_huge", lambda self, slot: True)
+    monkeypatch.setattr(NativeStore, "collect_plain", Store.collect_plain)
+    cluster = Cluster(made := cache(3, "allkeys-lru"))
+    first, second, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
+    client, replica = cluster.client(first, QUORUM), made.nodes[second].engine
+    made.crash(third)
+    made.run_for(3.0)
+    names = [f"{{t}}{number:020}" for number in range(1100)]
+    with monkeypatch.context() as patch:
+        patch.setattr(EarlyCollection, "tick", lambda self: None)
+        client("MULTI", ["HSET", "{t}", "kept", "1", *sorted(2 * names)], ["HDEL", "{t}", *names], "EXEC")
+        client("SET {t}gone 1", "DEL {t}gone")
+        made.run_for(0.5)  # so that the cutoff is after these tombstones
+    work, slow = TombstoneCollection._work, made.nodes[first].engine.repair.tombstones
+    monkeypatch.setattr(TombstoneCollection, "_work", lambda self: self is slow or work(self))
+    monkeypatch.setattr(TombstoneCollection, "_hurry", lambda self: None)
+    cluster.run_until(lambda: replica.repair.tombstones.collected >= len(names))
+    assert client.all(f"HINCRBY {{t}} {names[0]} 1", "INCR {t}gone") == [1, 1]
+    made.crash(first)
+    made.run_for(3.0)
+    assert cluster.client(second).all(f"HGET {{t}} {names[0]}", "GET {t}gone") == [b"1", b"1"]
+
+
+@pytest.mark.parametrize("core", ["1", "0"])
+def test_large_values_can_be_evicted_as_soon_as_their_loan_ends(
+    core: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if core == "0":
+        monkeypatch.setenv("TRIO_DYNOMITE_NATIVE", "0")
+    cluster = Cluster(made := cache(3, "volatile-ttl"))
+    client, tag = cluster.client(level=QUORUM), cluster.keys["$a"].decode()
+    client(f"SET {{{tag}}}last v EX 99000")
+    for number in range(6):
+        write = f"SET {{{tag}}}{number} {'v' * 17_000} EX 9000"
+        assert client("MULTI", write, "SET $b 1", "EXEC") == [b"OK", b"OK"]
+        made.run_for(0.5)
+    assert all([node.engine.eviction.used < LIMIT for node in made.nodes.values()])
+    client(f"SET {{{tag}}}more {'v' * 10_000} EX 99000", "SET $a 1")
+    assert client(f"EXISTS {{{tag}}}last {{{tag}}}more") == 2
+
+
+def test_keys_on_loan_cause_no_refusal() -> None:
+    limits = Limits(max_memory=LIMIT, max_memory_policy="allkeys-lru")
+    made = Simulation(evolve(layout([3]), limits=limits), 1)
+    made.start()
+    client = Cluster(made).client()
+    for _ in range(5):
+        assert client("MULTI", f"SET $a {'v' * LIMIT}", "SET $b 1", "EXEC") == [b"OK", b"OK"]
+        made.run_for(0.02)
+
+
+def test_a_primary_without_keys_that_expire_lets_the_others_evict() -> None:
+    cluster = Cluster(made := cache(3, "volatile-lru"))
+    client, tag = cluster.client(level=QUORUM), cluster.keys["$a"].decode()
+    client.all(*[f"SET lasting{number} v" for number in range(60)])
+    for number in range(60):
+        assert client.all(f"SET {{{tag}}}{number} {'v' * 900} EX 9000") == [b"OK"]
+        assert client("SET $b 1") == b"OK"
+    replies = client.all(*[f"SET {{{cluster.keys['$b'].decode()}}}{one} {'v' * 900}" for one in range(60)])
+    assert "OOM" in replies[-1]
+    made.run_for(1.0)
+    assert all([node.engine.eviction.used < 1.3 * LIMIT for node in made.nodes.values()])
 
 
 def test_noeviction_collects_early_and_waits_for_a_replica_without_refusing() -> None:

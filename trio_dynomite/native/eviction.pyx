@@ -33,8 +33,11 @@ cdef class Evictor(Judge):
         self.placer.ring.locate(key_of(entry), entry.key_size, &self.place)
         if not (<Route>self.placer.routes[self.place.route]).is_ready():
             return False
-        if self.keyspace.is_lent(key_of(entry), entry.key_size) or mark_size(key_of(entry), entry.key_size) == 15:
-            return False  # the second is a hidden name, whose database has ten digits
+        if mark_size(key_of(entry), entry.key_size) == 15:
+            return False  # a hidden name, whose database has ten digits
+        if self.keyspace.is_lent(key_of(entry), entry.key_size):
+            if self.owner.is_held((<const char*>key_of(entry))[:entry.key_size]):
+                return False
         if entry.form & IS_OBJECT:
             return not 0 < self.keyspace.table.record(entry)[3] <= self.keyspace.now_ms
         return is_live(entry, self.keyspace.now_ms)

@@ -239,10 +239,22 @@ class Eviction:
         if self._counted is not None and self.policy != NO_EVICTION:
             return None  # there may be victims among the keys that are not counted yet
         self._look_at_routes()
-        if self.policy.startswith("allkeys") and self.share < 1:
-            return None  # the other keys have other primaries, which evict them
+        if self._expects_room:
+            return None
         self._stuck_at = self.evicted
         return refusal_when_full(row, args)
+
+    @property
+    def _expects_room(self) -> bool:
+        """Whether there are victims that other primaries evict, or that come back from a loan.
+
+        These may be too few, or their primaries may not be full, so only the slack is taken on trust."""
+        takes_any = self.policy.startswith("allkeys")
+        if takes_any and self.share < 1:
+            return True
+        if self.policy == NO_EVICTION or self.used > self.limit * (1 + _SLACK * _FAIR):
+            return False
+        return bool(self.share < 1 or self.store.hidden.records) and (takes_any or any(self.store.dated[:]))
 
     def _goal(self) -> int:
         """Return how many bytes this node should free: the part of the excess that it is primary for."""
@@ -264,10 +276,14 @@ class Eviction:
                 break
         return before - usage.used
 
+    def is_held(self, key: bytes) -> bool:
+        """Whether a key is on loan, or commands wait for it. A trail may miss an eviction."""
+        return self.store.watched.lent.get(key, 0) > (key in self.executor.followed)
+
     def _may_evict(self, key: bytes) -> bool:
         """Whether this node may evict a key now."""
         store = self.store
-        if not self.table.of_key(key).is_ready or key in store.watched.lent or is_hidden(key):
+        if not self.table.of_key(key).is_ready or self.is_held(key) or is_hidden(key):
             return False
         return is_live(store.get(store.slot_of(key), key), self.keyspace.now_ms)
 
