@@ -1,5 +1,7 @@
 """A node with tokens that is new in a running cluster copies first, and owns later."""
 
+import random
+
 import pytest
 from attrs import evolve
 
@@ -9,6 +11,7 @@ from trio_dynomite.config.settings import Cluster
 from trio_dynomite.coordinator.moves.pending import Pending
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.troubles import Troubles
+from trio_dynomite.testing.disk import SimDisk
 from trio_dynomite.testing.sim_node import PEER_PORT, SimNode
 from trio_dynomite.testing.simulation import Simulation
 
@@ -249,3 +252,68 @@ def test_a_drained_node_takes_no_tokens_and_its_rack_says_so() -> None:
     drained.turn(lambda: drained.engine.set_state(NodeState.NORMAL))
     wait_serving(simulation)
     assert owners(simulation) == {"a", "slow", "drained"}
+
+
+def meet_before_a_slow_seed(simulation: Simulation) -> list[SimNode]:
+    nodes = [start_slowly(simulation, name, f"rack-{name}", 16383, "a", "x", "y") for name in "xy"]
+    for node in nodes:
+        node.engine.roster.members.silent = [("a", PEER_PORT)]
+    simulation.run_for(1.0)
+    assert not any(node.engine.roster.has_served for node in nodes)
+    return nodes
+
+
+def test_new_nodes_that_meet_before_a_seed_answers_begin_no_ring() -> None:
+    simulation = filled("a")
+    simulation.nodes["a"].pause()
+    nodes = meet_before_a_slow_seed(simulation)
+
+    simulation.nodes["a"].resume()
+    simulation.run_for(1.0)
+    assert owners(simulation) == {"a"}
+
+    for node in nodes:
+        hurry(node)
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "x", "y"}
+    assert is_readable(simulation)
+
+
+def test_new_nodes_begin_a_ring_if_the_other_seed_stays_silent() -> None:
+    simulation = nobody_yet()
+    meet_before_a_slow_seed(simulation)
+    wait_serving(simulation)
+
+
+def test_a_node_that_was_copying_and_starts_first_waits_for_the_owners() -> None:
+    simulation = nobody_yet()
+    owner = simulation.add(a_node("a", "rack-a", (16383,)), seeds=["a"])
+    first, last = (
+        simulation.add(a_node(name, "rack-b", (token,)), seeds=["a"])
+        for name, token in (("first", 8191), ("last", 16383))
+    )
+    for node in (owner, first, last):
+        node.disk = SimDisk(random.Random(1))
+    owner.start()
+    wait_serving(simulation, "a")
+    for key in KEYS:
+        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"v") == b"+OK\r\n"
+    for node in (first, last):
+        node.start()
+        node.engine.moves.learning.rate = 100
+    simulation.run_for(1.0)
+    for name in simulation.nodes:
+        simulation.crash(name)
+
+    first.start()
+    simulation.run_for(4.0)
+    owner.start()
+    simulation.run_for(4.0)
+    assert owners(simulation) == {"a"}
+    assert is_readable(simulation)
+
+    last.start()
+    simulation.run_for(0.1)
+    wait_serving(simulation)
+    assert owners(simulation) == {"a", "first", "last"}
+    assert is_readable(simulation)

@@ -90,6 +90,10 @@ class Members:
     """The members that its own data names, unless that may be outdated. `init` writes an empty list."""
     _is_refused: bool = False
     """A seed refused this node's last question."""
+    _has_answer: bool = False
+    """A seed has sent its members."""
+    _was_learner: bool = False
+    """Its data shows that it was new in a running cluster."""
     _ourselves: set[Address] = field(factory=set)
     """Seed addresses that turned out to be this node's."""
     _since_s: float | None = None
@@ -143,6 +147,8 @@ class Members:
         is_new = was_pending or not (stored or store.is_restored)
         if is_new and settings.has_tokens and store.capabilities.can_list and not settings.accepts_loss:
             self._withhold()
+            announced = [one for one in stored if one.incarnation and one.status is not Status.FORGOTTEN]
+            self._was_learner = any([one.tokens for one in announced])
             for one in self._unheard_siblings():
                 self._put(evolve(one, tokens=(), pending=one.tokens))
 
@@ -625,11 +631,23 @@ class Members:
         self.hear(told, plan)
         reason = self._find_out(name, told)
         self._is_refused = reason is not None
-        # A node that serves decides if this one is new. Another process of this machine knows no more.
-        must_wait = self._may_be_owner and (self._does_any_serve or name in self.roster.settings.siblings)
-        if reason is None and not must_wait:
-            self._introduced("a seed sent the members")
+        # Another process of this machine knows no more than this one.
+        if reason is None and not (self._may_be_owner and name in self.roster.settings.siblings):
+            self._has_answer = True
+            if self._knows_enough([one for one in self.silent if one != address]):
+                self._introduced("a seed sent the members")
         return reason
+
+    def _knows_enough(self, silent: Collection[Address | str]) -> bool:
+        """Whether the answers so far show the cluster, although these seeds have given none.
+
+        New nodes that only know each other must not begin a ring beside the one of a slower seed."""
+        if self._does_any_serve:
+            return not self._may_be_owner  # one that serves decides if this node is new
+        if self.roster.store.is_restored and not self._may_be_owner:
+            return True
+        known = {(one.host, one.peer_port) for one in self.known.values()}
+        return all([isinstance(one, str) or one in known for one in silent])
 
     def give_way(self, refusal: str) -> None:
         """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
@@ -650,6 +668,8 @@ class Members:
             self.exchange(serving)
         elif serving is not None:
             self._introduced("a serving node sent the members")
+        elif self._has_answer and self._knows_enough(self.silent if waited_s <= self.wait_s else ()):
+            self._introduced("a seed sent the members")
         elif self.has_nobody and (self._was_alone or waited_s > FIRST_S):
             self._introduced("there is no other node to ask")
         elif waited_s > self.wait_s and not self._is_refused and not self._may_be_missing_others:
@@ -671,6 +691,8 @@ class Members:
         return bool(self.silent) and (is_new or not self.roster.store.is_restored)
 
     def _introduced(self, how: str) -> None:
+        if self._was_learner and self._may_be_owner:
+            return  # it begins no ring, but waits for the owners
         if not self.is_introduced:
             self.is_introduced = True
             if self._may_be_owner:
