@@ -14,11 +14,13 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
+from trio_dynomite.coordinator.routing.levels import quorum
 from trio_dynomite.model import Level, Node, NodeState
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.server.answers.cluster.shards import as_replica, replicas_of
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.engine import Engine
 
 CHANNEL = b"+switch-master"
@@ -97,10 +99,17 @@ class Sentinel:
             return not self.is_cut_off
         if node == self.engine.node and first.is_replica and not first.is_ready:
             return False
-        return any(
-            sum([peer.is_open and peer.grants_lease for peer in route.copies]) >= route.others_needed
-            for route in own
-        )
+        if any(_leases(route.copies) >= route.others_needed for route in own):
+            return True
+        # This node's own keys have no majority, but other keys may have one. Sleeping peers must show it.
+        roster, here = self.engine.roster, self.engine.node.datacenter
+        peers = [peer for peer in roster.peers.values() if peer.node.datacenter == here]
+        for peer in peers:
+            if peer.is_asleep:
+                roster.neighbours.call(peer)
+        others = [route for route in table.routes if not route.is_replica]
+        has_majority = any(_leases(route.copies) >= quorum(len(route.copies)) for route in others)
+        return has_majority or 1 + _leases(peers) >= self.quorum
 
     def look(self) -> None:
         """Choose the master again, and announce a change to the subscribers on this node."""
@@ -116,3 +125,8 @@ class Sentinel:
             ends = [f"{node.host} {as_replica(node).reached(with_tls=is_secure)}" for node in (old, new)]
             for name in asked:
                 self.tell(CHANNEL, b"%b %b" % (name, " ".join(ends).encode()), is_secure)
+
+
+def _leases(peers: list[Peer]) -> int:
+    """Count the peers that have answered lately."""
+    return sum([peer.is_open and peer.grants_lease for peer in peers])

@@ -9,6 +9,8 @@ from tests.unit.server.answers_subject import decoded
 from tests.unit.server.cluster_subject import Cluster
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.testing.layouts import layout
+from trio_dynomite.testing.simulation import Simulation
 
 pytestmark = pytest.mark.usefixtures("few_slots")
 
@@ -97,6 +99,24 @@ def test_a_change_that_was_held_back_is_made_when_a_majority_answers() -> None:
     for master in (FIRST, SECOND):
         assert client("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")[0] == master.encode()
         cluster.pass_time(0.3)
+
+
+@pytest.mark.parametrize(("racks", "deaths"), [([2, 2], 1), ([2, 1], 1), ([2, 2, 2], 2)])
+def test_a_node_whose_own_keys_lack_a_majority_names_no_dead_master(racks: list[int], deaths: int) -> None:
+    simulation = Simulation(layout(racks), 1)
+    simulation.start()
+    nodes = dict(simulation.nodes)
+    for node in nodes.values():
+        node.front.set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
+    simulation.run_for(3)
+
+    for dead in nodes[FIRST].front.sentinel.serving()[:deaths]:
+        simulation.crash(dead.name)
+        del nodes[dead.name]
+    simulation.run_for(2)
+
+    masters = [node.front.sentinel.master for node in nodes.values()]
+    assert all(master is not None and master.name in nodes for master in masters)
 
 
 def test_clients_with_tls_get_the_port_for_tls() -> None:
