@@ -67,17 +67,23 @@ def carry_out(
 
 def post(options: Namespace, body: Mapping[str, Any], path: str = PATH) -> Document:
     """Send a change to a node that answers. If that one fails, another follows: changes can be repeated."""
+    return _repeated(lambda: fetch(ask(targets(options), PATH)[0], path, body, token(options)))
+
+
+def current(options: Namespace) -> Document:
+    """Return the plan. A busy node may need some seconds for the first request to its admin port."""
+    return _repeated(lambda: ask(targets(options), PATH)[1])
+
+
+def _repeated(request: Callable[[], Document]) -> Document:
     attempts = _ATTEMPTS
     while True:
         try:
-            place, _ = ask(targets(options), PATH)
-            answer: Document = fetch(place, path, body, token(options))
+            return request()
         except RefusedError as refusal:
             attempts -= 1
             if refusal.code != NO_ANSWER or not attempts:
                 raise
-        else:
-            return answer
 
 
 def watch(options: Namespace, plan: Document, is_done: Callable[[Document], bool]) -> Document:

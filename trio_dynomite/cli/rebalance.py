@@ -3,8 +3,6 @@
 from argparse import ArgumentParser, Namespace
 
 from trio_dynomite.cli import _moves
-from trio_dynomite.cli._http import ask
-from trio_dynomite.cli._nodes import targets
 from trio_dynomite.cli._running import MISUSE, RefusedError
 
 SUMMARY = "make the nodes' shares equal; change weights or primaries"
@@ -33,8 +31,7 @@ def run(options: Namespace) -> int:
     if options.wait:
         if is_other or options.weight or options.plan or options.cancel or options.no_wait:
             raise RefusedError("--wait changes nothing, so it takes no option that does", MISUSE)
-        _, plan = ask(targets(options), _moves.PATH)
-        return _moves.show(options, _moves.watch(options, plan, _moves.is_settled))
+        return _moves.show(options, _moves.watch(options, _moves.current(options), _moves.is_settled))
     change = {
         "rebalance": not is_other,
         "weights": ",".join(options.weight),
