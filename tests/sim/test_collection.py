@@ -9,10 +9,12 @@ from attrs import define
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.coordinator.engine import Engine
+from trio_dynomite.data.record import EXPIRES
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import RaiseCutoff
 from trio_dynomite.storage.snapshot import load, pieces
 from trio_dynomite.storage.store import Store
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.sim_node import SimNode
 from trio_dynomite.testing.simulation import Simulation
@@ -88,6 +90,22 @@ def test_an_emptied_collection_is_forgotten_before_its_expiry_time(racks: tuple[
     for name in simulation.nodes:
         assert simulation.ask(name, Level.DC_ONE, b"TTL", b"s") == b":-1\r\n"
         assert int(simulation.ask(name, Level.DC_ONE, b"TTL", b"kept")[1:]) > 8000
+
+
+def test_ending_the_expiry_time_of_an_emptied_collection_aborts_no_transaction() -> None:
+    simulation, replies = a_cluster([1]), list[Any]()
+    do(simulation, [b"SADD", b"s", b"a"], [b"EXPIRE", b"s", b"9000"], [b"SREM", b"s", b"a"])
+    (node,) = simulation.nodes.values()
+    client, store = Connection.open(node, Level.DC_QUORUM), node.engine.store
+    client.send([[b"WATCH", b"s"]], [replies.append])
+
+    for _ in range(2000):
+        if store.get(store.slot_of(b"s"), b"s")[EXPIRES]:
+            simulation.run_for(0.01)
+    client.send([[b"MULTI"], [b"EXISTS", b"s"], [b"EXEC"]], [replies.append] * 3)
+    simulation.run_for(0.05)
+
+    assert (replies[-1], dead(node), store.get(store.slot_of(b"s"), b"s")[EXPIRES]) == ([0], 1, 0)
 
 
 @pytest.mark.parametrize("fault", ["isolate", "pause", "crash"])

@@ -66,7 +66,8 @@ def version(ks: Any, key: bytes) -> int:
     if is_live(record, ks.now_ms):
         return mixed(digest(record)) | 1
     stamp = newest(record)
-    return mixed(stamp) & ~1 if stamp > store.absent_at[slot] else 0
+    # `end_expiry` stamps just behind the cutoff, and is a part of the collection.
+    return mixed(stamp) & ~1 if stamp > store.absent_at[slot] + 1 else 0
 
 
 def has_changed(ks: Any, key: bytes, seen: int) -> bool:
