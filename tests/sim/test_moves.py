@@ -564,3 +564,43 @@ def test_scripts_reach_undeclared_keys_while_the_only_route_is_divided_and_unite
 
     assert len(replies) > 100
     assert {str(reply) for reply in replies if not isinstance(reply, int)} == set()
+
+
+@pytest.mark.parametrize("is_late", [False, True])
+def test_pipelines_keep_their_order_when_their_keys_get_different_primaries(is_late: bool) -> None:
+    """`is_late`: their node hears of the new ring only when the primary serves in it."""
+    settings = layout([1, 1, 1])
+    simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), 0)
+    for node in simulation.settings.nodes:
+        simulation.add(node, [A, B])
+    simulation.start()
+    settle(simulation)
+    script, sent = b"redis.call('INCR', KEYS[1]) return redis.call('INCR', ARGV[1])", list[list[Any]]()
+
+    def send() -> None:
+        a, b = b"a%d" % len(sent), b"b%d" % len(sent)
+        multi, run, incr = [b"MULTI"], [b"EVAL", script, b"1", a, b], [b"INCR", b]
+        joint = [[run], [multi, [b"INCR", a], incr, [b"EXEC"]], [multi, run, [b"EXEC"]]][len(sent) % 3]
+        requests = [*[incr] * (len(sent) % 2), *joint, incr]
+        sent.append([])
+        connection = Connection.open(simulation.nodes[C], Level.DC_QUORUM)
+        connection.send(requests, [sent[-1].append] * len(requests))
+
+    members, held = simulation.nodes[C].engine.roster.members, list[Any]()
+    adopt = members.adopt
+    if is_late:
+        members.adopt = held.append
+    ask(simulation, A, partial(replace, spreads=True))
+    while len(simulation.nodes[A].engine.table.routes) == 1:
+        simulation.run_for(0.0005)
+    simulation.run_for(0.2 * is_late)
+    assert len(simulation.nodes[C].engine.table.routes) == 1
+    for _ in range(18):
+        send()
+    simulation.run_for(0.1)
+    members.adopt = adopt
+    if held:
+        simulation.nodes[C].turn(partial(adopt, held[-1]))
+    simulation.run_for(1.0)
+
+    assert [replies[-1] for replies in sent] == [2, 3] * 9

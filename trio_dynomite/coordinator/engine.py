@@ -79,7 +79,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.own_state import OwnState
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
-    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.requests.request import Caller, Request
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.protocol.messages import Gap, GroupEntry, RunEntry, Slots
     from trio_dynomite.storage.store import Store
@@ -306,6 +306,14 @@ class Engine:
     def submit_joint(self, row: Row, args: list[bytes], caller: Caller, script: bytes) -> bytes | None:
         """As in `Router`."""
         return self.spanning.submit(row, args, caller, script)
+
+    def may_span(self, request: Request) -> bool:
+        """As in `Router`."""
+        return self.spanning.may_span(request)
+
+    def submit_alone(self, request: Request) -> bytes | None:
+        """As in `Router`."""
+        return self.spanning.submit_alone(request)
 
     @property
     def may_borrow(self) -> bool:

@@ -85,6 +85,8 @@ class Peer(Contact):
     """The digest of its ring."""
     has_same_ring: bool = True
     """It has the same ring as this node, so route and view numbers mean the same to both."""
+    rings_changed_s: float = -inf
+    """Monotonic time at which its ring or this node's last changed."""
     has_all_data: bool = True
     """It has all data of its part of the ring."""
     abilities: int = 0

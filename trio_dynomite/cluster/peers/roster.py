@@ -319,7 +319,7 @@ class Roster:
 
     def _compare_rings(self, peer: Peer) -> None:
         """Note whether the peer has the same ring, and drop answers that depend on the old one."""
-        peer.has_same_ring = peer.ring == self.own.view.ring
+        peer.has_same_ring, peer.rings_changed_s = peer.ring == self.own.view.ring, self.turn.mono_s
         peer.synced, peer.agreed = False, frozenset()
         if peer.link is not None:
             peer.link.forget_digests()

@@ -20,10 +20,11 @@ from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, f
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
 from trio_dynomite.coordinator.requests.internal_commands import AS
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
-from trio_dynomite.coordinator.requests.request import Request, over_limit, run_late
+from trio_dynomite.coordinator.requests.request import Inner, Request, over_limit, run_late
 from trio_dynomite.protocol.replies import error
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.coordinator.counters import Counters
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
@@ -75,7 +76,7 @@ class Forward(Request):
         if lane.waits_here and lane.is_behind_one_here(self):
             return False
         if route.is_retired:
-            return not lane.under_way and self._run(lane.client)
+            return not lane.under_way and self._run_in_new_ring(lane)
         if lane.under_way and lane.peer is not None:
             peer = lane.peer
             may_follow = lane.follows(route.primary if self.row.write else peer)
@@ -118,6 +119,22 @@ class Forward(Request):
     def _may_be_held(self, peer: Peer) -> bool:
         assert self.lane is not None
         return peer.takes_groups and not self.lane.client.is_remote
+
+    def _run_in_new_ring(self, lane: Lane) -> bool:
+        """Submit it again. Lanes keep no order with a request that may need the borrower now, so up to the
+        last such request, each runs when the one before is answered."""
+        router = self.forwarder.router
+        if lane.alone_until is None:
+            requests = [one for one in (self, *lane.waiting) if isinstance(one, Request) and one.is_waiting]
+            lane.alone_until = max([one.order for one in requests if router.may_span(one)], default=-1)
+        if self.order > lane.alone_until:
+            return self._run(lane.client)
+        lane.sent(None)
+        alone = Request.of(self, self.row, self.args, _Alone(lane, self.wait()))
+        alone.lanes = Lanes(is_remote=lane.client.is_remote)
+        alone.lanes.stays = lane.client.stays
+        run_late(router.keyspace.clock, alone.waiter, lambda: router.submit_alone(alone))
+        return True
 
     def _run(self, lanes: Lanes) -> bool:
         """Submit it again: it can run here, or its keys have another route."""
@@ -203,6 +220,25 @@ class Forward(Request):
             self._is_renewed, self._is_last = True, primary.is_open
             self.deadline_s = deadlines.watch(self, turn.mono_s, deadlines.within(self.until_ms, turn))
         return self._is_renewed and turn.mono_s + _ROUNDING_S < self.deadline_s
+
+
+@define(eq=False)
+class _Alone(Inner):
+    """Holds a lane until a request has its reply."""
+
+    lane: Lane
+    _waiter: Waiter
+    is_ordered: bool = True
+
+    @property
+    def waiter(self) -> Waiter:
+        """Who gets the reply."""
+        return self._waiter
+
+    def done(self, reply: bytes) -> None:
+        """Pass on the reply, and let the next request go."""
+        self._waiter.done(reply)
+        self.lane.left(self)
 
 
 @define(eq=False)

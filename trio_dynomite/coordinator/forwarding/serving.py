@@ -14,7 +14,7 @@ from trio_dynomite.commands.table import QUICK, find
 from trio_dynomite.coordinator.forwarding.parts import Here, Replies, keys_here, route_of, row_of, undone
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, SPAN
 from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.coordinator.requests.request import Request
+from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.coordinator.routing.routes import UNREACHABLE
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
@@ -33,6 +33,8 @@ _REFUSED_MAX = 100_000
 """Lanes that one connection remembers: many more than are in use at one time."""
 _JUST_MS = 250
 """A request that is later than this was already reported as late by its sender, or our clock has leapt."""
+_OVERTAKEN_S = 0.1
+"""How long after a peer has reported its ring requests may arrive that it routed by the one before."""
 _OVERLOADED = error(
     "OVERLOADED more replies wait for the node that you are connected to than it takes (limits.peer_output);"
     " nothing was done, try again"
@@ -109,7 +111,7 @@ class Serving:
                 reason = f"the request reached {self.name} too late"
                 answer.have(0, [undone(args, reason) for args in requests])
                 continue
-            if late_ms >= 0 or refused.get(lane, -1) >= again:
+            if late_ms >= 0 or refused.get(lane, -1) >= again or self._is_misrouted(acceptor, group):
                 answer.refuse()
                 continue
             if lane in refused:
@@ -124,6 +126,18 @@ class Serving:
             args = requests[0]
             lanes = self._lanes_for(answer, args) if lane else answer.lanes
             self.run(answer, (*terms, lanes), args, answer.until_s)
+
+    def _is_misrouted(self, acceptor: Acceptor, group: GroupEntry) -> bool:
+        """Whether a request was routed by another ring, and may need the borrower in this one. Only its
+        client's node can keep it in order then.
+
+        The report of a peer's new ring takes another connection, and may overtake such requests."""
+        peer = acceptor.peer
+        if peer is None or (peer.has_same_ring and self.turn.mono_s >= peer.rings_changed_s + _OVERTAKEN_S):
+            return False
+        terms = (group.read_level, group.write_level, group.resp, None)
+        rows = [(INTERNAL.get(args[0]) or find(args), args) for args in group.requests]
+        return any([self.router.may_span(Request(row, args, *terms, NOBODY)) for row, args in rows if row])
 
     def _lanes_for(self, answer: Served, args: list[bytes]) -> Lanes | None:
         """Return the lanes of a group's next request. If it must wait here, so must the later ones."""

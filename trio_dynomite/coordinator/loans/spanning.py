@@ -18,7 +18,7 @@ from typing import TYPE_CHECKING
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import nothing_done
-from trio_dynomite.commands.row import Gather, Row
+from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests.internal_commands import (
@@ -33,6 +33,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY,
     TRY_READING,
     near,
+    scripts_of,
 )
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
 from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_limit
@@ -220,7 +221,29 @@ class Spanning:
             return self.borrower.submit(row, args, caller) if self.is_possible else atomic.CROSS_SLOT
         if row is TRY or row is TRY_READING:
             return atomic.submit(self.router, row, args, caller)
-        client = None if isinstance(caller, Request) else caller.lanes
+        return self._submit(row, args, caller, script, None if isinstance(caller, Request) else caller.lanes)
+
+    def may_span(self, request: Request) -> bool:
+        """As in `Router`."""
+        row, args = request.row, request.args
+        if row.has_one_key or row.spread is not Spread.KEY or row.blocking is not None:
+            return False
+        if row is SPAN or row is TRY or row is TRY_READING:
+            return False
+        script = scripts_of(self.router.keyspace, row, args)
+        return self.is_for_borrower(row, args, request, script) or (bool(script) and self.may_stray())
+
+    def submit_alone(self, request: Request) -> bytes | None:
+        """As in `Router`."""
+        row, args = request.row, request.args
+        if not self.may_span(request):
+            return self.router.submit(row, args, request)
+        request.lanes = Lanes()
+        return self._submit(row, args, request, scripts_of(self.router.keyspace, row, args), request.lanes)
+
+    def _submit(
+        self, row: Row, args: list[bytes], caller: Caller, script: bytes, client: Lanes | None
+    ) -> bytes | None:
         if self.is_for_borrower(row, args, caller, script):
             lanes = Lanes() if client is None else client
             joint = Joint.of(caller, row, args, NOBODY, spanning=self, client=lanes)

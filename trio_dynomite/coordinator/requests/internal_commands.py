@@ -128,6 +128,15 @@ def script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
     return b" " + args[1]
 
 
+def scripts_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
+    """Like `script_of`, also for a packed transaction."""
+    if row is not TRANSACTION:
+        return script_of(ks, row, args)
+    commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
+    rows = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
+    return b"".join(dict.fromkeys([script_of(ks, one, entry) for one, entry in rows if one is not None]))
+
+
 def _try(ks: Any, args: list[bytes]) -> bytes:
     """Run a request with scripts, or nothing of it."""
     name, _, earlier = args[1].partition(b" ")

@@ -63,6 +63,8 @@ class Lane:
     waiting: deque[Waiting] = field(factory=deque)
     waits_here: tuple[Waiting, ...] = ()
     """Requests that wait for a loan to end, a long value, or several keys. No later one overtakes them."""
+    alone_until: int | None = None
+    """After the ring has changed: the order of its last request that may need the borrower now."""
     _is_broken: bool = False
     """A request under way came back undone, so all later ones will."""
     _is_going: bool = False

@@ -40,6 +40,12 @@ class Router(Protocol):
         """Route a request that runs in one step, on any number of keys. `script` is not empty if it may use
         keys that it does not name, and then identifies what does so."""
 
+    def may_span(self, request: Request) -> bool:
+        """Whether a request that was routed by another ring may need the borrower in this one."""
+
+    def submit_alone(self, request: Request) -> bytes | None:
+        """Like `submit`, for such a request or an earlier one, while no other of its lane is under way."""
+
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""
 
