@@ -102,14 +102,10 @@ class Sentinel:
         if any(_leases(route.copies) >= route.others_needed for route in own):
             return True
         # This node's own keys have no majority, but other keys may have one. Sleeping peers must show it.
-        roster, here = self.engine.roster, self.engine.node.datacenter
-        peers = [peer for peer in roster.peers.values() if peer.node.datacenter == here]
-        for peer in peers:
-            if peer.is_asleep:
-                roster.neighbours.call(peer)
-        others = [route for route in table.routes if not route.is_replica]
-        has_majority = any(_leases(route.copies) >= quorum(len(route.copies)) for route in others)
-        return has_majority or 1 + _leases(peers) >= self.quorum
+        others = [route.copies for route in table.routes if not route.is_replica]
+        for peer in [peer for copies in others for peer in copies if peer.is_asleep]:
+            self.engine.roster.neighbours.call(peer)
+        return any(_leases(copies) >= quorum(len(copies)) for copies in others)
 
     def look(self) -> None:
         """Choose the master again, and announce a change to the subscribers on this node."""

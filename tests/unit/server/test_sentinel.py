@@ -101,7 +101,7 @@ def test_a_change_that_was_held_back_is_made_when_a_majority_answers() -> None:
         cluster.pass_time(0.3)
 
 
-@pytest.mark.parametrize(("racks", "deaths"), [([2, 2], 1), ([2, 1], 1), ([2, 2, 2], 2)])
+@pytest.mark.parametrize(("racks", "deaths"), [([2, 2], 1), ([2, 2, 2], 2)])
 def test_a_node_whose_own_keys_lack_a_majority_names_no_dead_master(racks: list[int], deaths: int) -> None:
     simulation = Simulation(layout(racks), 1)
     simulation.start()
@@ -117,6 +117,20 @@ def test_a_node_whose_own_keys_lack_a_majority_names_no_dead_master(racks: list[
 
     masters = [node.front.sentinel.master for node in nodes.values()]
     assert all(master is not None and master.name in nodes for master in masters)
+
+
+def test_a_rack_with_most_nodes_draws_no_clients_when_it_is_cut_off() -> None:
+    simulation = Simulation(layout([1, 3, 1]), 1)
+    simulation.start()
+    rack = {name: node.front for name, node in simulation.nodes.items() if name.startswith("d1r2")}
+    for server in rack.values():
+        server.set_levels(Level.DC_QUORUM, Level.DC_QUORUM)
+    before = [server.sentinel.master for server in rack.values()]
+
+    simulation.isolate(list(rack))
+    simulation.run_for(3)
+
+    assert [server.sentinel.master for server in rack.values()] == before
 
 
 def test_clients_with_tls_get_the_port_for_tls() -> None:
