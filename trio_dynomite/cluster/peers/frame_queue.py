@@ -74,6 +74,8 @@ class FrameQueue:
     _heartbeats: int = 0
     """How many of the frames are heartbeats."""
     _is_holding: bool = False
+    _awaits_store: bool = False
+    """Whether the store will wake the first frame. A second wait would be repeated for all frames."""
 
     def __attrs_post_init__(self) -> None:
         able = self.store.capabilities
@@ -155,7 +157,8 @@ class FrameQueue:
         return self.keys_of_groups(message.entries) if isinstance(message, Groups) else keys_of(message)
 
     def _may_write(self, message: Fields) -> bool:
-        return not isinstance(message, _WRITING) or self.store.when_writable(self._go_on)
+        self._awaits_store = isinstance(message, _WRITING) and not self.store.when_writable(self._woken)
+        return not self._awaits_store
 
     def _pass_heartbeats(self) -> None:
         if self._heartbeats:
@@ -169,7 +172,13 @@ class FrameQueue:
         frame.is_here = True
         self._go_on()
 
+    def _woken(self) -> None:
+        self._awaits_store = False
+        self._go_on()
+
     def _go_on(self) -> None:
+        if self._awaits_store:
+            return
         store = self.store
         while self._frames:
             message = self._frames[0].message
@@ -177,7 +186,8 @@ class FrameQueue:
                 return
             # They may have left the cache again, and a turn cannot wait for a server. Only requests can.
             must_be_here = store.capabilities.is_remote and not isinstance(message, Groups)
-            if must_be_here and not store.when_here(self._keys_of(message), self._go_on):
+            if must_be_here and not store.when_here(self._keys_of(message), self._woken):
+                self._awaits_store = True
                 return
             self._heartbeats -= isinstance(message, Report)
             try:
