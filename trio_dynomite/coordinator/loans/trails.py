@@ -21,6 +21,8 @@ if TYPE_CHECKING:
 
 _TRAIL_BYTES = 1 << 20
 """A trail ends at this size. Until then, the commands on its key do not run in the native core."""
+_NODE_BYTES = 8 << 20
+"""The most for all trails, which `maxmemory` does not count."""
 
 
 @define(eq=False)
@@ -41,6 +43,7 @@ class Trails:
     roster: Roster
     of_key: dict[bytes, Trail] = field(factory=dict)
     """The oldest first."""
+    _size: int = 0
 
     def begin(self, key: bytes) -> None:
         """Follow a key from now on."""
@@ -53,6 +56,7 @@ class Trails:
         """Stop following a key, and return its trail."""
         trail = self.of_key.pop(key, None)
         if trail is not None:
+            self._size -= trail.size
             self.roster.store.watched.unmark((key,))
         return trail
 
@@ -62,8 +66,11 @@ class Trails:
             if (trail := self.of_key.get(key := effects[at + 2])) is not None:
                 trail.bodies += bodies_of([(self.roster.node.id, effects[at : at + FIELDS])])
                 trail.size += len(trail.bodies[-1])
+                self._size += len(trail.bodies[-1])
                 if trail.size > _TRAIL_BYTES:
                     self.end(key)
+        while self._size > _NODE_BYTES:
+            self.end(next(iter(self.of_key)))
 
     def tick(self) -> None:
         """End the trails that are too old."""
