@@ -9,6 +9,7 @@ from tests.sim.spanning import Cluster
 from trio_dynomite.cluster.repair.tombstones import TombstoneCollection
 from trio_dynomite.config.settings import Limits, Repair
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
+from trio_dynomite.coordinator.loans import trails
 from trio_dynomite.data.record import COUNTS
 from trio_dynomite.data.stamp import is_partial
 from trio_dynomite.model import Level
@@ -170,6 +171,54 @@ def test_large_values_can_be_evicted_as_soon_as_their_loan_ends(
     assert all([node.engine.eviction.used < LIMIT for node in made.nodes.values()])
     client(f"SET {{{tag}}}more {'v' * 10_000} EX 99000", "SET $a 1")
     assert client(f"EXISTS {{{tag}}}last {{{tag}}}more") == 2
+
+
+@pytest.mark.parametrize("core", ["1", "0"])
+def test_a_partial_cutoff_of_another_datacenter_deletes_no_new_count(
+    core: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    if core == "0":
+        monkeypatch.setenv("TRIO_DYNOMITE_NATIVE", "0")
+    limits = Limits(max_memory=LIMIT, max_memory_policy="allkeys-lru")
+    made = Simulation(evolve(layout([1, 1, 1], [1]), limits=limits), 1)
+    made.start()
+    cluster = Cluster(made)
+    first, _, third = made.nodes[A].engine.table.of_key(b"{t}").local_names
+    near, far, held = cluster.client(first, QUORUM), cluster.client("d2r1n1"), list[EarlyCollection]()
+    made.crash(third)
+    made.run_for(3.0)
+    names = [f"{{t}}{number:0600}" for number in range(100)]
+    with monkeypatch.context() as patch:
+        patch.setattr(EarlyCollection, "tick", lambda self: None)
+        near("HSET {t} kept 1", *[f"{verb} {name} 1" for name in names for verb in ("SADD", "SREM")])
+        made.run_for(0.5)  # so that the cutoff is after these tombstones
+        patch.setattr(EarlyCollection, "_step", lambda self: held.append(self))
+        made.nodes["d2r1n1"].engine.eviction.garbage._begin(may_leave_out=True)
+        cluster.run_until(lambda: held)
+    monkeypatch.setattr(EarlyCollection, "tick", lambda self: None)
+    replies = near.send("HINCRBY {t} new 1", "INCR {t}new")
+    made.nodes["d2r1n1"].engine.turn.soon(held[0]._step)
+    made.run_for(0.5)
+    store = made.nodes[first].engine.store
+    assert is_partial(store.cutoffs[store.slot_of(b"{t}")])
+    assert replies == [1, 1]
+    assert far.all("HINCRBY {t} new 1", "INCR {t}new") == [2, 2]
+
+
+def test_the_changes_of_large_values_after_their_loans_take_little_memory(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(trails, "_NODE_BYTES", 100_000)
+    made = Simulation(layout([1, 1, 1]), 1)
+    made.start()
+    cluster = Cluster(made)
+    client, key = cluster.client(level=QUORUM), cluster.keys["$a"]
+    writes = [f"SET {{{key.decode()}}}{number} {'v' * 17_000}" for number in range(4)]
+    client("MULTI", *writes, "SET $b 1", "EXEC")
+    cluster.run_until(lambda: not cluster.has_loans)
+    client.all(*3 * writes)
+    kept = made.nodes[cluster.primary(key)].engine.lender.trails.of_key.values()
+    assert 50_000 < sum([len(body) for trail in kept for body in trail.bodies]) <= 100_000
 
 
 def test_keys_on_loan_cause_no_refusal() -> None:

@@ -138,6 +138,8 @@ class TombstoneCollection:
     """Whether memory is limited, so that the removal goes on in every turn, not only in ticks."""
     on_emptied: Callable[[bytes, int], None] = lambda key, cutoff: None
     """Called with each `Emptied` collection. Its primary ends the expiry time, for the next round."""
+    on_partial: Callable[[], None] = lambda: None
+    """Called when a peer announces or sends a partial cutoff."""
     _goes_on: bool = False
     _next_s: float = 0.0
     _slots: deque[tuple[int, int]] = field(factory=deque)
@@ -241,6 +243,8 @@ class TombstoneCollection:
         for it."""
         cutoff = unpack(call.cutoff)
         self.roster.keyspace.clock.hear(cutoff)
+        if is_partial(cutoff):
+            self.on_partial()
         self._slots.extend([(slot, cutoff) for slot in call.slots])
         self._hurry()
         return True

@@ -14,6 +14,8 @@ minority first lets tombstones take the room that its keys leave: keys that only
 A primary may fail before it has told anyone of a partial cutoff. Counts have no timestamp of their own, so
 that cutoff would later delete the counters that its successor has begun. Under a `volatile` policy, a node
 therefore begins counters with a written value until it has read all replicas (`Store.may_lack_cutoffs`).
+The primaries of other datacenters count while a round is under way. So a partial cutoff is announced, too,
+and all replicas begin counters with a written value until they have it.
 
 Effects on a lent key may still come, with timestamps after that of its loan. So its slot gets a cutoff from
 before the loan. It gets no partial one, which would delete the counts that the borrower begins meanwhile.
@@ -58,6 +60,8 @@ _AGAIN_S = 2.0
 """Between two rounds, unless there are many new tombstones."""
 _EXPIRY_MS = 200
 """After this time, an expired key has usually lost its value."""
+_ROUND_S = 5.0
+"""A round takes less, beside the wait for a replica that hangs."""
 
 
 @define(eq=False)
@@ -101,10 +105,13 @@ class EarlyCollection:
     _least: int = 0
     """The least garbage since the last round."""
     _again_s: float = 0.0
+    _expected_until_s: float | None = None
+    """Set while some replicas may get a partial cutoff before the counts of another datacenter."""
 
     def __attrs_post_init__(self) -> None:
         self._hints_max = self.roster.hints.bytes_max
         self.roster.own.abilities |= int(Ability.PARTIAL_CUTOFFS)
+        self.tombstones.on_partial = self._expect_partial
 
     def configure(self, limit: int, policy: str) -> None:
         """Follow `maxmemory` and its policy."""
@@ -118,16 +125,25 @@ class EarlyCollection:
         # Other engines have no limit themselves, but their replicas in memory may.
         may_be_limited = self._limit or not self.roster.store.capabilities.is_in_memory
         routes = self.table.routes if may_be_limited and self._policy.startswith("volatile") else ()
-        self.roster.store.may_lack_cutoffs = any(
+        self.roster.store.may_lack_cutoffs = self._expected_until_s is not None or any(
             not (peer.is_open and peer.synced)
             for route in routes
             if route.is_replica and not route.remote and len(route.copies) > route.others_needed
             for peer in route.copies
         )
 
+    def _expect_partial(self) -> None:
+        roster = self.roster
+        if any([route.remote for route in self.table.routes]):
+            self._expected_until_s = roster.turn.mono_s + roster.settings.down_after_s + _ROUND_S
+            roster.store.may_lack_cutoffs = True
+
     def tick(self) -> None:
         """Begin a round if there are too many tombstones."""
         usage, bound, now_s = self.roster.store.usage, self._limit // _PARTS, self.roster.turn.mono_s
+        if self._expected_until_s is not None and now_s > self._expected_until_s:
+            self._expected_until_s = None
+            self.check_replicas()
         if usage is None or not self._limit or self._awaited or self._steps:
             return
         garbage = usage.garbage
@@ -203,7 +219,12 @@ class EarlyCollection:
             return
         ours = roster.store.slot_digests(question.slots)
         self._awaited += len(question.links)
+        leaves_out = len(question.needed) < len(list(question.route.everywhere()))
+        if leaves_out:
+            self._expect_partial()
         for peer, link in question.links.items():
+            if leaves_out:
+                roster.broadcasts.send(peer, RaiseCutoff(pack(question.partial_cutoff), []))
             roster.broadcasts.send(peer, RaiseCutoff(pack(cutoff), []))
             answered = partial(self._answered, question, cutoff, ours, peer)
             roster.broadcasts.send(peer, AskMixedSlotDigests(question.slots), answered)
