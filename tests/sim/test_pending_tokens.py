@@ -317,3 +317,45 @@ def test_a_node_that_was_copying_and_starts_first_waits_for_the_owners() -> None
     wait_serving(simulation)
     assert owners(simulation) == {"a", "first", "last"}
     assert is_readable(simulation)
+
+
+@pytest.mark.parametrize("mistake", ["token", "partitioner"])
+def test_new_nodes_that_a_seed_refuses_begin_no_ring(mistake: str) -> None:
+    simulation = filled("a", "b")
+    nodes = [simulation.add(a_node(f"0{rack}", f"rack-{rack}", (16383,)), ["0a", "0b", "a"]) for rack in "ab"]
+    for node in nodes:
+        if mistake == "partitioner":
+            node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, partitioner="murmur"))
+        node.start()
+        node.engine.roster.members.silent = [("a", PEER_PORT)]
+    simulation.run_for(5.0)
+    assert not any(node.engine.roster.members.is_introduced for node in nodes)
+
+
+def test_a_node_with_a_taken_token_does_not_get_it_through_another_new_node() -> None:
+    simulation = filled("a")
+    wrong = start_slowly(simulation, "0", "rack-a", 16383, "a")
+    simulation.run_for(0.3)
+    simulation.nodes["a"].pause()
+    right = start_slowly(simulation, "right", "rack-b", 16383, "a", "0")
+    right.engine.roster.members.silent = [("a", PEER_PORT)]
+    wrong.seeds = ["a", "right"]
+    simulation.run_for(0.8)
+    simulation.nodes["a"].resume()
+    hurry(right)
+    simulation.run_for(6.0)
+    assert owners(simulation) == {"a", "right"}
+    assert not wrong.engine.roster.has_served
+    assert is_readable(simulation)
+
+
+def test_refused_nodes_without_tokens_begin_no_ring_after_a_restart() -> None:
+    simulation = filled("a")
+    nodes = [simulation.add(a_node(name, f"rack-{name}"), ["a", "x", "y"]) for name in "xy"]
+    for node in nodes:
+        node.settings = evolve(node.settings, cluster=evolve(node.settings.cluster, name="misspelt"))
+        node.start()
+        node.engine.store.is_restored = True  # it wrote an empty snapshot when it stopped
+        node.engine.roster.members.silent = [("a", PEER_PORT)]
+    simulation.run_for(4.0)
+    assert not any(node.engine.roster.members.is_introduced for node in nodes)

@@ -88,8 +88,8 @@ class Members:
     """The data is of an older version, which did not store the members."""
     _recalled: list[str] | None = None
     """The members that its own data names, unless that may be outdated. `init` writes an empty list."""
-    _is_refused: bool = False
-    """A seed refused this node's last question."""
+    _refusals: dict[Address, str] = field(factory=dict)
+    """Why seeds have refused this node. Another seed's answer does not change that."""
     _has_answer: bool = False
     """A seed has sent its members."""
     _was_learner: bool = False
@@ -618,6 +618,7 @@ class Members:
         away = [(peer.node.host, peer.node.peer_port) for peer in peers if not peer.is_up]
         found = [address for address in dict.fromkeys([*seeds, *self.met, *away]) if address not in known]
         self.has_nobody = not found
+        self._refusals = {one: self._refusals[one] for one in found if one in self._refusals}
         return found
 
     def answered(
@@ -629,25 +630,32 @@ class Members:
             return None
         told = list(map(decode_member, members))
         self.hear(told, plan)
-        reason = self._find_out(name, told)
-        self._is_refused = reason is not None
+        if reason := self._find_out(name, told):
+            self.refused(address, reason)
+            return reason
+        self._refusals.pop(address, None)
         # Another process of this machine knows no more than this one.
-        if reason is None and not (self._may_be_owner and name in self.roster.settings.siblings):
+        if not (self._may_be_owner and name in self.roster.settings.siblings):
             self._has_answer = True
             if self._knows_enough([one for one in self.silent if one != address]):
                 self._introduced("a seed sent the members")
-        return reason
+        return None
 
     def _knows_enough(self, silent: Collection[Address | str]) -> bool:
         """Whether the answers so far show the cluster, although these seeds have given none.
 
-        New nodes that only know each other must not begin a ring beside the one of a slower seed."""
+        New nodes that only know each other must not begin a ring beside the one of a seed that is slower,
+        or refuses them. A member does not hold them up, unless it knows another owner of their token."""
         if self._does_any_serve:
             return not self._may_be_owner  # one that serves decides if this node is new
-        if self.roster.store.is_restored and not self._may_be_owner:
+        # A node that was stopped while it was refused has a snapshot, but no range.
+        is_still_refused = self._refusals and self.roster.holdings.ring is None
+        if self.roster.store.is_restored and not (self._may_be_owner or is_still_refused):
             return True
+        if any(map(is_token_taken, self._refusals.values())):
+            return False
         known = {(one.host, one.peer_port) for one in self.known.values()}
-        return all([isinstance(one, str) or one in known for one in silent])
+        return all([isinstance(one, str) or one in known for one in (*silent, *self._refusals)])
 
     def give_way(self, refusal: str) -> None:
         """Give up the token that this new node has for lack of a configured one, if its rack has an owner."""
@@ -672,7 +680,7 @@ class Members:
             self._introduced("a seed sent the members")
         elif self.has_nobody and (self._was_alone or waited_s > FIRST_S):
             self._introduced("there is no other node to ask")
-        elif waited_s > self.wait_s and not self._is_refused and not self._may_be_missing_others:
+        elif waited_s > self.wait_s and not self._refusals and not self._may_be_missing_others:
             self._introduced("no seed answered in time")
 
     @property
@@ -701,9 +709,9 @@ class Members:
             if self.may_lack_others:
                 self.roster.log("members.alone")
 
-    def refused(self) -> None:
+    def refused(self, address: Address, reason: str) -> None:
         """Note a refusal: this node must not start a second cluster beside the seed's."""
-        self._is_refused = True
+        self._refusals[address] = reason
 
     def tick(self) -> None:
         """Wait for seeds, and exchange members with a random peer when due."""

@@ -76,7 +76,7 @@ class Question:
                 self.failure = roster.members.answered(self.address, answer.name, answer.members, answer.plan)
         elif isinstance(answer, Refuse | Goodbye):
             self.failure = f"it refused: {answer.reason}"
-            roster.members.refused()
+            roster.members.refused(self.address, answer.reason)
             if isinstance(answer, Refuse):
                 roster.identity.refused(None, answer)
 

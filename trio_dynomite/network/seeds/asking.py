@@ -116,7 +116,7 @@ class Asking:
             self._note(address, "connecting timed out", is_silent=True)
             return
         except UnprovenError as error:
-            self.caller.hub.turn(self.members.refused)
+            self.caller.hub.turn(partial(self.members.refused, address, str(error)))
             self._note(address, str(error))
             return
         except OSError as error:
