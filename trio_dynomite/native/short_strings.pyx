@@ -4,10 +4,11 @@ Native functions run only on these keys (`running.pyx`).
 """
 
 cimport cython
-from libc.stdint cimport uint8_t, uint32_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t
 
 from trio_dynomite.native.clocked cimport Clocked
 from trio_dynomite.native.keys cimport mark_size
+from trio_dynomite.native.keyspace cimport parse_number
 from trio_dynomite.native.records cimport (
     DELETED, HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_KNOWN, WAS_USED, Entry, Places, Table, date_of, key_of,
     stamp_from_int,
@@ -21,6 +22,8 @@ cdef enum:
     VALUE_MAX = 2048  # a change of the expiry time sends the value again, which costs little up to here
     HIDDEN_MARK = 15
 
+cdef int64_t LIFETIME_MAX = 1_000_000_000_000  # in any unit, far from an overflow
+
 cdef enum:  # more flags of an entry
     IS_BLIND = 16  # it overwrites a record that was not read
     NUMBER_AT = 8  # the bits from here on have the number of its last sending
@@ -28,16 +31,24 @@ cdef enum:  # more flags of an entry
 
 
 cdef bint _overwrites(Request* request) except -1:
-    """Whether a placed request sets a string, whatever was at its key."""
+    """Whether a placed request surely sets a string, whatever was at its key. One that is refused needs its
+    record: at a quorum level, the replicas compare it."""
     cdef Command command = <Command>request.command
     if command.native == NULL or not command.writes:
         return False
     if command.name != b"set":
-        return command.name == b"setex" or command.name == b"psetex"
+        return (command.name == b"setex" or command.name == b"psetex") and _is_lifetime(request, 2)
     if request.count != 5:
         return request.count == 3
     cdef const uint8_t* option = request.args[3]
-    return request.sizes[3] == 2 and option[1] | 32 == c"x" and (option[0] | 32 == c"e" or option[0] | 32 == c"p")
+    if request.sizes[3] != 2 or option[1] | 32 != c"x" or (option[0] | 32 != c"e" and option[0] | 32 != c"p"):
+        return False
+    return _is_lifetime(request, 4)
+
+
+cdef bint _is_lifetime(Request* request, int at) noexcept:
+    cdef int64_t number = 0
+    return parse_number(request.args[at], request.sizes[at], &number) and 0 < number < LIFETIME_MAX
 
 
 cdef inline bint _fits(bytes key, tuple record) except -1:
@@ -91,7 +102,7 @@ cdef class ShortStrings(Clocked):
         return True
 
     cdef int end_overwrite(self, Request* request) except -1:
-        """Forget that absence if the request was refused."""
+        """Forget that absence if the request has failed all the same."""
         cdef Entry* entry = self.table.held(request.slot, request.args[1], request.sizes[1])
         if entry != NULL and not entry.listed & IS_CHANGED:
             self.table.forget(request.slot, request.args[1], request.sizes[1])
