@@ -13,7 +13,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.batch import Batch, Waiter, nothing_done
 from trio_dynomite.cluster.peers.link import NO_LANE
 from trio_dynomite.commands.long_replies import Pieces
-from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
 from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
@@ -254,6 +254,11 @@ class Quorums:
             announcer.done(now)
         return now
 
+    def _keys_on(self, route: Route, row: Row, args: list[bytes]) -> list[bytes]:
+        """Return the keys of a write that its replicas compare. Those of other routes were only guests."""
+        keys, of_key = row.keys(args), self.forwarder.router.table.of_key
+        return keys if row.gather is Gather.NO else [key for key in keys if of_key(key) is route]
+
     def _verify(
         self,
         route: Route,
@@ -268,7 +273,7 @@ class Quorums:
         everywhere = caller.write_level == Level.DC_EACH_SAFE_QUORUM
         # Without a guard, other datacenters may be the first to acknowledge.
         remote = sum(map(len, route.remote.values())) if everywhere and not route.is_guarded else 0
-        keys, need = row.keys(args), route.others_needed + remote
+        keys, need = self._keys_on(route, row, args), route.others_needed + remote
         write = VerifiedWrite(
             self.comparing, route, caller.write_level, keys, term=route.term, batch=batch, need=need
         )
@@ -302,9 +307,8 @@ class Quorums:
             return reply
         if (full := over_limit(self.comparing.load, caller)) is not None:
             return full
-        confirmation = Confirmation(
-            self.comparing, route, caller.write_level, row.keys(args), term=route.term
-        )
+        keys = self._keys_on(route, row, args)
+        confirmation = Confirmation(self.comparing, route, caller.write_level, keys, term=route.term)
         confirmation.reply = reply
         confirmation.begin(_waiter(caller, announcer), compared)
         return None
