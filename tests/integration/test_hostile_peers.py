@@ -90,7 +90,14 @@ def unharmed(cluster: LocalCluster) -> Iterator[None]:
     node.command("SET", "kept", "as it was")
     node.command("SET", "bystander", "x")
     wait_until(lambda: all(each.command("DBSIZE") == 2 for each in cluster), "all have it")
-    before = [view(each) for each in cluster]
+    before = []
+
+    def are_all_alive() -> bool:
+        """A node that has started last may still be suspected."""
+        before[:] = map(view, cluster)
+        return all(one["gossip_alive"] == one["gossip_members"] for one in before)
+
+    wait_until(are_all_alive, "no node is suspected")
     with Bystander(node).watching() as bystander:
         yield
         bystander.wait_more()
