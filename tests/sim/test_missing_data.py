@@ -233,6 +233,49 @@ def test_empty_node_waits_while_deleted_nodes_serve(is_last_copy: bool) -> None:
     assert values(simulation, A) == ({VALUE, ABSENT} if is_last_copy else {VALUE})
 
 
+def without_the_replicas_of_a_range(*, on_disks: bool) -> Simulation:
+    """The second node of each rack is stopped, and not in the file of the next starts."""
+    simulation = filled(2, 2, on_disks=on_disks)
+    for name in (B, "d1r2n2"):
+        simulation.crash(name)
+        del simulation.nodes[name]
+    edit(simulation, simulation.settings.nodes[::2])
+    simulation.run_for(2.0)
+    return simulation
+
+
+def assert_waits_for_deleted_nodes(simulation: Simulation, *names: str) -> None:
+    simulation.run_for(4.5)
+    for name in names:
+        assert reason(simulation, name).endswith(f"that had them are not in [[nodes]] ({B}, d1r2n2)")
+
+
+@pytest.mark.parametrize("on_disks", [False, True])
+def test_restarts_in_turn_without_all_replicas_of_a_range_need_an_accepted_loss(on_disks: bool) -> None:
+    simulation = without_the_replicas_of_a_range(on_disks=on_disks)
+    for name in (A, SECOND):  # in memory, the second learns the former ring from the first
+        simulation.crash(name)
+        start(simulation, name)
+        assert_waits_for_deleted_nodes(simulation, A, name)
+
+    accept_loss(simulation, A)
+
+    assert values(simulation, SECOND) == {VALUE, ABSENT}
+
+
+def test_wiped_node_learns_of_deleted_replicas_and_remembers_them() -> None:
+    simulation = without_the_replicas_of_a_range(on_disks=True)
+    stop_all(simulation)
+    simulation.nodes[A].disk.restore(None)
+    start(simulation)
+    assert_waits_for_deleted_nodes(simulation, A, SECOND)
+
+    stop_all(simulation)
+    start(simulation, A)
+
+    assert_waits_for_deleted_nodes(simulation, A)
+
+
 def test_removal_of_the_only_replica_needs_an_accepted_loss() -> None:
     simulation = filled(2)
     stop_all(simulation)

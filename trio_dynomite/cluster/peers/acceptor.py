@@ -365,10 +365,11 @@ class Acceptor:
         self.peer.called_from = self.caller
         roster.introduced(self)
         self._reader.frame_max = FRAME_MAX
-        identity = roster.identity.welcome(self.peer, claim)
+        report = report_in(hello)
+        identity = roster.identity.welcome(self.peer, claim, report)
         welcome = Welcome(roster.node.name, identity=identity, **asdict(roster.report(self.peer)))
         self.pipe.write(welcome.encoded())
-        roster.peer_reported(self.peer, report_in(hello))
+        roster.peer_reported(self.peer, report)
         roster.peer_called(self.peer)
 
     def _on_members(self, asked: AskMembers) -> None:

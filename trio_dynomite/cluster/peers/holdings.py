@@ -2,7 +2,8 @@
 
 They are stored with the data, as the last ring in which an initial sync was complete. So a node notices
 ranges that it lacks after `[[nodes]]` was edited, after it got another node's backup, or after it was
-stopped while it copied. It does not serve them before it has read a node that has them.
+stopped while it copied. It does not serve them before it has read a node that has them. Without seeds, a node
+that starts empty learns the former ring from its peers.
 
 Data can also have all ranges and be **behind**: a snapshot of a killed node, a backup, an old copy of a disk.
 The store knows some of these cases (`storage/last_run.py`). Peers see the others, and a node that has lost
@@ -23,6 +24,9 @@ from trio_dynomite.topology.view import View
 if TYPE_CHECKING:
     from trio_dynomite.model import Node
     from trio_dynomite.storage.store import Store
+
+FormerRange = tuple[int, int, tuple[str, ...]]
+"""The first slot, the last slot and the replicas."""
 
 
 @frozen
@@ -53,8 +57,10 @@ class Holdings:
     """For some of them, the slots that they have not sent completely, because of writes in doubt."""
     unlisted: dict[str, set[str]] = field(factory=dict)
     """For some of them, their primaries that are not in this node's `[[nodes]]`."""
-    former_nodes: Mapping[str, Node] = field(factory=dict)
-    """The nodes of `ring` at the start."""
+    former_ring: View | None = None
+    """`ring` at the start."""
+    told: set[FormerRange] = field(factory=set)
+    """The ranges of former rings that peers remember. Used without a `ring`."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
     is_behind: bool = False
@@ -65,18 +71,25 @@ class Holdings:
     """Why the initial sync cannot end, if only an operator or a returning node can change that."""
     _missing: tuple[View, list[Missing]] | None = None
 
+    @property
+    def former_nodes(self) -> Mapping[str, Node]:
+        """The nodes of `former_ring`."""
+        return {} if self.former_ring is None else self.former_ring.nodes
+
     def recall(self, stored: Mapping[str, Any] | None, store: Store, view: View) -> None:
         """Read the stored holdings. Data without any is of an older version.
 
         It is taken to be complete, unless all its records belong to other nodes."""
         self.is_behind |= store.may_lack_writes or bool(stored and stored.get("is_behind"))
         self.elders.update(stored.get("elders", ()) if stored else ())
+        for first, last, names in stored.get("told", ()) if stored else ():
+            self.told.add((first, last, tuple(names)))
         if store.is_superseded:
             return
         if stored and "ring" in stored:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
-            self.former_nodes = self.ring.nodes
+            self.former_ring = self.ring
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
@@ -86,9 +99,28 @@ class Holdings:
     def stored(self) -> dict[str, Any]:
         """The holdings in the form that `recall` reads."""
         if self.ring is None:
-            return {"is_behind": self.is_behind, "elders": sorted(self.elders)}
+            return {"is_behind": self.is_behind, "elders": sorted(self.elders), "told": sorted(self.told)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
         return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind}
+
+    def ranges_before(self, ring: int) -> list[FormerRange]:
+        """The ranges of the last ring that this node remembers, other than the one with this number."""
+        if self.ring is None:
+            return sorted(self.told)
+        view = self.former_ring if self.ring.ring == ring else self.ring
+        if view is None or view.ring == ring:
+            return []
+        slot_of = view.partitioner.slot_of_position
+        return [(slot_of(part.first), slot_of(part.last), part.placement.all) for part in view.ranges]
+
+    def formers_of(self, part: Missing) -> list[frozenset[str]]:
+        """The other nodes that had a missing part: a set for each former range in it."""
+        if part.formers is not None:
+            return [part.formers]
+        # With Dynomite's partitioners, two ranges can share a slot. That only makes the node more careful.
+        told = [one for one in sorted(self.told) if one[0] <= part.slots[-1] and part.slots[0] <= one[1]]
+        formers = [frozenset(names) - {self.me} for _, _, names in told]
+        return [names for names in formers if names != part.replicas]
 
     def note_read(self, name: str, withheld: set[int]) -> None:
         """Note a complete sync with a peer."""

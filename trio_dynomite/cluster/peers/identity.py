@@ -24,7 +24,7 @@ from attrs import define
 from trio_dynomite.cluster.peers.members import unknown_peer
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.messages import Claim, History, Refuse
+from trio_dynomite.protocol.messages import Claim, History, Refuse, Report
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -113,11 +113,11 @@ class Identity:
         is_like_us = self.roster.members.is_open and self.is_durable
         return peer.name in self.durable_nodes or is_like_us
 
-    def claim(self, caller: Node | None = None) -> list[Any] | None:
+    def claim(self, caller: Node | None = None, ring: int | None = None) -> list[Any] | None:
         """The identity as the last field of a message, or of the answer to a caller; None if none is sent."""
         if not (self.run and self.roster.own.abilities):
             return None
-        history = self.roster.runs.history(caller, self.roster.own.view.nodes)
+        history = self.roster.runs.history(caller, self.roster.own.view.nodes, ring)
         return Claim(self.run, self.data, self.founders, history).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
@@ -126,11 +126,13 @@ class Identity:
 
     # Incoming connections
 
-    def welcome(self, peer: Peer, claim: Claim) -> list[Any] | None:
+    def welcome(self, peer: Peer, claim: Claim, report: Report) -> list[Any] | None:
         """Accept the identity of a caller, and return the one for the answer."""
         self.join(claim.founders)
         self._note_history(peer, claim.history)
-        return self.claim(peer.node)
+        # With seeds, members stay in the ring until they are forgotten, which accepts a loss.
+        needs_ranges = not (report.has_all_data or self.roster.members.is_open)
+        return self.claim(peer.node, report.ring if needs_ranges else None)
 
     def why_refuse(self, members: Sequence[bytes], claim: Claim) -> Refuse | None:
         """Why the caller cannot be the first of `members`; None if it can."""

@@ -28,7 +28,7 @@ def warm_up(roster: Roster, waited_s: float) -> None:
     is_time = waited_s > roster.settings.warm_up_s and not roster.syncs
     if (unheard and not is_time) or roster.syncs.to_copy():
         return
-    reason = _why_wait(roster) or _why_unlisted(roster, unheard)
+    reason = _why_unlisted(roster, unheard) or _why_wait(roster)
     if is_time and roster.settings.accepts_loss and not roster.has_served and not roster.identity.is_refused:
         if reason:
             roster.log("data.given_up", reason=reason)
@@ -132,8 +132,10 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         roster.holdings.read - withholding,
         [roster.peers[name] for name in sorted(part.replicas)],
     )
-    if any(peer.name in read and peer.is_serving and peer.has_all_data for peer in replicas):
-        return ""
+    if serving := [peer for peer in replicas if peer.name in read and peer.is_serving and peer.has_all_data]:
+        # With another `[[nodes]]`, a peer has all data of other ranges.
+        has_part = roster.members.is_open or any(peer.has_same_ring for peer in serving)
+        return "" if has_part else _why_unread(roster, part, read)
     if doubting := sorted(name for name in withholding if _may_have_data(roster, roster.peers[name])):
         return f"the nodes that have them wait for the outcome of writes in doubt ({', '.join(doubting)})"
     if part.formers is not None:
@@ -151,8 +153,16 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return f"nodes that may have them must restart with this node in [[nodes]] ({awaited})"
     if not roster.members.is_open and (removed := roster.holdings.elders - roster.own.view.nodes.keys()):
         return f"nodes that may have them are not in [[nodes]] ({', '.join(sorted(removed))})"
+    if reason := _why_unread(roster, part, read):
+        return reason
     silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
+
+
+def _why_unread(roster: Roster, part: Missing, read: set[str]) -> str:
+    """Why a part cannot be served, because no node was read that had one of the former ranges in it."""
+    unread = [sorted(names) for names in roster.holdings.formers_of(part) if names and not names & read]
+    return next(filter(None, [_why_moved(roster, names) for names in unread]), "")
 
 
 def _elders(roster: Roster, part: Missing) -> str:

@@ -53,12 +53,16 @@ class Runs:
         self.holdings.is_behind, self.holdings.has_caught_up = False, True
         self._runs_ms = self._runs_ms[-1:]
 
-    def history(self, caller: Node | None, members: Collection[str]) -> History:
-        """This node's history; for a caller, also what this node knows of that one."""
+    def history(self, caller: Node | None, members: Collection[str], ring: int | None) -> History:
+        """This node's history; for a caller, also what this node knows of that one.
+
+        `ring` is the caller's, if it needs to know the ranges before that."""
         history = History(self._runs_ms, self.holdings.is_behind)
         if caller is not None:
             history.saw_later_run = caller.name in self._gone_back
             history.elders = self._elders_of(caller, members)
+        if ring is not None:
+            history.former_ranges = tuple(self.holdings.ranges_before(ring))
         return history
 
     def _elders_of(self, node: Node, members: Collection[str]) -> tuple[str, ...]:
@@ -71,7 +75,7 @@ class Runs:
     def hear(self, name: str, history: History) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
         holdings, runs_ms, met_ms = self.holdings, history.runs_ms, self._met_ms.get(name, 0)
-        before = met_ms, holdings.is_behind, len(holdings.elders)
+        before = met_ms, holdings.is_behind, len(holdings.elders), len(holdings.told)
         if self._runs_ms and runs_ms and runs_ms[-1] != met_ms:
             has_gone_back = met_ms not in runs_ms and met_ms > min(runs_ms)
             (self._gone_back.add if has_gone_back else self._gone_back.discard)(name)
@@ -80,4 +84,6 @@ class Runs:
             self.were_behind.add(name)
         holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
         holdings.elders.update(history.elders)
-        return before != (met_ms, holdings.is_behind, len(holdings.elders))
+        if holdings.ring is None:
+            holdings.told.update(history.former_ranges)
+        return before != (met_ms, holdings.is_behind, len(holdings.elders), len(holdings.told))
