@@ -129,6 +129,21 @@ def test_an_unreachable_peer_is_left_behind_unless_it_has_ended(has_ended: bool)
     assert drained(simulation, 5) == ([] if has_ended else [there])
 
 
+@pytest.mark.parametrize("has_ended", [False, True])
+def test_a_peer_is_not_left_behind_only_because_its_next_call_is_not_due(has_ended: bool) -> None:
+    simulation = with_keys([1], [1])
+    here, there = simulation.nodes
+    simulation.isolate([there])
+    simulation.run_for(4)
+    assert simulation.ask(here, Level.DC_ONE, b"SET", b"key", b"value") == b"+OK\r\n"
+    simulation.network.heal()
+    if has_ended:
+        simulation.crash(there)
+
+    assert drained(simulation, 3) == []
+    assert has_ended or simulation.nodes[there].engine.keyspace.get(b"key") == b"value"
+
+
 def test_a_drain_does_not_wait_for_a_peer_with_a_full_disk() -> None:
     simulation = with_keys([1, 1, 1])
     here, _, there = simulation.nodes

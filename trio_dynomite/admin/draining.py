@@ -48,10 +48,27 @@ async def drain(engine: Engine, turn: Callable[..., object], *, repair_s: float 
     # A busy node may never be idle. By now, it only passes on new requests and the writes of other nodes.
     gate, start_s = engine.store.gate, engine.turn.mono_s
     made = 0 if gate is None else gate.made
-    while (gate is not None and gate.safe < made) or _awaited(engine, start_s):
+    called_s: dict[Peer, float] = {}
+    while (
+        _calls_cut_off(engine, turn, called_s)
+        or (gate is not None and gate.safe < made)
+        or _awaited(engine, start_s)
+    ):
         await trio.sleep(_POLL_S)
     turn()
     return left_behind(engine, start_s)
+
+
+def _calls_cut_off(engine: Engine, turn: Callable[..., object], called_s: dict[Peer, float]) -> bool:
+    """Call each peer that is `_cut_off` once, and return whether one may still answer.
+
+    What is known of it is as old as the last attempt. Since then, it may have returned or ended."""
+    peers, now_s = dict.fromkeys(_cut_off(engine)), trio.current_time()
+    for peer in peers:
+        if peer not in called_s:
+            called_s[peer] = now_s
+            turn(partial(engine.roster.on_called, peer))
+    return any([now_s < called_s[peer] + engine.roster.settings.down_after_s for peer in peers])
 
 
 def to_serve(engine: Engine) -> list[Peer]:
