@@ -52,7 +52,7 @@ def listener(server_path: str) -> Iterator[Connection]:
         wire.connect(server_path)
         connection = Connection(wire)
         connection(b"HELLO", b"3")
-        connection(b"CONFIG", b"SET", b"notify-keyspace-events", b"EA")
+        connection(b"CONFIG", b"SET", b"notify-keyspace-events", b"EAn")
         connection(b"PSUBSCRIBE", CHANNEL + b"*")
         yield connection
         connection(b"CONFIG", b"SET", b"notify-keyspace-events", b"")
@@ -65,6 +65,12 @@ def heard(listener: Connection) -> Events:
     return [(channel.removeprefix(CHANNEL).decode(), key) for _, _, channel, key in texts]
 
 
+def new_first(events: Events) -> Events:
+    """Valkey announces SMOVE's new destination later, and a key that one command makes and deletes."""
+    lasting = [(name, key) for name, key in events if name != "new" or ("del", key) not in events]
+    return sorted(lasting, key=lambda event: event[0] != "new")
+
+
 def lines(text: str) -> list[tuple[bytes, ...]]:
     return [tuple(line.encode().split()) for line in text.split(", ")]
 
@@ -73,6 +79,7 @@ def lines(text: str) -> list[tuple[bytes, ...]]:
 @ordinary
 @given(conversation=CONVERSATIONS)
 @example(lines("SET a x EX 1000, PERSIST a, PERSIST a, GETEX a EX 10, GETEX a PERSIST, GETEX a EXAT 1"))
+@example(lines("SET a x, SET b y, COPY a b REPLACE, RENAME a b, SADD a x, COPY a b REPLACE, RENAME a b"))
 @example(lines("SET a x EXAT 1, SET a x, SET a x EXAT 1"))
 @example(lines("HSETEX a EX 1000 FIELDS 1 f x, HPERSIST a FIELDS 1 f, HGETEX a PX 9000 FIELDS 1 f"))
 @example(
@@ -90,10 +97,11 @@ def test_the_same_events_are_published(
     valkey(b"FLUSHALL")
     subject = make_subject(2)
     told = listen(subject.ks)
+    subject.ks.store.on_new = lambda key: told.append(("new", key))
     for request in conversation:
         if request[0].upper() not in (b"PLANT", b"SPOP", b"MSETEX"):
             told.clear()
             heard(listener)
             subject(*request)
             valkey(*request)
-            assert told == heard(listener), request
+            assert new_first(told) == new_first(heard(listener)), request

@@ -463,6 +463,8 @@ class StoreKeyspace(Reads):
         record = self._live(source)
         if record is None:
             return
+        if self.store.on_new is not None:
+            self.delete(target)  # as in Redis, it becomes a new key
         if kind(record) == "string":
             self.put_item(target, text(record), record[EXPIRES], client_flags(record))
             return

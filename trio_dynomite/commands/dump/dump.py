@@ -143,6 +143,8 @@ def restore(ks: Keyspace, args: list[bytes], loader: Callable[[bytes], Loaded] |
         if ks.delete(key) and ks.wants_events:
             ks.event("del", key)
         return OK
+    if ks.wants_events and loaded[0] == "string":
+        ks.delete(key)  # it becomes a new key, like those of other types
     put_loaded(ks, key, loaded, expires_ms)
     if ks.wants_events:
         ks.event("restore", key)
