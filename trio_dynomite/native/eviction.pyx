@@ -5,7 +5,7 @@ from libc.stdint cimport int64_t
 
 from trio_dynomite.native.buffers cimport add, release
 from trio_dynomite.native.clients cimport Route
-from trio_dynomite.native.keys cimport mark_size
+from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size
 from trio_dynomite.native.keyspace cimport EVICTED, Keyspace, is_live
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.records cimport IS_OBJECT, Entry, key_of
@@ -33,7 +33,7 @@ cdef class Evictor(Judge):
         self.placer.ring.locate(key_of(entry), entry.key_size, &self.place)
         if not (<Route>self.placer.routes[self.place.route]).is_ready():
             return False
-        if mark_size(key_of(entry), entry.key_size) == 15:
+        if mark_size(key_of(entry), entry.key_size) == HIDDEN_MARK:
             return False  # a hidden name, whose database has ten digits
         if self.keyspace.is_lent(key_of(entry), entry.key_size):
             if self.owner.is_held((<const char*>key_of(entry))[:entry.key_size]):

@@ -22,7 +22,7 @@ from trio_dynomite.native.cell cimport (
 )
 from trio_dynomite.native.cells cimport body_digest, is_native, kind_of, new_body, type_named
 from trio_dynomite.native.fields cimport field_of, is_none, read
-from trio_dynomite.native.keys cimport mark_size, weight_of
+from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size, weight_of
 from trio_dynomite.native.records cimport (
     IS_OBJECT, Entry, Stamp, Sum, Table, minus, plus, prefetch, stamp_as_int, stamp_from_int, sum_of_stamp, times,
 )
@@ -286,7 +286,7 @@ cdef class Merger:
     def apply(self, int slot, kind, bytes key not None, stamp, payload, expires_ms) -> bool:
         """Merge one effect, as `Store._apply` does."""
         cdef Site site = self.site_of(slot, key)
-        cdef bint is_hidden = mark_size(key, len(key)) == 15  # the store keeps an index of these
+        cdef bint is_hidden = mark_size(key, len(key)) == HIDDEN_MARK  # the store keeps an index of these
         if kind <= TALLY and not is_hidden and is_before(self.table.absent_at[slot], stamp_from_int(stamp)):
             if self._merge(site, kind, key, stamp, payload, expires_ms):
                 return True

@@ -24,7 +24,7 @@ from libc.string cimport memcmp, memcpy, memset
 
 from trio_dynomite.data.stamp import MAJORITY, MINORITY
 
-from trio_dynomite.native.keys cimport mark_size, weight_of
+from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size, weight_of
 
 cdef extern from *:
     """
@@ -245,7 +245,7 @@ cdef class Table:
         entry.value_size = <uint32_t>value_size
         memcpy(entry.data + _size_of_parts(form), key, size)
         hashed = <size_t>hash_of_bytes(key, size)
-        if size and key[0] == 0xFF and 0 < mark_size(key, size) < 15:  # hidden names have ten digits
+        if size and key[0] == 0xFF and 0 < mark_size(key, size) < HIDDEN_MARK:
             self.is_numbered = True
         if old != NULL:
             at = _look_up(places, key, size, hashed)

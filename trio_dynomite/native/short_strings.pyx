@@ -7,7 +7,7 @@ cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 
 from trio_dynomite.native.clocked cimport Clocked
-from trio_dynomite.native.keys cimport mark_size
+from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size
 from trio_dynomite.native.keyspace cimport parse_number
 from trio_dynomite.native.records cimport (
     DELETED, HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_KNOWN, WAS_USED, Entry, Places, Table, date_of, key_of,
@@ -20,7 +20,6 @@ from trio_dynomite.native.records import is_unboxed
 
 cdef enum:
     VALUE_MAX = 2048  # a change of the expiry time sends the value again, which costs little up to here
-    HIDDEN_MARK = 15
 
 cdef int64_t LIFETIME_MAX = 1_000_000_000_000  # in any unit, far from an overflow
 

@@ -138,13 +138,12 @@ class BatchedStore(RemoteStore):
         self, keys: set[bytes], sent: list[tuple[bytes, Entry]], commits: set[Commit]
     ) -> list[tuple[bytes, Entry]]:
         """Read the keys of which the server has other versions."""
-        self.conflicts += len(keys)
         for key, entry in sent:
             if key in keys:
                 entry.commits += commits
                 for commit in commits:
                     commit.left += 1
-                self._read(key)
+                self._read_again(key)
         return [(key, entry) for key, entry in sent if key not in keys]
 
     def _overwrote(self, before: Sequence[Was]) -> None:

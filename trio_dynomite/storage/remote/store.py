@@ -156,7 +156,7 @@ class RemoteStore(Store):
     def pin(self, keys: Iterable[bytes]) -> None:
         """As in `Store`."""
         for key in keys:
-            self.cache.has(key)
+            self.cache.has(key)  # an entry that is only among the changed ones would leave when it is sent
             self.cache.pin(key)
 
     def unpin(self, keys: Iterable[bytes]) -> None:
@@ -201,6 +201,12 @@ class RemoteStore(Store):
     def _read_all(self, keys: list[bytes]) -> None:
         for key in keys:
             self._read(key)
+
+    def _read_again(self, key: bytes) -> None:
+        """Fetch a key of which the server has another version than expected."""
+        self.conflicts += 1
+        self.fetched += 1
+        self._read(key)
 
     def _read(self, key: bytes) -> None:
         self._ask(self.driver.read(key), partial(self.driver.found, key), partial(self._found, key))

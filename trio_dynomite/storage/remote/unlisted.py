@@ -108,9 +108,8 @@ class UnlistedStore(RemoteStore):
         self, key: bytes, entry: Entry, commits: list[Commit], has_value: bool, is_written: bool
     ) -> None:
         if not is_written:
-            self.conflicts += 1
             entry.commits = commits + entry.commits
-            self._read(key)
+            self._read_again(key)
             return
         self.not_kept += has_value and not entry.token
         self._arrived([(key, entry)], commits)
