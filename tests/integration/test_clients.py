@@ -6,7 +6,7 @@ run once with the plain client of one node and once with the cluster client; its
 
 import json
 import subprocess
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import cache
 from typing import Any
@@ -18,7 +18,7 @@ from tests.clusters import PatientCluster
 from tests.integration import others
 from tests.integration.cluster import QUORUM, wait_missed
 from tests.integration.conftest import MakeCluster
-from trio_dynomite.testing.local import LocalCluster
+from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -110,20 +110,35 @@ GOES_ON = {
     "node/goes_on.mjs": ("ioredis", "node-redis"),
 }
 """By script, the libraries whose cluster client it is."""
+BY_SENTINEL = {"clients/goes_on.py": ("redis-py-sentinel",), "node/goes_on.mjs": ("ioredis-sentinel",)}
 
 
 def test_every_cluster_client_goes_on_when_a_node_dies(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections=AT_QUORUM)
+    assert_all_go_on(GOES_ON, cluster, cluster["node2"])
+
+
+def test_clients_of_sentinel_go_on_when_their_master_dies(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster(sections={**AT_QUORUM, "cluster": {"primaries": "one rack"}})
+    master = cluster["node1"]
+    ask = ("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+    wait_until(
+        lambda: {int(node.command(*ask)[1]) for node in cluster} == {master.port}, "all name one master"
+    )
+    assert_all_go_on(BY_SENTINEL, cluster, master)
+
+
+def assert_all_go_on(clients: Mapping[str, Sequence[str]], cluster: LocalCluster, victim: LocalNode) -> None:
     with ExitStack() as stack:
         running = {
             library: stack.enter_context(going(script, library, cluster))
-            for script, libraries in GOES_ON.items()
+            for script, libraries in clients.items()
             for library in libraries
         }
         for process in running.values():
             wait_going(process)
-        cluster["node2"].kill()
-        wait_missed(cluster, cluster["node2"])
+        victim.kill()
+        wait_missed(cluster, victim)
         wrote = {library: process.communicate(timeout=40)[0] for library, process in running.items()}
         failed = [library for library, process in running.items() if process.returncode]
         assert not failed, [wrote[library][-2000:] for library in failed]

@@ -143,6 +143,14 @@ def test_the_headline_says_whether_keys_can_be_read_and_written(dashboard: Dashb
     assert page.locator("#icon").get_attribute("href") == "page/critical.svg"
 
 
+def test_transactions_across_primaries_are_shown_with_their_mean_time(dashboard: Dashboard) -> None:
+    first = node("node1", spanning_per_second=30, spanning_mean_seconds=0.001)
+    second = node("node2", rack="b", spanning_per_second=10, spanning_mean_seconds=0.009)
+    dashboard.show(document(first, second))
+    dashboard.sees("#verdict", "40 transactions a second span primaries")
+    dashboard.sees("#verdict", "They take 3.0 ms on average")
+
+
 def test_texts_of_the_cluster_are_no_markup(dashboard: Dashboard) -> None:
     evil = "<img src=x onerror=\"document.title='owned'\">"
     nodes = [node(evil, evil, evil), down(evil + "2", evil, "b")]

@@ -190,3 +190,19 @@ def test_older_nodes_take_part_and_join_when_they_are_upgraded() -> None:
         assert simulation.ask(node.name, Level.DC_ONE, b"GET", node.name.encode()) == b"$1\r\nv\r\n"
     (cluster,) = clusters(simulation)
     assert cluster
+
+
+def test_nodes_that_place_primaries_differently_refuse_each_other() -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.start()
+    edited = simulation.nodes[C]
+    edited.settings = evolve(edited.settings, cluster=evolve(edited.settings.cluster, primaries="one rack"))
+
+    simulation.crash(C)
+    simulation.restart(C)
+    simulation.run_for(3.0)
+
+    for name, other in ((A, C), (C, A)):
+        peer = simulation.nodes[name].engine.roster.peers[other]
+        assert not peer.is_open
+        assert "primaries: one rack" in peer.refusal

@@ -1,4 +1,4 @@
-"""A cluster client that goes on while a node dies: it writes and reads many keys until its input ends.
+"""A client that goes on while a node dies: it writes and reads many keys until its input ends.
 
 Called as `goes_on.py LIBRARY PORT PORT PORT`. It says `going` when all keys were written once. When its input
 has ended, all keys must soon be written and read without an error, or it ends with one.
@@ -53,12 +53,16 @@ async def given(value: Any) -> Any:
 
 
 def connect() -> Any:
-    """The cluster client of a library that runs without tasks or on asyncio."""
+    """The client of a library that runs without tasks or on asyncio."""
     port = int(PORTS[0])
     if LIBRARY == "redis-py":
         from redis.cluster import RedisCluster
 
         return RedisCluster(host=HOST, port=port)
+    if LIBRARY == "redis-py-sentinel":
+        from redis import Sentinel
+
+        return Sentinel([(HOST, int(one)) for one in PORTS]).master_for("mymaster")
     if LIBRARY == "redis-py-asyncio":
         from redis.asyncio import RedisCluster as AsyncRedisCluster
 

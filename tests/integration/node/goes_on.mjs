@@ -1,9 +1,9 @@
-// A cluster client that goes on while a node dies: it writes and reads many keys until its input ends.
+// A client that goes on while a node dies: it writes and reads many keys until its input ends.
 // Called as `goes_on.mjs LIBRARY PORT PORT PORT`. It says `going` when all keys were written once. When its input
 // has ended, all keys must soon be written and read without an error, or it ends with one.
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { Cluster } from "ioredis";
+import { Cluster, Redis } from "ioredis";
 import { createCluster } from "redis";
 
 const [library, ...ports] = process.argv.slice(2);
@@ -13,6 +13,7 @@ const LAST_PASS_MS = 15_000;
 
 async function connect() {
   if (library === "ioredis") return new Cluster(nodes);
+  if (library === "ioredis-sentinel") return new Redis({ sentinels: nodes, name: "mymaster" }).on("error", () => {});
   return createCluster({ rootNodes: nodes.map((socket) => ({ socket })) }).on("error", () => {}).connect();
 }
 

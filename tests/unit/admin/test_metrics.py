@@ -1,11 +1,14 @@
 """The metrics are what Prometheus reads, under the names of the document, each with its help."""
 
+import pytest
 import trio
 from prometheus_client import REGISTRY
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.unit.admin.observed import agree, make, observer_of
 from tests.unit.server.answers_subject import Subject
+from tests.unit.server.cluster_subject import Cluster
+from trio_dynomite.server.report.report import report_of
 
 
 def samples(subject: Subject) -> dict[str, dict[tuple[tuple[str, str], ...], float]]:
@@ -40,6 +43,24 @@ def test_requests_are_counted_by_how_long_they_took() -> None:
     buckets = found["trio_dynomite_request_duration_seconds_bucket"]
     assert buckets[(("le", "0.000256"),)] == 0
     assert buckets[(("le", "0.000512"),)] == buckets[(("le", "+Inf"),)] == 1
+
+
+def test_only_transactions_across_primaries_are_counted_with_their_time() -> None:
+    cluster = Cluster()
+    here, there, _ = cluster.names
+    client, subject = cluster.client(here), Subject(cluster.servers[here])
+    assert client("MSETNX", cluster.key_led_by(here), "1", cluster.key_led_by(there), "1") == 1
+    assert client("MSETNX", cluster.key_led_by(there, 1), "1", cluster.key_led_by(there, 2), "1") == 1
+    reports = []
+    for _ in range(10):
+        cluster.pass_time(0.2)
+        reports.append(report_of(subject.server))
+
+    info = dict(line.partition(":")[::2] for line in client("INFO", "everything").decode().splitlines())
+    found, seconds = samples(subject), pytest.approx(int(info["spanning_usec"]) / 1e6, rel=0.01)
+    assert (info["spanning_requests"], found["trio_dynomite_spanning_requests_total"]) == ("1", {(): 1})
+    assert 0 < found["trio_dynomite_spanning_seconds_total"][()] == seconds
+    assert next(one.spanning_s for one in reports if one.spanning_per_s) == seconds
 
 
 def test_a_node_down_is_a_problem_and_hints_are_reported_by_peer() -> None:

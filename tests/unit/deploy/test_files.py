@@ -94,6 +94,12 @@ def test_the_chart_configures_nodes_that_start(tmp_path: Path) -> None:
     assert f"mountPath: {settings.storage.path}" in pods
 
 
+def test_an_upgrade_does_not_move_the_primaries() -> None:
+    """Nodes that differ in this setting refuse each other, so the files only offer it."""
+    for path in (CONTAINER / "racks.toml", CHART / "values.yaml", CHART / "templates" / "config.yaml"):
+        assert not re.search(r"^\s*primaries\b", text(path), re.MULTILINE), path
+
+
 def test_the_values_of_the_chart_are_settings() -> None:
     block = re.search(r"^settings:\n((?:  .*\n)+)", text(CHART / "values.yaml"), re.MULTILINE)
     assert block is not None
