@@ -20,6 +20,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 from trio_dynomite.topology import changes
 from trio_dynomite.topology.plan import TARGET, Plan, slot_counts
+from trio_dynomite.topology.view import View
 
 A, B, C = "d1r1n1", "d1r2n1", "d1r3n1"
 KEYS = [b"key:%d" % number for number in range(100)]
@@ -564,6 +565,44 @@ def test_scripts_reach_undeclared_keys_while_the_only_route_is_divided_and_unite
 
     assert len(replies) > 100
     assert {str(reply) for reply in replies if not isinstance(reply, int)} == set()
+
+
+def increments_beside_a_late_primary(late_s: float) -> list[list[Any]]:
+    """The only primary increments a key of each new one in one frame. That arrives `late_s` after the
+    others have spread the primaries and got such a request themselves. Return the replies for each key."""
+    settings = layout([1, 1, 1])
+    simulation = Simulation(evolve(settings, cluster=evolve(settings.cluster, primaries="one rack")), 0)
+    for node in simulation.settings.nodes:
+        simulation.add(node, [A, B])
+    simulation.start()
+    ask(simulation, A, lambda plan: plan)
+    settle(simulation)
+    connections = {name: Connection.open(node, Level.DC_QUORUM) for name, node in simulation.nodes.items()}
+    view = simulation.nodes[A].engine.table.view
+    spread = View.of(view.nodes.values(), view.partitioner)
+    keys = {spread.placement_at(view.partitioner.position(key)).all[0]: key for key in KEYS}
+    counts: list[list[Any]] = [[], [], []]
+
+    simulation.isolate([A])
+    connections[A].send([[b"INCR", keys[name]] for name in (A, B, C)], [one.append for one in counts])
+    ask(simulation, B, partial(replace, spreads=True))
+    until(simulation, lambda: len(simulation.nodes[C].engine.table.routes) == 3)
+    for name, found in zip((B, C), counts[1:], strict=True):
+        connections[name].send([[b"INCR", keys[name]]], [found.append])
+    simulation.run_for(late_s)
+    simulation.network.heal()
+    simulation.run_for(1.0)
+    return counts
+
+
+def test_new_primaries_wait_a_moment_for_the_last_writes_of_the_former_one() -> None:
+    assert increments_beside_a_late_primary(0.1) == [[1], [1, 2], [1, 2]]
+
+
+def test_a_former_primary_cannot_write_a_key_that_has_moved_behind_one_that_has_not() -> None:
+    for first, second in increments_beside_a_late_primary(0.7)[1:]:
+        assert first == 1
+        assert "UNKNOWN" in str(second)
 
 
 @pytest.mark.parametrize("is_late", [False, True])

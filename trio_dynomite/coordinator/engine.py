@@ -517,9 +517,10 @@ class Engine:
         held = self.replica.own_slots()
         is_same = table.view.ring == self.table.view.ring
         kept = set(table.routes)
-        for route in self.table.routes:
-            if route not in kept:
-                route.retire()
+        ending = [route for route in self.table.routes if route not in kept]
+        primaries = [route.primary for route in ending if route.primary is not None and _concerns(route)]
+        for route in ending:
+            route.retire()
         self.table.become(table)
         self.own.view = table.view
         self.replica.forget_shared()
@@ -532,6 +533,7 @@ class Engine:
             self.repair.ring_changed()
             self.own.primaries = []
             self.roster.ring_changed()
+            self.roster.syncs.let_finish(primaries)
         self.routes_changed()
         self.doubts.ring_changed()
 
@@ -681,9 +683,13 @@ class Engine:
         """Whether the sender of a frame was a valid primary."""
         if not effects or token > self.own.view_number:
             return False
-        table = self.table  # a frame of a former ring may have several routes now
-        routes = table.by_route(effects) if table.is_changing else [table.of_effects(effects)]
-        return all([route.counts(token) for route in routes])
+        return all([route.counts(token) for route in self._routes_of_frame(token, effects)])
+
+    def _routes_of_frame(self, token: int, effects: Flat) -> list[Route]:
+        """A frame of an earlier view may be of a former ring, and have several routes now."""
+        if token == self.own.view_number:
+            return [self.table.of_effects(effects)]
+        return list(self.table.by_route(effects))
 
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged."""
@@ -696,7 +702,8 @@ class Engine:
 
     def accepted(self, peer: Peer, token: int, effects: Flat) -> None:
         """A guarded frame of this primary is merged."""
-        self.terms.accepted(self.table.of_effects(effects), peer, token, newest_clock(effects))
+        for route in self._routes_of_frame(token, effects):
+            self.terms.accepted(route, peer, token, newest_clock(effects))
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """A peer has rejected a guarded frame, and has not merged it."""

@@ -31,6 +31,8 @@ if TYPE_CHECKING:
 SLOTS_A_PAGE = 2048
 _AGAIN_S = 1.0
 """Between two syncs with a peer that withholds keys which this node waits for."""
+_LAST_WRITES_S = 0.5
+"""The longest wait for a former primary to hear of a new ring."""
 
 
 @define(eq=False)
@@ -290,6 +292,8 @@ class Syncs:
     under_way: dict[str, Sync] = field(factory=dict)
     """By the name of the peer."""
     _again_s: float = 0.0
+    _former_primaries: list[Peer] = field(factory=list)
+    _held_until_s: float = 0.0
 
     def __iter__(self) -> Iterator[Sync]:
         return iter(self.under_way.values())
@@ -307,8 +311,22 @@ class Syncs:
         peers = [*self._wanted(), *[sync.peer for sync in self]]
         return any([peer.node.datacenter == self.roster.node.datacenter for peer in peers])
 
+    def let_finish(self, primaries: list[Peer]) -> None:
+        """Begin no sync until these primaries of the former ring use the new one, or a moment has passed.
+
+        A replica that a new primary has read drops their last writes, whose clients would get UNKNOWN."""
+        wait_s = min(_LAST_WRITES_S, self.roster.settings.request_s / 4)
+        self._former_primaries, self._held_until_s = primaries, self.roster.turn.mono_s + wait_s
+
+    @property
+    def _is_held(self) -> bool:
+        is_early = self.roster.turn.mono_s < self._held_until_s
+        return is_early and any([one.is_serving and not one.has_same_ring for one in self._former_primaries])
+
     def tick(self) -> None:
         """Start a sync with every serving neighbour that this node is not in sync with."""
+        if self._is_held:
+            return
         roster, wanted = self.roster, self._wanted()
         if roster.own.state.is_warming:
             # Copy from the local datacenter first; little is left to fetch from others then.
