@@ -104,6 +104,19 @@ def test_all_moves_end_one_rack_after_the_other_and_keep_the_replicas(
     assert [sum(slot_counts(rack, OWNED).values()) for rack in plan.racks().values()] == [FEW] * 3
 
 
+def test_a_learner_keeps_its_highest_slots_when_more_nodes_join() -> None:
+    """It copies them first."""
+    plan, highest = first(SLOT_COUNT), {}
+    for name, place in [(f"{place[1]}-{number}", place) for number in range(3) for place in PLACES[:2]]:
+        plan = changes.join(plan, name, place, 1, None)
+        owners = owners_of(plan.racks()[place], TARGET)
+        highest[name, place] = [slot for slot, owner in enumerate(owners) if owner == name][-2048:]
+
+    for (name, place), slots in highest.items():
+        owners = owners_of(plan.racks()[place], TARGET)
+        assert {owners[slot] for slot in slots} == {name}
+
+
 @pytest.mark.parametrize("size", [7, 333])
 def test_the_largest_share_is_near_the_mean(size: int) -> None:
     plan = first(SLOT_COUNT).with_shares([Share(f"new{number}", PLACES[0]) for number in range(1, size)])

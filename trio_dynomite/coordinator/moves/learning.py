@@ -117,20 +117,20 @@ class Learning:
             self._begin()
 
     def _begin(self) -> None:
-        """Sync the next slots that have a source."""
+        """Sync the highest slots that have a source. If more nodes join, the planner leaves it those."""
         if self.roster.own.state is not NodeState.NORMAL or self.roster.own.handicap:
             self._wait("cannot copy, because it does not serve or has no room")
             return
         self._left = self._left or set(self.slots)
         sources = {route: self._source(route) for route in self.table.routes if route.is_learned}
         found = [(slot, sources[self.table.of_slot(slot)]) for slot in sorted(self._left)]
-        source = next((peer for _, peer in found if peer is not None), None)
+        source = next((peer for _, peer in reversed(found) if peer is not None), None)
         if source is None:
             owners = ", ".join(self.table.of_slot(found[0][0]).placement.all)
             self._wait(f"finds no node that serves slot {found[0][0]}: start one of {owners}")
             return
         self.obstacle = f"cannot write its snapshot: {self._save_failure}" if self._save_failure else ""
-        self._copy(source, [slot for slot, peer in found if peer is source][:_SLOTS_A_SYNC])
+        self._copy(source, [slot for slot, peer in found if peer is source][-_SLOTS_A_SYNC:])
 
     def _wait(self, obstacle: str) -> None:
         self.obstacle, self._is_current = obstacle, False
