@@ -52,6 +52,7 @@ _SMALL = 128
 _CELLS_AN_ELEMENT = 10
 """Cells at which a step of an iteration looks for each element that is wanted: many may be tombstones."""
 _TRIES = 64
+_SCORE_BYTES = 8
 _hash = xxhash.xxh3_64_intdigest
 
 Draw = Callable[[int], int]
@@ -271,6 +272,8 @@ class ShelvedCells(Cells):
     _expiry_index: Order | None = None
     parts: list[int] | None = field(default=None, init=False)
     dead_size: int = field(default=0, init=False)
+    live_size: int = field(default=0, init=False)
+    """The bytes of the live elements and their values. Only bodies in memory know it."""
 
     def __attrs_post_init__(self) -> None:
         self.cells = self.shelf.cells()
@@ -308,6 +311,7 @@ class ShelvedCells(Cells):
                 self.live += change_live
                 self.dead -= change_live
                 self.dead_size -= change_live * len(element)
+        self.live_size += live_size(element, cell) - (0 if old is None else live_size(element, old))
         hashed = _hash(element)
         self.sum += hashed * change
         if self.parts is not None:
@@ -333,6 +337,7 @@ class ShelvedCells(Cells):
         dead = [len(name) for name, cell in cells.items() if type(cell) is tuple and cell[VALUE] is None]
         self.dead, self.dead_size = len(dead), sum(dead)
         self.live = len(cells) - self.dead
+        self.live_size = sum(map(live_size, cells, cells.values()))
         if self.kind == HASH:
             for element, cell in cells.items():
                 if type(cell) is tuple and cell[EXPIRES]:
@@ -483,6 +488,14 @@ def packed_extras(cell: Record) -> list[Any] | None:
         return None
     totals = None if counts is None else [[pack(of), seq, total] for of, seq, total in counts]
     return [pack(expiry), expires_ms, totals]
+
+
+def live_size(element: bytes, cell: CompactCell) -> int:
+    """Return the bytes of an element with its value; 0 if it has none."""
+    if isinstance(cell, bytes):
+        return len(element) + len(cell) - AT
+    value = cell[VALUE]
+    return 0 if value is None else len(element) + (len(value) if type(value) is bytes else _SCORE_BYTES)
 
 
 def _digest(cell: CompactCell) -> int:

@@ -2,20 +2,20 @@
 
 The bodies of hashes, sets, sorted sets, lists and streams use four kinds of containers, and every storage
 engine has its own. In memory they are a dictionary split by hash (`buckets.Buckets`), a `SortedList`, a
-`deque` and a `SortedDict`. An engine on disk has objects with the methods below, and so has the native core
-(`storage/native_bodies.py`).
+`deque` and a `SortedDict` (`sized.py`). An engine on disk has objects with the methods below, and so has the
+native core (`storage/native_bodies.py`).
 """
 
-from collections import deque
 from collections.abc import Callable, Iterable, Iterator
 from itertools import islice
 from typing import Any, Protocol
 
-from sortedcontainers import SortedDict, SortedList
+from sortedcontainers import SortedList
 
 from trio_dynomite.data.buckets import Buckets, Page
 from trio_dynomite.data.compact_cells import CompactCell
 from trio_dynomite.data.record import Record
+from trio_dynomite.data.sized import SizedEntries, SizedSequence
 
 _NODE = 64
 """Elements that a step inside a deque passes over."""
@@ -111,7 +111,7 @@ class MemoryShelf:
 
     def sequence(self) -> Any:
         """Make an empty deque."""
-        return deque()
+        return SizedSequence()
 
     def slice(self, sequence: Any, start: int, stop: int) -> list[bytes]:
         """Return a slice of a deque, iterating from the nearer end."""
@@ -125,7 +125,7 @@ class MemoryShelf:
 
     def entries(self) -> Any:
         """Make an empty sorted dictionary."""
-        return SortedDict()
+        return SizedEntries()
 
 
 MEMORY = MemoryShelf()

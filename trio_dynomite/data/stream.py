@@ -10,7 +10,6 @@ from types import MappingProxyType
 from typing import Any, ClassVar
 
 from attrs import define, field
-from sortedcontainers import SortedDict
 
 from trio_dynomite.data.entry_id import decode, encode
 from trio_dynomite.data.shelf import MEMORY, Shelf
@@ -32,7 +31,7 @@ class StreamBody:
     digest: ClassVar[int] = 0
     """Always 0: the record's timestamp identifies the stream."""
 
-    entries: Any = field(factory=SortedDict)
+    entries: Any = field(factory=MEMORY.entries)
     last_id: int = 0
     """The last id given; the next one is greater."""
     max_deleted_id: int = 0

@@ -57,6 +57,8 @@ class Group:
     consumers: dict[bytes, Consumer] = field(factory=dict)
     changes: Changes | None = field(default=None, eq=False)
     """None: the group was never written."""
+    names_size: int = field(default=0, init=False)
+    """The bytes of the consumers' names."""
 
     @property
     def head(self) -> Head:
@@ -69,6 +71,7 @@ class Group:
         consumer = self.consumers.get(name)
         if consumer is None:
             consumer = self.consumers[name] = Consumer(name, seen_ms)
+            self.names_size += len(name)
         consumer.seen_ms = seen_ms
         if active_ms is not None:
             consumer.active_ms = active_ms
@@ -105,6 +108,7 @@ class Group:
     def forget(self, name: bytes) -> int:
         """Remove consumer `name` with its pending entries, and return how many there were."""
         consumer = self.consumers.pop(name)
+        self.names_size -= len(name)
         for entry_id in consumer.pending:
             del self.pending[entry_id]
         if self.changes is not None:

@@ -1,8 +1,8 @@
 """Estimate how much memory a key takes, for MEMORY USAGE and `maxmemory`.
 
-The sizes are those of Python's objects, with their share of the dictionaries around them. For a large
-collection, a few elements are measured and the rest is estimated. The native core's containers know their
-size.
+The sizes are those of Python's objects, with their share of the dictionaries around them. Containers in
+memory know the bytes of their elements. On disk, and for MEMORY USAGE without the native core, a few elements
+are measured and the rest is estimated.
 """
 
 from collections.abc import Iterable
@@ -10,11 +10,13 @@ from itertools import islice
 from sys import getsizeof
 from typing import Any
 
-from trio_dynomite.data.cells import ORDERED_FROM, SORTED_SET, Cells
+from trio_dynomite.data.buckets import Buckets
+from trio_dynomite.data.cells import ORDERED_FROM, SORTED_SET, Cells, ShelvedCells, live_size
 from trio_dynomite.data.compact_cells import compact
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, VALUE, Record, has_body
 from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.data.sized import SizedEntries, SizedSequence
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.storage.native_bodies import NativeBodies
 
@@ -45,7 +47,7 @@ _DEAD_CELL = 100
 _GROUP, _CONSUMER, _PENDING = 1700, 480, 160
 """A consumer group of a stream, a consumer, and an entry that is not acknowledged."""
 _LOOKED_AT = 5
-"""Elements that `weight` measures; it runs at every write."""
+"""Elements that `weight` measures on disk."""
 _GROUPS_LOOKED_AT = 32
 
 
@@ -83,8 +85,10 @@ def _groups_size(body: StreamBody) -> int:
     """Estimate the bytes of a stream's groups. Pending entries stay when the stream is trimmed."""
     if not body.groups:
         return 0
-    some = islice(body.groups.values(), _GROUPS_LOOKED_AT)
-    sizes = [_CONSUMER * len(group.consumers) + _PENDING * len(group.pending) for group in some]
+    sizes = [
+        len(name) + group.names_size + _CONSUMER * len(group.consumers) + _PENDING * len(group.pending)
+        for name, group in islice(body.groups.items(), _GROUPS_LOOKED_AT)
+    ]
     return _scaled(sizes, len(body.groups), _GROUP)
 
 
@@ -115,15 +119,35 @@ def weight(key: bytes, record: Record) -> int:
     if native := native_size(body):
         return _NATIVE_RECORD + len(key) + native
     size = _STRING + _BODY + len(key)
-    if isinstance(body, Cells):
-        cells = [len(name) + _length(cell[VALUE]) for name, cell in islice(body.cells.items(), _LOOKED_AT)]
-        return size + _scaled(cells, body.live, _ELEMENT + _ranked(body))
-    if isinstance(body, ListBody):
-        return size + _scaled(list(map(len, _some(body.items, _LOOKED_AT))), len(body), _BYTES + _POINTER)
     if isinstance(body, OpaqueBody):
         return size + len(body)
-    entries = [sum(map(len, fields)) + 2 * _BYTES for fields in _some(body.entries.values(), _LOOKED_AT)]
-    return size + _scaled(entries, len(body), _ENTRY + _RECORD) + _groups_size(body)
+    size += _live_size(body) + _overhead(body) * len(body)
+    return size + _groups_size(body) if type(body) is StreamBody else size
+
+
+def _live_size(body: Cells | ListBody | StreamBody) -> int:
+    """Return the bytes of the elements of a body that is not the core's."""
+    sizes: Iterable[int]
+    if isinstance(body, Cells):
+        if type(body) is ShelvedCells and isinstance(body.cells, Buckets):
+            return body.live_size
+        sizes = (live_size(name, cell) or len(name) for name, cell in body.cells.items())
+    elif isinstance(body, ListBody):
+        if isinstance(body.items, SizedSequence):
+            return body.items.live_size
+        sizes = map(len, body.items)
+    else:
+        if isinstance(body.entries, SizedEntries):
+            return body.entries.live_size
+        sizes = (sum(map(len, fields)) for fields in body.entries.values())
+    return _scaled([*islice(sizes, _LOOKED_AT)], len(body), 0)
+
+
+def _overhead(body: Cells | ListBody | StreamBody) -> int:
+    """Return what Python's containers add to each element."""
+    if isinstance(body, Cells):
+        return _ELEMENT + _ranked(body)
+    return _BYTES + _POINTER if isinstance(body, ListBody) else 2 * _BYTES + _ENTRY + _RECORD
 
 
 def weight_without_core(key: bytes, record: Record) -> int:
@@ -132,11 +156,7 @@ def weight_without_core(key: bytes, record: Record) -> int:
     native = native_size(body) if has_body(record) else 0
     if not native:
         return weight(key, record)
-    if isinstance(body, Cells):
-        each = _ELEMENT + _ranked(body)
-    else:
-        each = _BYTES + _POINTER if isinstance(body, ListBody) else 2 * _BYTES + _ENTRY + _RECORD
-    return _STRING + _BODY + len(key) + native + each * len(body)
+    return _STRING + _BODY + len(key) + native + _overhead(body) * len(body)
 
 
 def dead_weight(record: Record) -> int:

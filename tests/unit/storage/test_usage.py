@@ -179,6 +179,36 @@ BOTH = pytest.mark.parametrize("has_core", [False, True], ids=["python", "core"]
 
 
 @BOTH
+@pytest.mark.parametrize("place", [0, 50], ids=["first", "later"])
+@pytest.mark.parametrize(
+    ("add", "remove"),
+    [
+        ("HSET a {n} {value}", "HDEL a {n}"),
+        ("HSET a {n} {value}", "HSET a {n} short"),
+        ("SADD a {n}{value}", "SREM a {n}{value}"),
+        ("ZADD a 1 {n}{value}", "ZREM a {n}{value}"),
+        ("RPUSH a {value}", "LSET a {n} short"),
+        ("RPUSH a {value}", "LTRIM a 51 -1"),
+        ("LPUSH a {value}", "LTRIM a 0 9"),
+        ("LPUSH a {value}", "LREM a 0 {value}"),
+        ("XADD a 1-{n} field {value}", "XDEL a 1-{n}"),
+        ("XGROUP CREATECONSUMER a group {n}{value}", "XGROUP DELCONSUMER a group {n}{value}"),
+    ],
+)
+def test_one_long_element_counts_once(has_core: bool, place: int, add: str, remove: str) -> None:
+    ks, replica, long = keyspace(has_core=has_core), keyspace(2, has_core=has_core), "v" * 1_000_000
+    usages = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
+    if add.startswith("XGROUP"):
+        run(ks, "XGROUP CREATE a group 0 MKSTREAM")
+    for n in range(70):
+        run(ks, add.format(n=n, value=long if n == place else "v"))
+    replica.store.apply(1, record_effect(SLOT_OF(b"a"), b"a", ks.store.get(SLOT_OF(b"a"), b"a")))
+    assert [usage.used // 100_000 for usage in usages] == [10, 10]
+    run(ks, remove.format(n=place, value=long))
+    assert 0 < usages[0].used < 100_000
+
+
+@BOTH
 def test_tombstones_of_elements_count_with_their_names(has_core: bool) -> None:
     ks, replica = keyspace(has_core=has_core), keyspace(2, has_core=has_core)
     usages = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")

@@ -4,17 +4,15 @@ They are in memory and have every element. Each has `taken()`, which returns the
 A body gets such containers (`adopt`) after it was written completely once.
 """
 
-from collections import deque
 from collections.abc import Iterable
 from typing import Any
-
-from sortedcontainers import SortedDict
 
 from trio_dynomite.data.buckets import Buckets
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import Record
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.shelf import MemoryShelf
+from trio_dynomite.data.sized import SizedEntries, SizedSequence
 
 _MARK = b"\x01trio-dynomite"
 _NOTES_FEW = 16
@@ -64,7 +62,7 @@ class NotedCells(Buckets):
         return changed
 
 
-class NotedSequence(deque[bytes]):
+class NotedSequence(SizedSequence):
     """The elements of a list, and the native commands for its changes."""
 
     def __init__(self, elements: Iterable[bytes] = ()) -> None:
@@ -153,11 +151,11 @@ class NotedSequence(deque[bytes]):
         self._is_whole = True
 
 
-class NotedEntries(SortedDict[int, tuple[bytes, ...]]):
+class NotedEntries(SizedEntries):
     """The entries of a stream, and the ids that were added and removed."""
 
     def __init__(self, entries: Any = ()) -> None:
-        super().__init__(entries)  # type: ignore[call-arg]
+        super().__init__(entries)
         self.added: set[int] = set()
         self.removed: set[int] = set()
 

@@ -1,0 +1,92 @@
+"""The containers of lists and streams in memory, which know the bytes of their elements.
+
+`maxmemory` needs that number at every write. A sample would not do: one element can be larger than all others
+together. Only the methods that bodies use keep it right.
+"""
+
+from collections import deque
+from collections.abc import Iterable
+from typing import Any
+
+from sortedcontainers import SortedDict
+
+
+class SizedSequence(deque[bytes]):
+    """The elements of a list."""
+
+    __slots__ = ("live_size",)
+
+    def __init__(self, elements: Iterable[bytes] = ()) -> None:
+        super().__init__(elements)
+        self.live_size = sum(map(len, self))
+
+    def copy(self) -> Any:
+        """Return the elements in a plain `deque`, which is made faster."""
+        return deque(self)
+
+    def extend(self, elements: Iterable[bytes]) -> None:
+        """Add elements at the end."""
+        super().extend(self._counted(elements))
+
+    def extendleft(self, elements: Iterable[bytes]) -> None:
+        """Add elements at the beginning, one after the other."""
+        super().extendleft(self._counted(elements))
+
+    def _counted(self, elements: Iterable[bytes]) -> list[bytes]:
+        more = list(elements)
+        self.live_size += sum(map(len, more))
+        return more
+
+    def insert(self, index: int, element: bytes) -> None:
+        """Insert an element before the one at `index`."""
+        self.live_size += len(element)
+        super().insert(index, element)
+
+    def pop(self) -> bytes:  # type: ignore[override]  # a deque's has no index either
+        """Remove and return the last element."""
+        element = super().pop()
+        self.live_size -= len(element)
+        return element
+
+    def popleft(self) -> bytes:
+        """Remove and return the first element."""
+        element = super().popleft()
+        self.live_size -= len(element)
+        return element
+
+    def __setitem__(self, index: int, element: bytes) -> None:  # type: ignore[override]
+        self.live_size += len(element) - len(self[index])
+        super().__setitem__(index, element)
+
+    def __delitem__(self, index: int) -> None:  # type: ignore[override]
+        self.live_size -= len(self[index])
+        super().__delitem__(index)
+
+    def clear(self) -> None:
+        """Remove all elements."""
+        super().clear()
+        self.live_size = 0
+
+
+class SizedEntries(SortedDict[int, tuple[bytes, ...]]):
+    """The entries of a stream."""
+
+    def __init__(self, entries: Any = ()) -> None:
+        super().__init__(entries)  # type: ignore[call-arg]
+        self.live_size = sum(map(_size, self.values()))
+
+    def copy(self) -> Any:
+        """Return the entries in a plain `SortedDict`, which is made faster."""
+        return SortedDict(self)
+
+    def __setitem__(self, entry_id: int, fields: tuple[bytes, ...]) -> None:
+        self.live_size += _size(fields) - _size(self.get(entry_id, ()))
+        super().__setitem__(entry_id, fields)
+
+    def __delitem__(self, entry_id: int) -> None:
+        self.live_size -= _size(self[entry_id])
+        super().__delitem__(entry_id)
+
+
+def _size(fields: tuple[bytes, ...]) -> int:
+    return sum(map(len, fields))
