@@ -14,6 +14,7 @@ from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.errors import ProtocolError
 
 LIST = "list"
+_SINGLY_MAX = 16
 
 
 @define(eq=False, weakref_slot=False)
@@ -88,9 +89,16 @@ def _insert(items: Any, index: int, value: bytes) -> None:
     items.insert(index, value)
 
 
+def are_removed_singly(indexes: list[int], size: int) -> bool:
+    """Whether that costs less than writing the list again. Each removal may move the elements on its
+    shorter side."""
+    return len(indexes) <= _SINGLY_MAX and sum([min(at, size - at) for at in indexes]) <= size
+
+
 def _remove(items: Any, indexes: list[int]) -> None:
-    if len(indexes) == 1:
-        del items[indexes[0]]
+    if are_removed_singly(indexes, len(items)):
+        for at in reversed(indexes):
+            del items[at]
         return
     gone = set(indexes)
     kept = [item for at, item in enumerate(items) if at not in gone]

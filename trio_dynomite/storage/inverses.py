@@ -13,7 +13,7 @@ from attrs import define, field
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.entry_id import decode
 from trio_dynomite.data.record import COUNTS, Record
-from trio_dynomite.data.sequence import ListBody
+from trio_dynomite.data.sequence import ListBody, are_removed_singly
 from trio_dynomite.data.stream import StreamBody
 
 Inverse = Callable[[], object]
@@ -107,8 +107,8 @@ def _list_operations(body: ListBody, operation: Sequence[Any]) -> list[list[Any]
             return [[b"set", index, body.items[index]]]
         case [b"insert", index, _]:
             return [[b"remove", [index]]]
-        case [b"remove", [index]]:
-            return [[b"insert", index, body.items[index]]]
+        case [b"remove", indexes] if are_removed_singly(indexes, size):
+            return [[b"insert", index, body.items[index]] for index in indexes]
         case [b"remove", [first, *_] as indexes]:  # it reads the whole list, too
             return [[b"pop", 0, size - first - len(indexes)], *_put_back(body, 0, first)]
     raise AssertionError(f"the operation {operation[0]!r} on lists has no inverse")
