@@ -10,6 +10,7 @@ import pytest
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from tests.sim.test_doubts import Cluster
 from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.data.effect import PUT
 from trio_dynomite.protocol.calls import KeepWrites
 from trio_dynomite.testing.contents import parsed
 from trio_dynomite.topology.partitioner import redis_slot
@@ -151,6 +152,21 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_route() -> None:
     cluster.heal()
     wait_serving(simulation)
     assert balances(cluster) == [95, 100, 100]
+
+
+def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_route() -> None:
+    cluster = started()
+    simulation, first = cluster.simulation, cluster.names[0]
+    node = simulation.nodes[first]
+    cluster.lose(first, f"SET {B} 90; SET {C} 110")
+    divide_the_successors_rack(cluster)
+    simulation.network.cuts -= {(first, "d"), ("d", first)}
+    simulation.run_for(4.0)
+    assert node.engine.table.of_key(A.encode()) is not node.engine.table.of_key(B.encode())
+
+    lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
+    node.turn(lambda: node.engine.unreplicated(lost))
+    assert [list(doubt.keys) for doubt in node.engine.doubts.each] == [[C.encode()]]
 
 
 def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:

@@ -175,11 +175,11 @@ class Unsettled:
 
     def spare(self, effects: Flat) -> None:
         """Never withdraw the keys of these writes at `DC_ONE`, which came before the unsettled ones."""
-        route = self.table.of_effects(effects)
-        if queue := self._pending.get(route):
-            queue[-1].spared += tuple(effects[2::FIELDS])
-        if route.is_in_doubt:
-            self.doubts.spare(route, effects[2::FIELDS])
+        for route, group in self.table.by_route(effects).items():  # the ring may have changed since
+            if queue := self._pending.get(route):
+                queue[-1].spared += tuple(group[2::FIELDS])
+            if route.is_in_doubt:
+                self.doubts.spare(route, group[2::FIELDS])
 
     def hint(self, effects: Flat) -> None:
         """Keep hints for all replicas that the keys of these effects have now."""
@@ -190,7 +190,7 @@ class Unsettled:
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """Send a replica that has dropped a guarded frame no more of them, until it agrees again."""
-        peer.agreed -= {self.table.of_effects(effects).number}
+        peer.agreed -= {route.number for route in self.table.by_route(effects)}
         peer.hints.append(self.roster.node.id, effects)
 
     # Records
