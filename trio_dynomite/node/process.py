@@ -141,7 +141,7 @@ class NodeProcess:
             return None
         from trio_dynomite.node.storage_session import open_session
 
-        return open_session(self.settings, self.managed, self.hub, self.engine.store)
+        return open_session(self.settings, self.name, self.managed, self.hub, self.engine.store)
 
     def _make_connections(self) -> None:
         """Make the listeners, and the caller of other nodes."""

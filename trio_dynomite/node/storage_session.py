@@ -63,6 +63,8 @@ class Wishes:
     """RESP2 or RESP3, for a Redis."""
     steps: Sequence[Step] = ()
     """Requests to send after the greeting."""
+    owner: str = ""
+    """The cluster and the node that must have an external Redis for themselves."""
 
 
 def managed_server(settings: Settings, folder: Path) -> ManagedServer | None:
@@ -99,7 +101,12 @@ def _redis_greeting(redis: Redis, is_external: bool, wishes: Wishes) -> Callable
 
     def steps(greeted: Greeted) -> Iterable[Step]:
         first = redis_steps(
-            greeted, protocol=wishes.protocol, username=user[0], password=user[1], database=redis.database
+            greeted,
+            protocol=wishes.protocol,
+            username=user[0],
+            password=user[1],
+            database=redis.database,
+            owner=wishes.owner if is_external else "",
         )
         return [*first, *wishes.steps]
 
@@ -318,13 +325,16 @@ def _counts_of(store: RemoteStore | PassthroughStore) -> Mapping[str, Callable[[
     }
 
 
-def open_session(settings: Settings, managed: ManagedServer | None, hub: Hub, store: Store) -> StorageSession:
-    """Make the session for a store. Raises ConfigError if a certificate cannot be used."""
+def open_session(
+    settings: Settings, name: str, managed: ManagedServer | None, hub: Hub, store: Store
+) -> StorageSession:
+    """Make the session for the store of node `name`. Raises ConfigError if a certificate cannot be used."""
     assert isinstance(store, RemoteStore | PassthroughStore)
     service = StorageSession(store, managed)
     has_stamps = settings.storage.engine == kinds.REDIS and settings.redis.stamps
     own = [*load_steps(), commands_step(service.know), size_step(service.count)]
     steps = own if has_stamps else []
-    wishes = Wishes(on_up=service.up, on_down=service.down, steps=steps)
+    owner = f"{settings.cluster.name}/{name}"
+    wishes = Wishes(on_up=service.up, on_down=service.down, steps=steps, owner=owner)
     service.connection = connection_to(settings, managed, hub, wishes)
     return service

@@ -4,6 +4,7 @@ All requests are sent together. Each step checks its reply and returns an error 
 engine adds steps of its own, for example to load a function library.
 """
 
+import re
 from collections.abc import Callable, Iterable
 from functools import partial
 
@@ -14,7 +15,7 @@ from trio_dynomite.storage.servers.pipe import LOST, ServerPipe
 from trio_dynomite.storage.servers.versions import Version, memcached_mistake, redis_mistake, version_of
 
 NAME = "trio-dynomite"
-"""The name of the connections in CLIENT LIST."""
+"""How the names of the connections begin in CLIENT LIST."""
 
 
 @frozen
@@ -51,10 +52,18 @@ def takes_no_writes(error: str) -> bool:
 
 
 def redis_steps(
-    greeted: Greeted, *, protocol: int, username: str | None, password: bytes | None, database: int
+    greeted: Greeted,
+    *,
+    protocol: int,
+    username: str | None,
+    password: bytes | None,
+    database: int,
+    owner: str = "",
 ) -> list[Step]:
     """Return the steps that authenticate, name the connection and select the database. They fill in
-    `greeted`."""
+    `greeted`.
+
+    `owner` names this node. With it, the last step checks that no other node uses the database."""
     user = username or "default"
     access: list[bytes | str] = [] if password is None else ["AUTH", user, password]
 
@@ -65,12 +74,24 @@ def redis_steps(
 
     steps = [
         Step(packed("HELLO", protocol, *access), hello),
-        Step(packed("CLIENT", "SETNAME", NAME), failed),
+        Step(packed("CLIENT", "SETNAME", f"{NAME}:{owner}" if owner else NAME), failed),
         Step(packed("PING"), _alive),
     ]
     if database:
         steps.append(Step(packed("SELECT", database), lambda reply: _no_database(database, failed(reply))))
+    if owner:
+        steps.append(Step(packed("CLIENT", "LIST"), partial(_other_owner, owner, database)))
     return steps
+
+
+def _other_owner(owner: str, database: int, reply: bytes) -> str:
+    """Look for another node among the clients. Each would delete the keys that it hands over to the other.
+
+    A server that does not list its clients is trusted."""
+    names = re.findall(rf" name={NAME}:(\S+) .*? db={database} ", reply.decode("latin-1"))
+    if other := next((name for name in names if name != owner), None):
+        return f"is in use by node {other}: give this node a server of its own (storage_address)"
+    return ""
 
 
 def _alive(reply: bytes) -> str:

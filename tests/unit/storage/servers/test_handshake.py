@@ -123,3 +123,25 @@ def test_a_memcached_reports_its_version(reply: bytes, said: str) -> None:
 
     assert sent == [b"version\r\n"]
     assert done == [said]
+
+
+@pytest.mark.parametrize(
+    ("name", "database", "said"),
+    [
+        ("trio-dynomite:shop/old", 5, "is in use by node shop/old"),
+        ("trio-dynomite:shop/old", 50, ""),
+        ("trio-dynomite:shop/new", 5, ""),  # its own last connection
+        ("monitor", 5, ""),
+    ],
+)
+def test_a_database_that_another_node_uses_is_refused(name: str, database: int, said: str) -> None:
+    owned = redis_steps(Greeted(), protocol=3, username=None, password=None, database=5, owner="shop/new")
+    rows = [(name, database), ("trio-dynomite:shop/new", 5)]
+    text = "".join([f"id=7 fd=8 name={one} age=1 flags=N db={number} sub=0\n" for one, number in rows])
+    first = WELCOME, b"+OK\r\n", b"+PONG\r\n", b"+OK\r\n"
+
+    sent, done = greet(owned, *first, b"$%d\r\n%s\r\n" % (len(text), text.encode()))
+
+    assert packed("CLIENT", "SETNAME", "trio-dynomite:shop/new") in sent
+    assert done[0].partition(":")[0] == said
+    assert greet(owned, *first, b"-NOPERM no permissions\r\n")[1] == [""]
