@@ -50,6 +50,8 @@ class Handoff:
     """Slots whose records are being deleted."""
     _keys: Iterator[bytes] | None = None
     """The keys that are left in the last of them."""
+    _is_opening: bool = False
+    """The store calls `_forget` when it has read that slot."""
     _dropping: Sweep | None = None
     """A huge slot that takes a cutoff in steps. Its comparison repeats its question until then."""
     _holders: set[Peer] = field(factory=set)
@@ -133,7 +135,8 @@ class Handoff:
         if self._dropping is not None:
             self._drop(self._dropping)
         elif self._leaving:
-            self._forget()
+            if not self._is_opening:
+                self._forget()
         elif self._comparison is not None:
             self._comparison.go_on()
         elif self._compared is not None:
@@ -197,10 +200,12 @@ class Handoff:
                 self._leaving = list(compared.slots)
 
     def _forget(self) -> None:
-        store, gone = self.roster.store, 0
+        store, gone, self._is_opening = self.roster.store, 0, False
         while self._leaving and gone < _RECORDS_A_TURN:
+            self._is_opening = True
             if not self.roster.store.when_open(self._leaving[-1:], self._forget):
                 break
+            self._is_opening = False
             slot = self._leaving[-1]
             if self._keys is None and store.is_huge(slot):
                 self._keys = store.keys(slot)
