@@ -4,6 +4,7 @@ import json
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from shutil import which
 from typing import Any
 
 import pytest
@@ -53,6 +54,21 @@ def operator(cluster: LocalCluster, capsys: pytest.CaptureFixture[str]) -> Opera
     made = Operator(cluster, capsys)
     wait_until(lambda: made.run("rebalance", "--wait")[0] == 0, "no slots are moving")
     return made
+
+
+@pytest.mark.skipif(which("memcached") is None, reason="memcached is not installed")
+def test_slots_that_come_back_to_a_memcached_bring_no_old_values(capsys: pytest.CaptureFixture[str]) -> None:
+    with PatientCluster({"dc1": [2]}, SECTIONS | {"storage": {"engine": "memcached"}}) as cache:
+        first, operator, keys = cache["node1"], Operator(cache, capsys), [f"k{at}" for at in range(20)]
+        wait_until(lambda: "target_slots=8192" in cache["node2"].log_text(), "node2 has a share")
+        operator.targets("rebalance", "--wait")
+        assert [first.command("SET", key, "old") for key in keys] == [b"OK"] * 20
+        operator.targets("remove", "node2")
+        assert [first.command("SET", key, "new") for key in keys] == [b"OK"] * 20
+
+        operator.targets("rebalance", "--add", "node2")
+
+        assert set(first.command("MGET", *keys)) == {b"new", None}
 
 
 def test_a_preview_changes_nothing(operator: Operator) -> None:

@@ -22,10 +22,12 @@ from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.remote.store import RemoteStore
+from trio_dynomite.storage.remote.unlisted import UnlistedStore
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
 
 _PLAIN_SET = 3
 """Number of arguments of a SET without options."""
@@ -52,6 +54,13 @@ class FetchingEngine(Engine):
         Engine.set_state(self, state)
         if state is NodeState.NORMAL:
             self.warmup.begin()
+
+    def _set_table(self, table: RouteTable) -> None:
+        """Also tell a cache which slots have moved: no sync corrects what it still has of them."""
+        before = self.replica.own_slots()
+        Engine._set_table(self, table)
+        if isinstance(self.store, UnlistedStore) and self.roster.has_served:
+            self.store.change_slots(before, self.replica.own_slots(), self.keyspace.clock.next())
 
     def tick(self) -> None:
         """Do the periodic work."""

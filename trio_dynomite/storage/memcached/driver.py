@@ -47,10 +47,11 @@ class MemcachedDriver:
     grace_s: float
     identity_key: bytes = b"\x01identity"
     libraries_key: bytes = b"\x01libraries"
+    outdated_key: bytes = b"\x01outdated"
 
     def refusal(self, key: bytes) -> str | None:
         """Refuse empty keys, and keys over 250 bytes."""
-        if key in (self.identity_key, self.libraries_key):
+        if key in (self.identity_key, self.libraries_key, self.outdated_key):
             return "ERR this key is the node's own"
         longest = KEY_MAX if _is_plain(key) else ENCODED_MAX
         if 0 < len(key) <= longest:

@@ -104,6 +104,10 @@ class UnlistingDriver(Driver, Protocol):
         """The key of the node's libraries of functions, which clients cannot use."""
 
     @property
+    def outdated_key(self) -> bytes:
+        """The key of the times at which slots have moved, which clients cannot use."""
+
+    @property
     def identity_key(self) -> bytes:
         """A key that clients cannot use, for the node's identity."""
 

@@ -1,14 +1,19 @@
-"""A remote store whose server cannot list its keys, so nothing is known of whole slots."""
+"""A remote store whose server cannot list its keys, so nothing is known of whole slots.
+
+So the records of slots that go to another node stay on the server. They are **outdated**, and count as
+evicted if the slot comes back: by a move, or because a restart of all nodes has ended the plan.
+"""
 
 from collections.abc import Callable, Iterator
 from functools import partial
+from itertools import groupby
 from typing import ClassVar
 
 from attrs import define, field
 
 from trio_dynomite.data.digests import digests_of
-from trio_dynomite.data.record import VALUE, Record
-from trio_dynomite.data.stamp import TICK
+from trio_dynomite.data.record import VALUE, Record, newest
+from trio_dynomite.data.stamp import STAMP_BYTES, TICK, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry_index import ExpiryIndex, NoExpiryIndex
@@ -16,6 +21,9 @@ from trio_dynomite.storage.remote.cache import Commit, Entry
 from trio_dynomite.storage.remote.driver import Reply, UnlistingDriver
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.pipe import LOST
+
+_RUN_BYTES = 2 + STAMP_BYTES
+"""Of a stored run of outdated slots: two for their number, and the timestamp."""
 
 
 @define(repr=False)
@@ -33,16 +41,29 @@ class UnlistedStore(RemoteStore):
     """Records that came from other replicas since the start."""
     _forgotten: int = 0
     """Everything as old as this was deleted by the server."""
+    _held: set[int] = field(factory=set)
+    """The slots of which the server may have records."""
+    _outdated: list[int] = field(factory=lambda: [0] * SLOTS)
+    """For each slot, when it last went or came back. Unlike a floor, this holds only for this server."""
 
     def begin(self, then: Callable[[], None]) -> None:
-        """Read whose data the server has, and the libraries, and call `then`."""
+        """Read whose data the server has, the libraries and what is outdated, and call `then`."""
 
         def found_identity(identity: bytes) -> None:
             self.identity = identity
+            self._held.update(range(SLOTS) if identity else ())
             self._read_own(self.driver.libraries_key, found_libraries)
 
         def found_libraries(libraries: bytes) -> None:
             self.libraries = libraries
+            self._read_own(self.driver.outdated_key, found_outdated)
+
+        def found_outdated(runs: bytes) -> None:
+            first = 0
+            for at in range(0, len(runs), _RUN_BYTES):
+                end = min(first + int.from_bytes(runs[at : at + 2]), SLOTS)
+                self._outdated[first:end] = [unpack(runs[at + 2 : at + _RUN_BYTES])] * (end - first)
+                first = end
             then()
 
         self._read_own(self.driver.identity_key, found_identity)
@@ -63,6 +84,24 @@ class UnlistedStore(RemoteStore):
         super().keep_libraries(libraries)
         self._write_own(self.driver.libraries_key, libraries)
 
+    def change_slots(self, before: set[int], own: set[int], stamp: int) -> None:
+        """Follow a change of the node's slots, which happens at `stamp`."""
+        self._held |= before
+        if not (moved := (own ^ before) & self._held):
+            return
+        for slot in moved:
+            self._outdated[slot] = stamp
+        for key, entry in self.cache.items():
+            if self._is_outdated(key, entry):
+                entry.record = None
+                if key in self.cache.busy:
+                    self.cache.changed(key, entry)
+        runs = [len(list(run)).to_bytes(2) + pack(since) for since, run in groupby(self._outdated)]
+        self._write_own(self.driver.outdated_key, b"".join(runs))
+
+    def _is_outdated(self, key: bytes, entry: Entry) -> bool:
+        return entry.record is not None and newest(entry.record) < self._outdated[self.slot_of(key)]
+
     def _write_own(self, key: bytes, value: bytes) -> None:
         """Delete an item and add it again: that works whichever version the server has, if any."""
         for entry in (Entry(None), Entry((TICK | 1, value, 0, 0, None))):
@@ -75,6 +114,8 @@ class UnlistedStore(RemoteStore):
         return entry is not None and entry.record is None and not entry.is_sent
 
     def _found(self, key: bytes, found: Entry) -> None:
+        if self._is_outdated(key, found):
+            found.record = None
         super()._found(key, found)
         if self.is_cold and self.is_unknown(key) and key not in self.cache.pins:
             self.cache.drop(key)
