@@ -21,6 +21,7 @@ PURE_MODULES = {
 NOT_PURE = {
     "cluster.hints.folder": "the files of hints",
     "cluster.hints.task": "the task that looks after them",
+    "storage.backup_names": "the directories of a node's backups",
     "storage.files": "files that are written as a whole",
     "storage.folder": "looks at the files in a node's directory",
     "storage.last_run": "the note on how a node's last run ended",

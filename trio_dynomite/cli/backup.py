@@ -19,6 +19,7 @@ from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, RefusedError
 from trio_dynomite.cli._saving import Login, Saved, save
 from trio_dynomite.cli._style import DOWN, SERVES, SIGN_COLOURS, Style
+from trio_dynomite.storage.backup_names import backups_in
 
 SUMMARY = "back up the nodes, and print the paths of the backups"
 
@@ -125,7 +126,7 @@ def folders(path: str, document: Document) -> dict[str, str]:
     for node in document["nodes"]:
         if node["engine"] == "rocksdb":
             folder = Path(chosen.rocksdb.backup_path, node["name"])
-            found[node["name"]] = str(max(folder.glob("*Z"), default=folder))
+            found[node["name"]] = str(max(backups_in(folder), default=folder))
         else:
             found[node["name"]] = str(Path(chosen.storage.path, node["name"], "snapshot"))
     return found

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from trio_dynomite.storage.rocksdb.backups import Backups, backups_in
+from trio_dynomite.storage.backup_names import backups_in
+from trio_dynomite.storage.rocksdb.backups import Backups
 from trio_dynomite.storage.rocksdb.store import open_store
 
 MEMORY = Path("/dev/shm")
@@ -41,6 +42,26 @@ async def test_a_backup_has_what_was_committed_and_nothing_is_left_beside(
     copy = open_store(str(kept[-1]), lambda key: 7, "slots")
     assert copy.records[7][b"key"][1] == b"2"
     copy.close()
+
+
+async def test_the_last_backup_is_the_newest_whatever_else_is_in_its_directory(tmp_path: Path) -> None:
+    folder, others = tmp_path / "backups", {"2020-archive", "before-upgrade", "lost+found", "upload.tmp"}
+    for name in (*others, "20990101T000000.000Z"):  # by a clock that was ahead
+        (folder / name).mkdir(parents=True)
+    store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
+    backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
+    made = Path((await backups.make(1000))["path"])
+    store.close()
+
+    assert backups_in(folder) == [made] == [folder / "20990101T000000.001Z"]
+    assert set(os.listdir(folder)) == {*others, made.name}
+
+
+def test_a_copied_backup_is_as_old_as_its_name(tmp_path: Path) -> None:
+    (tmp_path / "backups" / "19700101T000001.234Z").mkdir(parents=True)
+    store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
+    assert Backups(store=store, folder=tmp_path / "backups", kept=1, turn=print, log=print).saved_ms == 1234
+    store.close()
 
 
 def test_backup_is_overdue_only_if_there_is_an_old_one(tmp_path: Path) -> None:

@@ -12,6 +12,7 @@ from pathlib import Path
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.node import store_factory
+from trio_dynomite.storage.backup_names import backups_in
 from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.storage.last_run import BEHIND, write_last_run
 
@@ -41,8 +42,6 @@ def restore(settings: Settings, node: str, source: str | None) -> tuple[Path, Pa
 
 
 def _newest(settings: Settings, node: str) -> Path:
-    from trio_dynomite.storage.rocksdb.backups import backups_in
-
     folder = store_factory.backups_of(settings, node)
     found = backups_in(folder)
     if not found:

@@ -21,7 +21,6 @@ import tempfile
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from datetime import UTC, datetime
 from pathlib import Path
 from typing import Any, ClassVar
 
@@ -29,6 +28,7 @@ import trio
 from attrs import define
 from rocksdict import Checkpoint
 
+from trio_dynomite.storage.backup_names import backups_in, next_backup, time_in
 from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.storage.last_run import BEHIND, write_last_run
 from trio_dynomite.storage.rocksdb.disk import Disk
@@ -46,13 +46,6 @@ _LOOK_S, _AGAIN_S = 1.0, 300.0
 _FOR_READING = Tuning(cache=16 << 20, write_buffer=1 << 20, open_files=64)
 _OLDEST_READ = 3
 """Older formats need an upgrade, which writes."""
-
-
-def backups_in(folder: Path) -> list[Path]:
-    """Return the complete backups, the oldest first."""
-    if not folder.is_dir():
-        return []
-    return sorted([path for path in folder.iterdir() if path.is_dir() and path.suffix != _UNFINISHED])
 
 
 @contextmanager
@@ -90,7 +83,8 @@ class Backups(Saver):
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
-            self.saved_ms = int(path.stat().st_mtime * 1000)
+            # A copy has a later time than its name, and a clock that was ahead leaves later names.
+            self.saved_ms = min(int(path.stat().st_mtime * 1000), time_in(path.name) or 0)
 
     def is_overdue(self, now_ms: int, started_ms: int) -> bool:
         """As in `Saver`. Without a backup or a schedule, the operator does not use backups."""
@@ -116,15 +110,14 @@ class Backups(Saver):
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a checkpoint in a thread."""
-        path = self.folder / name_at(time_ms)
         with self.store.disk.held() as database:
-            await trio.to_thread.run_sync(self._make, database, path)
+            path = await trio.to_thread.run_sync(self._make, database, time_ms)
         return {"path": str(path)}
 
-    def _make(self, database: Any, path: Path) -> None:
+    def _make(self, database: Any, time_ms: int) -> Path:
         self.folder.mkdir(parents=True, exist_ok=True)
-        beside = Path(database.path() + _BESIDE)
-        for left in (beside, Path(f"{beside}{_UNFINISHED}"), *self.folder.glob(f"*{_UNFINISHED}")):
+        beside, path = Path(database.path() + _BESIDE), next_backup(self.folder, time_ms)
+        for left in (beside, Path(f"{beside}{_UNFINISHED}"), *self.folder.glob(f"*Z{_UNFINISHED}")):
             shutil.rmtree(left, ignore_errors=True)
         database.flush()
         Checkpoint(database).create_checkpoint(str(beside))
@@ -132,6 +125,7 @@ class Backups(Saver):
         _move(beside, path)
         for old in backups_in(self.folder)[: -self.kept]:
             shutil.rmtree(old)
+        return path
 
 
 def _move(source: Path, target: Path) -> None:
@@ -152,8 +146,3 @@ def _copy(source: str, target: str) -> None:
     shutil.copy2(source, target)
     with open(target, "rb") as copied:
         os.fsync(copied.fileno())
-
-
-def name_at(now_ms: int) -> str:
-    """Return the name of a backup. Names sort like their times."""
-    return datetime.fromtimestamp(now_ms / 1000, UTC).strftime("%Y%m%dT%H%M%S.%f")[:-3] + "Z"
