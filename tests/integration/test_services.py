@@ -226,3 +226,15 @@ async def test_storage_connection_ends_the_session_and_the_server_continues(
         assert await ask(second, "GET", "key") == b"kept"
         assert server.starts == 1
         process.cancel_scope.cancel()
+
+
+async def test_a_stop_during_the_load_leaves_a_backup_as_it_is(cluster: Cluster, tmp_path: Path) -> None:
+    settings = cluster("a", f'[storage]\nsnapshot_every = "1h"\npath = "{tmp_path}"')
+    async with running(settings) as (node,):
+        await node.snapshots.take()
+    backup, stop = (tmp_path / "a" / "snapshot").read_bytes(), trio.Event()
+    stop.set()
+
+    await NodeProcess(settings, "a").run(stop, trio.TASK_STATUS_IGNORED)
+
+    assert (tmp_path / "a" / "snapshot").read_bytes() == backup

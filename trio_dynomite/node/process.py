@@ -215,7 +215,8 @@ class NodeProcess:
                 if "pulse" in self.services.names:  # otherwise it still waits for its storage server
                     await self._drain()
                 nursery.cancel_scope.cancel()
-            if self.snapshots is not None:
+            # Before the node has begun, only the loaded snapshot shows whether writes are missing.
+            if self.snapshots is not None and self.engine.own.state is not NodeState.INIT:
                 await self.snapshots.last()
         finally:
             self.hub.close()
