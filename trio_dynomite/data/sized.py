@@ -74,17 +74,23 @@ class SizedEntries(SortedDict[int, tuple[bytes, ...]]):
     def __init__(self, entries: Any = ()) -> None:
         super().__init__(entries)  # type: ignore[call-arg]
         self.live_size = sum(map(_size, self.values()))
+        self.text_count = sum(map(len, self.values()))
+        """The number of all fields and values. Each is an object, often ten times as large as its text."""
 
     def copy(self) -> Any:
         """Return the entries in a plain `SortedDict`, which is made faster."""
         return SortedDict(self)
 
     def __setitem__(self, entry_id: int, fields: tuple[bytes, ...]) -> None:
-        self.live_size += _size(fields) - _size(self.get(entry_id, ()))
+        old = self.get(entry_id, ())
+        self.live_size += _size(fields) - _size(old)
+        self.text_count += len(fields) - len(old)
         super().__setitem__(entry_id, fields)
 
     def __delitem__(self, entry_id: int) -> None:
-        self.live_size -= _size(self[entry_id])
+        old = self[entry_id]
+        self.live_size -= _size(old)
+        self.text_count -= len(old)
         super().__delitem__(entry_id)
 
 

@@ -43,6 +43,9 @@ class StreamBody:
     """The number of operations on groups. An engine on disk writes groups when it has grown."""
     shelf: Shelf = MEMORY
     """Where the entries are stored."""
+    _changed_group: bytes = field(default=b"", init=False)
+    _others_size: int | None = field(default=None, init=False)
+    """The bytes of all groups except the one that was changed last; None: nobody has asked yet."""
 
     def __len__(self) -> int:
         return len(self.entries)
@@ -62,6 +65,25 @@ class StreamBody:
         """Return the greatest existing id; 0 if there is none."""
         return int(self.entries.peekitem(-1)[0]) if self.entries else 0
 
+    @property
+    def groups_size(self) -> int:
+        """Return about the bytes of all groups. Only the first call looks at each."""
+        changed = self._size_of_group(self._changed_group)
+        if self._others_size is None:
+            self._others_size = sum(map(self._size_of_group, self.groups)) - changed
+        return self._others_size + changed
+
+    def _size_of_group(self, name: bytes) -> int:
+        group = self.groups.get(name)
+        return 0 if group is None else len(name) + group.size
+
+    def before_group_change(self, name: bytes) -> None:
+        """Note that a group is created, changed or removed next."""
+        self.group_changes += 1
+        if self._others_size is not None and name != self._changed_group:
+            self._others_size += self._size_of_group(self._changed_group) - self._size_of_group(name)
+        self._changed_group = name
+
     def apply(self, operation: list[Any]) -> Any:
         """Apply an operation, `[name, argument…]`, and return the result of its method.
 
@@ -71,10 +93,11 @@ class StreamBody:
         perform = _OPERATIONS.get(operation[0]) if operation else None
         if perform is None:
             raise ProtocolError(f"unknown operation on a stream: {operation[:1]}")
-        self.group_changes += operation[0] not in _OF_ENTRIES
         try:
+            if operation[0] not in _OF_ENTRIES:
+                self.before_group_change(operation[1])
             return perform(self, *operation[1:])
-        except (KeyError, TypeError, ValueError) as error:
+        except (LookupError, TypeError, ValueError) as error:
             raise ProtocolError(f"operation {operation[0]!r} does not fit this stream") from error
 
     def add(self, entry_id: bytes, fields: list[bytes], cut: bytes | None) -> int:

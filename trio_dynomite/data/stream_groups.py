@@ -14,6 +14,8 @@ from trio_dynomite.data.entry_id import decode, encode
 
 Pending: TypeAlias = tuple[bytes, int, int]
 """(consumer, time of the last delivery in Unix milliseconds, number of deliveries)."""
+_GROUP, _CONSUMER, _PENDING = 1700, 480, 160
+"""The bytes of an empty group, of a consumer, and of a pending entry."""
 
 
 @define
@@ -57,7 +59,7 @@ class Group:
     consumers: dict[bytes, Consumer] = field(factory=dict)
     changes: Changes | None = field(default=None, eq=False)
     """None: the group was never written."""
-    names_size: int = field(default=0, init=False)
+    _names_size: int = field(default=0, init=False)
     """The bytes of the consumers' names."""
 
     @property
@@ -65,13 +67,18 @@ class Group:
         """Return everything except pending entries and consumers."""
         return self.last_id, self.entries_read
 
+    @property
+    def size(self) -> int:
+        """Return about the bytes that it takes. Pending entries stay when the stream is trimmed."""
+        return _GROUP + self._names_size + _CONSUMER * len(self.consumers) + _PENDING * len(self.pending)
+
     def see(self, name: bytes, seen_ms: int, active_ms: int | None) -> Consumer:
         """Note a request of consumer `name`, which is created if necessary, and a delivery if `active_ms` is
         given."""
         consumer = self.consumers.get(name)
         if consumer is None:
             consumer = self.consumers[name] = Consumer(name, seen_ms)
-            self.names_size += len(name)
+            self._names_size += len(name)
         consumer.seen_ms = seen_ms
         if active_ms is not None:
             consumer.active_ms = active_ms
@@ -108,7 +115,7 @@ class Group:
     def forget(self, name: bytes) -> int:
         """Remove consumer `name` with its pending entries, and return how many there were."""
         consumer = self.consumers.pop(name)
-        self.names_size -= len(name)
+        self._names_size -= len(name)
         for entry_id in consumer.pending:
             del self.pending[entry_id]
         if self.changes is not None:

@@ -2,3 +2,4 @@
 
 class Entries:
     size: int
+    text_count: int

@@ -50,6 +50,15 @@ cdef tuple _fields_of(Text entry):
     return tuple(fields)
 
 
+cdef size_t _count_texts(Text entry) noexcept:
+    cdef const uint8_t* at = entry.data + sizeof(Id)
+    cdef size_t count = 0
+    while at < entry.data + entry.size:
+        at = text_at(at).data + text_at(at).size
+        count += 1
+    return count
+
+
 cdef size_t _search(Chunks entries, Id wanted, Text* found) noexcept:
     """Return how many entries have a lower id. `found` is the entry with this id, or has no data."""
     cdef uint32_t low = 0, high = entries.used, middle, within
@@ -88,6 +97,8 @@ cdef size_t _count_below(Chunks entries, object bound, bint or_at) except? 0:
 cdef class Entries(Chunks):
     """The part of a `SortedDict` that `StreamBody.entries` needs."""
 
+    cdef readonly size_t text_count  # as in `data/sized.py`; a copy does not know it
+
     def __contains__(self, entry_id) -> bool:
         cdef Text found
         _search(self, _id_from_int(entry_id), &found)
@@ -112,15 +123,20 @@ cdef class Entries(Chunks):
             to = write_text(to, text_of(field))
         cdef size_t index = _search(self, entry_id, &found)
         insert_at(self, index, text_of(entry))
+        self.text_count += len(fields)
         if found.data != NULL:
-            remove_at(self, index + 1)
+            self._remove(index + 1, element_at(self, index + 1))
 
     def __delitem__(self, entry_id) -> None:
         cdef Text found
         cdef size_t index = _search(self, _id_from_int(entry_id), &found)
         if found.data == NULL:
             raise KeyError(entry_id)
-        remove_at(self, index)
+        self._remove(index, found)
+
+    cdef int _remove(self, size_t index, Text entry) except -1:
+        self.text_count -= _count_texts(entry)
+        return remove_at(self, index)
 
     def peekitem(self, Py_ssize_t index) -> tuple:
         cdef Py_ssize_t count = length(self)

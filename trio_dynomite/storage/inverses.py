@@ -151,8 +151,8 @@ def _of_group(body: StreamBody, name: bytes, consumer: bytes | None, ids: Iterab
     times = None if known is None else (known.seen_ms, known.active_ms)
 
     def restore() -> None:
+        body.before_group_change(name)
         body.groups[name] = group
-        body.group_changes += 1
         group.last_id, group.entries_read = head
         group.acknowledge(pending)
         if consumer is not None and times is not None:

@@ -44,11 +44,8 @@ _RANKED = 104
 _ELEMENT = _BYTES + _PLACE + _COMPACT
 _DEAD_CELL = 100
 """The tombstone of an element, without its name."""
-_GROUP, _CONSUMER, _PENDING = 1700, 480, 160
-"""A consumer group of a stream, a consumer, and an entry that is not acknowledged."""
 _LOOKED_AT = 5
 """Elements that `weight` measures on disk."""
-_GROUPS_LOOKED_AT = 32
 
 
 def size_of(key: bytes, record: Record, samples: int) -> int:
@@ -67,7 +64,7 @@ def size_of(key: bytes, record: Record, samples: int) -> int:
     if isinstance(body, OpaqueBody):
         return size + _BODY + len(body)
     fields = [sum(map(getsizeof, entry)) for entry in _some(body.entries.values(), samples)]
-    return size + _BODY + _scaled(fields, len(body), _ENTRY + _RECORD) + _groups_size(body)
+    return size + _BODY + _scaled(fields, len(body), _ENTRY + _RECORD) + body.groups_size
 
 
 def native_size(body: Any) -> int:
@@ -78,18 +75,7 @@ def native_size(body: Any) -> int:
         return 0
     if type(body) is ListBody:
         return _LIST + int(body.items.size)
-    return _BODY + int(body.entries.size) + _groups_size(body)
-
-
-def _groups_size(body: StreamBody) -> int:
-    """Estimate the bytes of a stream's groups. Pending entries stay when the stream is trimmed."""
-    if not body.groups:
-        return 0
-    sizes = [
-        len(name) + group.names_size + _CONSUMER * len(group.consumers) + _PENDING * len(group.pending)
-        for name, group in islice(body.groups.items(), _GROUPS_LOOKED_AT)
-    ]
-    return _scaled(sizes, len(body.groups), _GROUP)
+    return _BODY + int(body.entries.size) + body.groups_size
 
 
 def _some(values: Iterable[Any], samples: int) -> Iterable[Any]:
@@ -121,8 +107,8 @@ def weight(key: bytes, record: Record) -> int:
     size = _STRING + _BODY + len(key)
     if isinstance(body, OpaqueBody):
         return size + len(body)
-    size += _live_size(body) + _overhead(body) * len(body)
-    return size + _groups_size(body) if type(body) is StreamBody else size
+    size += _live_size(body) + _overhead(body)
+    return size + body.groups_size if type(body) is StreamBody else size
 
 
 def _live_size(body: Cells | ListBody | StreamBody) -> int:
@@ -144,10 +130,13 @@ def _live_size(body: Cells | ListBody | StreamBody) -> int:
 
 
 def _overhead(body: Cells | ListBody | StreamBody) -> int:
-    """Return what Python's containers add to each element."""
+    """Return what Python's objects and containers add to the elements."""
     if isinstance(body, Cells):
-        return _ELEMENT + _ranked(body)
-    return _BYTES + _POINTER if isinstance(body, ListBody) else 2 * _BYTES + _ENTRY + _RECORD
+        return (_ELEMENT + _ranked(body)) * len(body)
+    if isinstance(body, ListBody):
+        return (_BYTES + _POINTER) * len(body)
+    texts: int = getattr(body.entries, "text_count", 2 * len(body))  # unknown on disk
+    return (_ENTRY + _RECORD) * len(body) + (_BYTES + _POINTER) * texts
 
 
 def weight_without_core(key: bytes, record: Record) -> int:
@@ -156,7 +145,7 @@ def weight_without_core(key: bytes, record: Record) -> int:
     native = native_size(body) if has_body(record) else 0
     if not native:
         return weight(key, record)
-    return _STRING + _BODY + len(key) + native + _overhead(body) * len(body)
+    return _STRING + _BODY + len(key) + native + _overhead(body)
 
 
 def dead_weight(record: Record) -> int:

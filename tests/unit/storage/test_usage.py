@@ -1,6 +1,7 @@
 """What keys take: counted by difference, whatever happens to the store; and when they were used."""
 
 from random import Random
+from sys import getsizeof
 
 import pytest
 from hypothesis import given, settings
@@ -14,8 +15,9 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.expiry import expire_key
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore, memory_store
-from trio_dynomite.storage.sizes import size_of, weight
+from trio_dynomite.storage.sizes import size_of, weight, weight_without_core
 from trio_dynomite.storage.tombstones import has_garbage, purge, raise_cutoff
+from trio_dynomite.storage.undo import Undo
 from trio_dynomite.storage.usage import NEW, Usage
 from trio_dynomite.testing.storms.soundness import unsound
 from trio_dynomite.topology.partitioner import make
@@ -206,6 +208,46 @@ def test_one_long_element_counts_once(has_core: bool, place: int, add: str, remo
     assert [usage.used // 100_000 for usage in usages] == [10, 10]
     run(ks, remove.format(n=place, value=long))
     assert 0 < usages[0].used < 100_000
+
+
+@BOTH
+@pytest.mark.parametrize("lazy", [0, 199], ids=["first", "last"])
+def test_the_pending_entries_of_one_group_among_many_count_once(has_core: bool, lazy: int) -> None:
+    ks, replica = keyspace(has_core=has_core), keyspace(2, has_core=has_core)
+    usage, at_replica = limit(ks, "allkeys-lru"), limit(replica, "allkeys-lru")
+    for n in range(200):
+        run(ks, f"XADD a 1-{n} field value")
+        run(ks, f"XGROUP CREATE a g{n:03} 0")
+    before = usage.used
+    run(ks, f"XREADGROUP GROUP g{lazy:03} c STREAMS a >")
+    run(ks, "XGROUP SETID a g100 0")
+    assert 30_000 < usage.used - before < 35_000
+    replica.store.apply(1, record_effect(SLOT_OF(b"a"), b"a", ks.store.get(SLOT_OF(b"a"), b"a")))
+    assert at_replica.used == usage.used
+
+    undo = Undo(ks)
+    undo.keep([b"a"])
+    run(ks, f"XGROUP DESTROY a g{lazy:03}")
+    run(ks, "XREADGROUP GROUP g100 c STREAMS a >")
+    run(ks, "XGROUP CREATE a new 0")
+    undo.roll_back()
+    assert usage.used == at_replica.used
+    run(ks, f"XGROUP DELCONSUMER a g{lazy:03} c")
+    assert usage.used == before
+
+
+@BOTH
+def test_each_field_of_a_stream_counts_as_an_object_without_the_core(has_core: bool) -> None:
+    ks = keyspace(has_core=has_core)
+
+    def size() -> int:
+        return weight_without_core(b"a", ks.store.get(SLOT_OF(b"a"), b"a"))
+
+    for n in range(1, 21):
+        run(ks, f"XADD a 1-{n} " + "field 17 " * (1000 if n == 10 else 1))
+    assert 2000 * getsizeof(b"17") < size() < 120_000
+    run(ks, "XDEL a 1-10")
+    assert size() < 10_000
 
 
 @BOTH
