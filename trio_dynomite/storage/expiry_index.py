@@ -13,6 +13,8 @@ from attrs import define, field
 
 _MOMENT_MS = 100
 """The precision of the calendar."""
+_SET_BYTES_A_KEY = 256
+"""A set with more has lost at least half of its keys."""
 
 
 class Calendar(Protocol):
@@ -39,7 +41,8 @@ class Calendar(Protocol):
 
 @define(eq=False)
 class ExpiryIndex:
-    """The calendar of a store in memory."""
+    """The calendar of a store in memory. Its size follows its keys: a cache evicts most long before their
+    time."""
 
     due: dict[int, set[bytes]] = field(factory=dict)
     """The keys to check at each moment."""
@@ -47,7 +50,7 @@ class ExpiryIndex:
     """The moment at which each key is listed."""
     _next: int = 0
     _order: list[int] = field(factory=list)
-    """The moments of `due`, as a heap."""
+    """The moments of `due`, as a heap. Behind the first, there may be former ones, too."""
 
     def plan(self, key: bytes, expires_ms: int) -> None:
         """Check `key` at this time, unless it is listed earlier: that check finds the new time."""
@@ -56,7 +59,7 @@ class ExpiryIndex:
         if planned is not None:
             if planned <= moment:
                 return
-            self.due[planned].discard(key)
+            self.discard(key)
         self.planned[key] = moment
         keys = self.due.get(moment)
         if keys is None:
@@ -67,11 +70,20 @@ class ExpiryIndex:
     def discard(self, key: bytes) -> None:
         """Do not check `key`."""
         planned = self.planned.pop(key, None)
-        if planned is not None:
-            keys = self.due[planned]
-            keys.discard(key)
-            if not keys:
-                keys.clear()  # which frees its table
+        if planned is None:
+            return
+        due, keys = self.due, self.due[planned]
+        keys.discard(key)
+        if keys:
+            if keys.__sizeof__() > _SET_BYTES_A_KEY * len(keys):
+                due[planned] = set(keys)  # a set never shrinks
+            return
+        del due[planned]
+        if len(self._order) > 2 * len(due):
+            self._order = list(due)
+            heapq.heapify(self._order)
+        while self._order and self._order[0] not in due:
+            heapq.heappop(self._order)
 
     @property
     def next_ms(self) -> float:
@@ -82,16 +94,11 @@ class ExpiryIndex:
         """Remove and return up to `limit` keys that are due."""
         now = now_ms // _MOMENT_MS
         self._next = now + 1
-        while self._order and self._order[0] <= now:
-            keys = self.due[self._order[0]]
-            while keys and limit:
-                limit -= 1
-                key = keys.pop()
-                del self.planned[key]
-                yield key
-            if keys:
-                return
-            del self.due[heapq.heappop(self._order)]
+        while limit and self._order and self._order[0] <= now:
+            limit -= 1
+            key = self.due[self._order[0]].pop()
+            self.discard(key)
+            yield key
 
     def __len__(self) -> int:
         return len(self.planned)

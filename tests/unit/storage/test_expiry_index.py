@@ -1,6 +1,9 @@
 """The calendar in memory: when somebody has to look, and at which keys."""
 
+import tracemalloc
 from math import inf
+
+import pytest
 
 from trio_dynomite.storage.expiry_index import ExpiryIndex
 
@@ -48,3 +51,24 @@ def test_what_is_planned_while_somebody_looks_is_for_the_next_time() -> None:
         deadlines.plan(key, 1_500)
     assert looked == 1
     assert 2_000 < deadlines.next_ms <= 2_100
+
+
+@pytest.mark.parametrize("keys_a_moment", [1, 1000])
+def test_keys_that_leave_before_their_time_leave_no_memory(keys_a_moment: int) -> None:
+    deadlines, staying = ExpiryIndex(), []
+    tracemalloc.start()
+    try:
+        for first in range(0, 20_000, 1000):
+            keys = [b"%d" % number for number in range(first, first + 1000)]
+            for key in keys:
+                deadlines.plan(key, int(key) // keys_a_moment * 100)
+            staying.append(keys.pop(500))
+            while keys:
+                deadlines.discard(keys.pop())
+        size, _ = tracemalloc.get_traced_memory()
+    finally:
+        tracemalloc.stop()
+    assert size < 300_000
+    assert deadlines.next_ms == (500 // keys_a_moment + 1) * 100
+    assert list(deadlines.take(10**9, 100)) == staying
+    assert deadlines.next_ms == inf
