@@ -17,6 +17,7 @@ import xxhash
 
 from trio_dynomite.data.compact_cells import CompactCell, compact, full_cell
 from trio_dynomite.data.record import VALUE, Record
+from trio_dynomite.data.sized import shrink
 
 PLACE_BITS = 48
 PLACE_MASK = (1 << PLACE_BITS) - 1
@@ -87,6 +88,7 @@ class _Map:
         bucket = self._bucket_of(element) if only is None else only
         if bucket.pop(element, None) is None:
             return False
+        shrink(bucket)
         if only is None and len(bucket) < _BUCKET_MIN:
             self._join(max(1, bisect_right(self._several[0], place(element)) - 1))
         return True

@@ -1,4 +1,4 @@
-"""The containers of lists and streams in memory, which know the bytes of their elements.
+"""The containers of lists and streams in memory, which know the bytes of their elements, and `shrink`.
 
 `maxmemory` needs that number at every write. A sample would not do: one element can be larger than all others
 together. Only the methods that bodies use keep it right.
@@ -9,6 +9,18 @@ from collections.abc import Iterable
 from typing import Any
 
 from sortedcontainers import SortedDict
+
+_BYTES_AN_ITEM = 160
+"""A dictionary that has just grown takes up to 120."""
+
+
+def shrink(table: Any) -> None:
+    """Free the room of the items that a dictionary has lost, if they are many. Python keeps it until the
+    dictionary grows again, and `maxmemory` counts only the items. The order stays, also in a `SortedDict`."""
+    if table.__sizeof__() > _BYTES_AN_ITEM * (len(table) + 3):
+        items = dict(dict.items(table))
+        dict.clear(table)
+        dict.update(table, items)
 
 
 class SizedSequence(deque[bytes]):
@@ -92,6 +104,7 @@ class SizedEntries(SortedDict[int, tuple[bytes, ...]]):
         self.live_size -= _size(old)
         self.text_count -= len(old)
         super().__delitem__(entry_id)
+        shrink(self)
 
 
 def _size(fields: tuple[bytes, ...]) -> int:

@@ -13,6 +13,7 @@ from attrs import define, field
 
 from trio_dynomite.data.entry_id import decode, encode
 from trio_dynomite.data.shelf import MEMORY, Shelf
+from trio_dynomite.data.sized import shrink
 from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.errors import ProtocolError
 
@@ -137,6 +138,7 @@ class StreamBody:
     def drop_group(self, name: bytes) -> None:
         """Remove a group and all that is pending in it."""
         del self.groups[name]
+        shrink(self.groups)
 
     def see_consumer(self, group: bytes, name: bytes, seen_ms: int, active_ms: int | None) -> None:
         """`Group.see`."""

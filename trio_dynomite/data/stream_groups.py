@@ -11,6 +11,7 @@ from attrs import define, field
 from sortedcontainers import SortedDict, SortedList
 
 from trio_dynomite.data.entry_id import decode, encode
+from trio_dynomite.data.sized import shrink
 
 Pending: TypeAlias = tuple[bytes, int, int]
 """(consumer, time of the last delivery in Unix milliseconds, number of deliveries)."""
@@ -110,6 +111,7 @@ class Group:
                 done += 1
                 if self.changes is not None:
                     self.changes.ids.add(entry_id)
+        shrink(self.pending)
         return done
 
     def forget(self, name: bytes) -> int:
@@ -118,6 +120,8 @@ class Group:
         self._names_size -= len(name)
         for entry_id in consumer.pending:
             del self.pending[entry_id]
+        shrink(self.pending)
+        shrink(self.consumers)
         if self.changes is not None:
             self.changes.consumers.add(name)
             self.changes.ids.update(consumer.pending)

@@ -29,6 +29,9 @@ class Calendar(Protocol):
     def plan(self, key: bytes, expires_ms: int) -> None:
         """Check `key` at this time."""
 
+    def discard(self, key: bytes) -> None:
+        """Do not check `key`, whose record is removed."""
+
     def take(self, now_ms: int, limit: int) -> Iterator[bytes]:
         """Remove and return up to `limit` keys that are due."""
 

@@ -42,11 +42,6 @@ class MemoryStore(Store):
         super().__attrs_post_init__()
         self.records = [{} for _ in range(SLOTS)]
 
-    def forget(self, slot: int, key: bytes) -> None:
-        """As in `Store`. An evicted key must not stay in the calendar until it would have expired."""
-        self.expiry_index.discard(key)
-        super().forget(slot, key)
-
     def freeze(self) -> None:
         """Hide the slots' dictionaries from the garbage collector.
 

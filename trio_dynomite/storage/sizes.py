@@ -64,7 +64,7 @@ def size_of(key: bytes, record: Record, samples: int) -> int:
     if isinstance(body, OpaqueBody):
         return size + _BODY + len(body)
     fields = [sum(map(getsizeof, entry)) for entry in _some(body.entries.values(), samples)]
-    return size + _BODY + _scaled(fields, len(body), _ENTRY + _RECORD) + body.groups_size
+    return size + _BODY + _scaled(fields, len(body), _ENTRY + _RECORD) + int(body.groups_size)
 
 
 def native_size(body: Any) -> int:
@@ -75,7 +75,7 @@ def native_size(body: Any) -> int:
         return 0
     if type(body) is ListBody:
         return _LIST + int(body.items.size)
-    return _BODY + int(body.entries.size) + body.groups_size
+    return _BODY + int(body.entries.size + body.groups_size)
 
 
 def _some(values: Iterable[Any], samples: int) -> Iterable[Any]:

@@ -582,8 +582,7 @@ class Store(Listing):
         self.sums[slot] -= hash_of(key) * digest(record)
         self.dead[slot] -= record[VALUE] is None
         self._date(slot, record, -1)
-        if self.usage is not None:
-            self.usage.forget(key)
+        self._unlist(key)
         if self.watched.unsaved is not None and record[VALUE] is not None:
             self.watched.unsaved.add(key)
         del self.records[slot][key]
@@ -591,13 +590,18 @@ class Store(Listing):
         if self.watched.recount is not None:
             self.watched.recount.written([key])
 
+    def _unlist(self, key: bytes) -> None:
+        """Note that `key` has no record any more. It must not stay in the calendar until its time."""
+        self.expiry_index.discard(key)
+        if self.usage is not None:
+            self.usage.forget(key)
+
     def _rebuild(self, slot: int, floor: int) -> None:
         flushed = tombstone(floor)
         records = self.records[slot]
         gone = [key for key, record in records.items() if newest(record) < floor or record == flushed]
-        if self.usage is not None:
-            for key in gone:
-                self.usage.forget(key)
+        for key in gone:
+            self._unlist(key)
         if len(gone) == len(records):
             records.clear()
         for key in gone if len(records) else ():

@@ -1,5 +1,6 @@
 """What keys take: counted by difference, whatever happens to the store; and when they were used."""
 
+import gc
 from random import Random
 from sys import getsizeof
 
@@ -9,7 +10,7 @@ from hypothesis import strategies as st
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.effect import record_effect
-from trio_dynomite.data.record import EXPIRES, VALUE, Record
+from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record
 from trio_dynomite.data.stamp import HybridClock, cutoff_at, milliseconds
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.expiry import expire_key
@@ -248,6 +249,46 @@ def test_each_field_of_a_stream_counts_as_an_object_without_the_core(has_core: b
     assert 2000 * getsizeof(b"17") < size() < 120_000
     run(ks, "XDEL a 1-10")
     assert size() < 10_000
+
+
+@pytest.mark.parametrize(
+    ("add", "remove"),
+    [
+        (["SADD a {n}"], ["SREM a {n}"]),
+        (["XADD a 1-{n} f v", "XREADGROUP GROUP g c STREAMS a >"], ["XDEL a 1-{n}", "XACK a g 1-{n}"]),
+        (["XGROUP CREATECONSUMER a g {n}"], ["XGROUP DELCONSUMER a g {n}"]),
+        (["XGROUP CREATE a {n} 0"], ["XGROUP DESTROY a {n}"]),
+    ],
+)
+def test_a_collection_that_has_shrunk_frees_its_room(add: list[str], remove: list[str]) -> None:
+    ks = keyspace()
+    run(ks, "SADD a first" if add[0].startswith("SADD") else "XGROUP CREATE a g 0 MKSTREAM")
+    for requests, first in ((add, 1), (remove, 2)):
+        for n in range(first, 500):
+            for request in requests:
+                run(ks, request.format(n=n))
+    ks.clock.now_ms += 1000
+    collect(ks, ks.now_ms)
+    record = ks.store.get(SLOT_OF(b"a"), b"a")
+    assert record[VALUE] is not None
+    assert _dictionaries_size(record[COUNTS]) < 3000
+
+
+def _dictionaries_size(thing: object) -> int:
+    """Return the bytes of the dictionaries in a body."""
+    if isinstance(thing, dict):
+        return thing.__sizeof__() + sum(map(_dictionaries_size, thing.values()))
+    is_ours = type(thing).__module__.startswith("trio_dynomite")
+    return sum(map(_dictionaries_size, gc.get_referents(thing))) if is_ours else 0
+
+
+@BOTH
+def test_a_flushed_key_leaves_the_calendar(has_core: bool) -> None:
+    ks = keyspace(has_core=has_core)
+    run(ks, "SET a value EX 86400")
+    assert len(ks.store.expiry_index) == 1
+    ks.flush(0, 16383)
+    assert len(ks.store.expiry_index) == 0
 
 
 @BOTH

@@ -382,11 +382,6 @@ class ListedStore(BatchedStore):
 
     # As in `Store`
 
-    def forget(self, slot: int, key: bytes) -> None:
-        """As in `Store`. A deleted key must not stay in the calendar until it would have expired."""
-        self.expiry_index.discard(key)
-        super().forget(slot, key)
-
     def digests(self, slot: int) -> Iterator[tuple[bytes, int]]:
         """As in `Store`, of an open slot."""
         return ((key, head.digest) for key, head in list(self.heads(slot).items()))

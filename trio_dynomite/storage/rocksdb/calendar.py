@@ -57,6 +57,9 @@ class DiskExpiryIndex:
     def plan(self, key: bytes, expires_ms: int) -> None:
         """Do nothing: the entry is written with the record."""
 
+    def discard(self, key: bytes) -> None:
+        """Do nothing: the entry is deleted with the record."""
+
     def move(self, slot: int, key: bytes, before: int, after: int) -> None:
         """Move a record's entry from `before` to `after`; 0: no entry."""
         if before:
