@@ -11,6 +11,7 @@ REQUESTS = {
     "GET": [b"GET", b"key"],
     "SET NX": [b"SET", b"key", b"mine", b"NX", b"GET"],
     "script": [b"EVAL", READ, b"1", b"key"],
+    "undeclared": [b"EVAL", b"return redis.call('GET', ARGV[1])", b"1", b"{key}other", b"key"],
     "GETEX": [b"GETEX", b"key"],
 }
 

@@ -7,11 +7,13 @@ the keys of its arguments.
 
 import enum
 from collections.abc import Callable
+from contextlib import suppress
 
 from attrs import define, field
 
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.numeric import parse_int64
+from trio_dynomite.errors import CommandError
 
 
 class Spread(enum.Enum):
@@ -120,6 +122,13 @@ class Row:
             return []
         stop = len(args) + self.last if self.last < 0 else self.last
         return args[self.first : stop + 1 : self.step]
+
+    def all_keys(self, ks: Keyspace, args: list[bytes]) -> list[bytes]:
+        """Its keys, and those that their present values lead to."""
+        if self.more_keys is not None:
+            with suppress(CommandError):  # which the command will say, too
+                return self.keys(args) + self.more_keys(ks, args)
+        return self.keys(args)
 
     def own_keys(self, args: list[bytes]) -> list[bytes]:
         """The keys that must live where the command runs. Its other keys may be copies from other nodes."""

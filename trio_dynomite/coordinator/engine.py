@@ -231,6 +231,8 @@ class Engine:
         if self.messages.waiting:
             self.messages.publish()
         self.roster.flush()
+        if self.executor.found_in_turn:
+            self.executor.found, self.executor.found_in_turn = {}, {}
 
     def tick(self) -> None:
         """Do the periodic work. Called a few times a second, inside a turn."""

@@ -45,6 +45,10 @@ class Executor:
     followed: Mapping[bytes, object] = field(factory=dict, init=False)
     on_followed: Callable[[Flat], None] = field(init=False)
     """Called with the effects of each write to one of these keys, even if no other node has a copy."""
+    found: dict[bytes, None] = field(factory=dict, init=False)
+    """The keys that the last request has used beyond those it names (scripts, SORT)."""
+    found_in_turn: dict[bytes, None] = field(factory=dict, init=False)
+    """Those of all requests in this turn."""
     _is_nested: bool = field(default=False, init=False)
 
     def __attrs_post_init__(self) -> None:
@@ -61,6 +65,8 @@ class Executor:
         keyspace.resp = resp
         keyspace.looked = NOT_READ if row.write else None
         self.route = route
+        if self.found and not self._is_nested:
+            self.found = {}
         if route is None:
             if not self._is_nested:
                 keyspace.effects = None
@@ -71,12 +77,19 @@ class Executor:
             if self.followed and not self.followed.keys().isdisjoint(row.keys(args)):
                 return self._follow(row, args, resp, route)
         try:
+            if row.more_keys is not None and route is not None:
+                self.note_found(row.all_keys(keyspace, args))
             if keyspace.wants_events and row.write and not row.is_module:
                 for key in row.own_keys(args):
                     keyspace.expire_if_due(key, keyspace.now_ms)
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
             return self.failed(row, error)
+
+    def note_found(self, keys: list[bytes]) -> None:
+        """Note keys that the running request uses, so that a comparison of replicas covers them."""
+        for key in keys:
+            self.found[key] = self.found_in_turn[key] = None
 
     def read(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes | Pieces:
         """Run a read now. Return its reply, or the pieces of a long one, which may be encoded later."""

@@ -22,10 +22,14 @@ from trio_dynomite.commands.memcached.rows import NAMES, shown_as
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.forwarding.bundles import Bundles
-from trio_dynomite.coordinator.multi_key.atomic import reads_more_keys
 from trio_dynomite.coordinator.multi_key.scatter import failure_of
 from trio_dynomite.coordinator.requests.announcements import of_script
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, RUNS_SCRIPTS, script_of
+from trio_dynomite.coordinator.requests.internal_commands import (
+    INTERNAL,
+    RUNS_SCRIPTS,
+    TRY_READING,
+    script_of,
+)
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
@@ -290,10 +294,11 @@ def _prepare(
             return None
         if row.waits_if is not None and row.waits_if(args):
             return None
-        if row.more_keys is not None and (
-            server.engine.store.capabilities.is_remote or reads_more_keys(server.engine, row, args)
-        ):
-            return None
+        if row.more_keys is not None:
+            return None  # the core fetches, recalls and compares only the keys that a request names
+        may_compare = not row.write and (session is None or session.read_level)
+        if may_compare and (row is TRY_READING or script_of(server.engine.keyspace, row, args)):
+            return None  # likewise
         if session is not None:
             if server.modes & MONITORED and row.name in RUNS_SCRIPTS:
                 return None  # it must be shown before its commands are

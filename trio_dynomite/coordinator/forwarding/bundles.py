@@ -63,6 +63,7 @@ class Bundles:
     def confirm(self, route: Route, terms: Terms, keys: list[bytes], waiter: Waiter) -> None:
         """Compare replicas for requests that have run here and changed nothing. `waiter` gets an error, or an
         empty reply if their replies are valid."""
+        keys = keys + self.quorums.on_route(route, self.quorums.executor.found_in_turn)
         request = Request(PROBE, [PROBE.name.encode(), *dict.fromkeys(keys)], *terms, None, waiter)
         if (reply := self.quorums.confirm(route, PROBE, request.args, request, b"")) is not None:
             waiter.done(reply)

@@ -144,7 +144,8 @@ class Serving:
         router, row = self.router, QUICK.get(args[0]) or INTERNAL.get(args[0]) or find(args)
         if answer.lanes is None and row is not None:
             keys = row.keys(args) if router.keyspace.store.watched.lent else []
-            is_lent = bool(keys) and not router.are_free(keys) and router.table.of_key(keys[0]).is_ready
+            may_wait = bool(keys) and (row.more_keys is not None or not router.are_free(keys))
+            is_lent = may_wait and router.table.of_key(keys[0]).is_ready
             is_long = row.waits_if is not None and row.waits_if(args)
             if is_lent or is_long or self._may_fetch(row, args):
                 answer.lanes = _lanes_of(answer.acceptor, answer.lane, stays=True)

@@ -115,9 +115,11 @@ class Noting(Executor):
     ) -> bytes:
         """As for any executor."""
         self.run.keys.update(dict.fromkeys(row.keys(args)))
-        if row.more_keys is not None:
-            self.run.keys.update(dict.fromkeys(row.more_keys(self.keyspace, args)))
         return Executor.execute(self, row, args, resp, route)
+
+    def note_found(self, keys: list[bytes]) -> None:
+        """Note the keys that SORT's patterns lead to."""
+        self.run.keys.update(dict.fromkeys(keys))
 
 
 @define(eq=False, repr=False)

@@ -116,7 +116,7 @@ class Recalls:
 
     def holds(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bool:
         """Whether a command that would run here now must wait. If so, its reply comes later."""
-        keys = row.keys(args)
+        keys = row.all_keys(self.post.roster.keyspace, args)
         if self.are_free(keys):
             return False
         of_key = self.post.table.of_key
@@ -132,11 +132,13 @@ class Recalls:
             self._ask_primary(request)
         return True
 
-    def read_again(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> None:
-        """Repeat a quorum read that has met a loan, which this node may not know."""
+    def read_again(
+        self, route: Route, row: Row, args: list[bytes], keys: list[bytes], caller: Caller
+    ) -> None:
+        """Repeat a quorum read of `keys` that has met a loan, which this node may not know."""
         request = self.forwarder.hold(route, row, args, caller)
         if route.is_ready:
-            self.recall(row.keys(args), request.resume)
+            self.recall(keys, request.resume)
         else:
             self._ask_primary(request)
 

@@ -24,8 +24,9 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
     VERSIONS,
     Reach,
+    leads_to_loan,
     pack_transaction,
-    script_of,
+    queued_script_of,
 )
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.errors import CommandError
@@ -85,12 +86,16 @@ def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:
         if is_local
         else _NOT_LOCAL
     )
-    if refusal is None and keys and not router.are_free(keys):
+    if refusal is None and (
+        (keys and not router.are_free(keys)) or leads_to_loan(router.keyspace, row, args)
+    ):
         refusal, failure = _NOT_LOCAL, BLOCKED_BY_LOAN
     if refusal is not None and reach is not None:
         # It may go on to list the keys of that tag, which the borrower cannot.
         has_found_tag = not is_local and not reach.keys and b"{" in key_of(keys[0])
         reach.failure = LISTS + keys[0] if has_found_tag else failure
+    elif refusal is None:
+        router.executor.note_found(keys)
     return refusal
 
 
@@ -160,7 +165,7 @@ def submit_transaction(
         refusal = None
         if row is not None and isinstance(args, list):
             keys += row.keys(args)
-            scripts[script_of(router.keyspace, row, args)] = None
+            scripts[queued_script_of(router.keyspace, row, args)] = None
             refusal = _why_patterns_are_refused(router, row, args)
             if refusal is not None and router.may_borrow:
                 refusal, scripts[ANY_KEYS] = None, None

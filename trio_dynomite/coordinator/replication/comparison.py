@@ -148,7 +148,7 @@ class Comparison:
     def _all_compared(self) -> None:
         if not self.differing:
             self._agreed()
-        elif (primary := self._reading_primary()) is not None and self._has_large_value():
+        elif (primary := self._reading_primary()) is not None and self._is_hard_to_repair():
             self.leave_to_primary(primary)
         else:
             self._repair()
@@ -158,11 +158,12 @@ class Comparison:
         route, primary = self.route, self.route.primary
         return primary if primary is not None and route.is_away and route.knows(primary) else None
 
-    def _has_large_value(self) -> bool:
+    def _is_hard_to_repair(self) -> bool:
+        """Whether a difference is better left to the primary."""
         return max(map(self.comparing.replica.weight_of, self.keys)) > LARGE_BYTES
 
     def leave_to_primary(self, primary: Peer) -> None:
-        """Leave a large value that differs to the primary. By default it is repaired here all the same."""
+        """Leave a difference to the primary. By default it is repaired here all the same."""
         self._repair()
 
     def _repair(self) -> None:

@@ -5,7 +5,7 @@ These are quorum reads, writes that changed nothing, and writes at `DC_SAFE_QUOR
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -16,7 +16,7 @@ from trio_dynomite.commands.long_replies import Pieces
 from trio_dynomite.commands.row import Gather, Row
 from trio_dynomite.coordinator.forwarding.group import Group
 from trio_dynomite.coordinator.replication.comparison import Comparing, Comparison
-from trio_dynomite.coordinator.requests.internal_commands import INTERNAL
+from trio_dynomite.coordinator.requests.internal_commands import INTERNAL, TRY_READING
 from trio_dynomite.coordinator.requests.request import Request, over_limit
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error, is_error
@@ -46,13 +46,38 @@ class QuorumRead(Comparison):
     has_asked_primary: bool = False
     pieces: Pieces | None = None
     """Those of a long reply, which is encoded after the comparison. Until then, `reply` is empty."""
+    has_found_keys: bool = False
+    """Whether it has read keys that it does not name, as scripts and SORT do. They are compared, too."""
+    has_new_keys: bool = False
+    """Whether its last run has found some."""
 
     def answer(self) -> bytes:
         """Run the command on this node's records."""
         read = self.quorums.executor.read(self.row, self.args, self.resp, self.route)
+        if self.quorums.executor.found or self.has_new_keys:
+            self._add_found_keys()
         self.seen = self.comparing.replica.digest_of(self._what)
         reply, self.pieces = (read, None) if isinstance(read, bytes) else (b"", read)
         return reply
+
+    def _add_found_keys(self) -> None:
+        new = self.quorums.found_beside(self.route, self.keys)
+        self.has_new_keys = bool(new)
+        if new:
+            self.keys, self.has_found_keys = self.keys + new, True
+            self.has_agreed &= self.route.is_ready  # only a primary is sure to have their earlier writes
+            if self.compared:  # it has begun
+                self.comparing.replica.store.pin(new)
+
+    def _is_hard_to_repair(self) -> bool:
+        """After each repair, it might find other keys."""
+        return self.has_found_keys or super()._is_hard_to_repair()
+
+    def _sent_back(self, complete: bool) -> None:
+        if complete and self.has_new_keys:
+            self._go_on()
+        else:
+            super()._sent_back(complete)
 
     def _finish(self, reply: bytes) -> None:
         if reply or self.pieces is None:
@@ -68,7 +93,7 @@ class QuorumRead(Comparison):
     def leave_to_primary(self, primary: Peer) -> None:
         """Have the primary serve the read at the same level, unless that has failed before."""
         # An internal command such as PROBE must bring this node's copy up to date.
-        if self.has_asked_primary or self.args[0] in INTERNAL:
+        if self.has_asked_primary or (self.args[0] in INTERNAL and self.row is not TRY_READING):
             self._repair()
             return
         self.has_asked_primary = True
@@ -101,7 +126,7 @@ class QuorumRead(Comparison):
         """Read again when the key is back: the borrower may have committed newer writes."""
         again = self._again()
         again.deadline_s = self.deadline_s
-        self.quorums.on_loan(self.route, self.row, self.args, again)
+        self.quorums.on_loan(self.route, self.row, self.args, self.keys, again)
         return True
 
     def try_again(self, reason: str) -> None:
@@ -206,8 +231,8 @@ class Quorums:
     forwarder: Forwarder
     long_replies: LongReplies
     messages: HeldMessages
-    on_loan: Callable[[Route, Row, list[bytes], Caller], None] = field(init=False)
-    """Repeats a read that has met a loan."""
+    on_loan: Callable[[Route, Row, list[bytes], list[bytes], Caller], None] = field(init=False)
+    """Repeats a read that has met a loan, given its arguments and keys."""
 
     def read(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Read here, and ask the other replicas."""
@@ -256,8 +281,18 @@ class Quorums:
 
     def _keys_on(self, route: Route, row: Row, args: list[bytes]) -> list[bytes]:
         """Return the keys of a write that its replicas compare. Those of other routes were only guests."""
-        keys, of_key = row.keys(args), self.forwarder.router.table.of_key
-        return keys if row.gather is Gather.NO else [key for key in keys if of_key(key) is route]
+        return row.keys(args) if row.gather is Gather.NO else self.on_route(route, row.keys(args))
+
+    def on_route(self, route: Route, keys: Iterable[bytes]) -> list[bytes]:
+        """Return those of some keys that belong to `route`."""
+        of_key = self.forwarder.router.table.of_key
+        return [key for key in keys if of_key(key) is route]
+
+    def found_beside(self, route: Route, keys: list[bytes]) -> list[bytes]:
+        """Return the further keys of `route` that the request which has just run has used."""
+        found = self.executor.found
+        known = set(keys if found else ())
+        return self.on_route(route, [key for key in found if key not in known])
 
     def _verify(
         self,
@@ -308,6 +343,7 @@ class Quorums:
         if (full := over_limit(self.comparing.load, caller)) is not None:
             return full
         keys = self._keys_on(route, row, args)
+        keys = keys + self.found_beside(route, keys)
         confirmation = Confirmation(self.comparing, route, caller.write_level, keys, term=route.term)
         confirmation.reply = reply
         confirmation.begin(_waiter(caller, announcer), compared)

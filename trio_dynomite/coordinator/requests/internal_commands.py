@@ -12,6 +12,7 @@ import msgspec
 from attrs import define
 
 from trio_dynomite.commands.databases import MOVE
+from trio_dynomite.commands.keys.sort_options import patterns
 from trio_dynomite.commands.keyspace import BLOCKED
 from trio_dynomite.commands.memcached.rows import MEMCACHED_ROWS
 from trio_dynomite.commands.numeric import parse_int64
@@ -128,13 +129,24 @@ def script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
     return b" " + args[1]
 
 
+def queued_script_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
+    """Like `script_of`, within a transaction. There, SORT finds further keys as a script does."""
+    return b" sort" if row.more_keys is not None and patterns(args) else script_of(ks, row, args)
+
+
+def leads_to_loan(ks: Any, row: Row, args: list[bytes]) -> bool:
+    """Whether a command would read a lent key through a pattern."""
+    loans = ks.store.hidden.loans
+    return row.more_keys is not None and bool(loans) and not loans.keys().isdisjoint(row.all_keys(ks, args))
+
+
 def scripts_of(ks: Any, row: Row, args: list[bytes]) -> bytes:
     """Like `script_of`, also for a packed transaction."""
     if row is not TRANSACTION:
         return script_of(ks, row, args)
     commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
     rows = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
-    return b"".join(dict.fromkeys([script_of(ks, one, entry) for one, entry in rows if one is not None]))
+    return b"".join({queued_script_of(ks, one, entry): None for one, entry in rows if one is not None})
 
 
 def _try(ks: Any, args: list[bytes]) -> bytes:
@@ -204,6 +216,9 @@ def _run(ks: Any, args: list[bytes], user: bytes | None = None) -> bytes:
     row = INTERNAL.get(args[0]) or find(args)
     if row is None or row.handler is None:
         return error("ERR this command cannot run in a transaction here")
+    if ks.reach is not None and leads_to_loan(ks, row, args):
+        ks.reach.failure = BLOCKED_BY_LOAN
+        return BLOCKED_BY_LOAN
     reply: bytes = ks.call(row, args, ks.resp, user)
     return reply
 
