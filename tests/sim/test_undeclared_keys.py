@@ -63,3 +63,12 @@ def test_quorum_read_at_a_lagging_replica_compares_every_key(has_one_route: bool
         cluster.simulation.network.heal()
         cluster.run_until(lambda: replies)  # noqa: B023
         assert replies in ([[b"%d" % number]], [b"%d" % number]), read
+
+
+def test_declared_key_is_tracked_if_the_script_strays_before_it_reads_it() -> None:
+    cluster = started()
+    client = cluster.client()
+    script = "redis.call('TIME') redis.call('GET', ARGV[1]) return redis.call('GET', KEYS[1])"
+    client("HELLO 3", "CLIENT TRACKING on", ["EVAL", script, "1", "$a", "$b"])
+    cluster.client()("SET $a new")
+    cluster.run_until(lambda: [b"invalidate", [cluster.keys["$a"]]] in client.pushed)

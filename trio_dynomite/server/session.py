@@ -368,7 +368,7 @@ class Session(Paced):
         table = self.server.tracking
         before = table.runs(self, row, args)
         reply = self.execute(row, args)
-        table.ran(self, row, args, before)
+        table.ran(self, row, args, before, is_answered=reply is not None)
         return reply
 
     def _answer(self, row: Row, args: list[bytes]) -> bytes | None:

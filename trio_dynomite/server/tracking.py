@@ -174,12 +174,12 @@ class TrackingTable:
             if "readonly" in row.flags:
                 self._remember(self._script_of, [*self._declared, *row.keys(args)])
 
-    def ran(self, session: Session, row: Row, args: list[bytes], before: int) -> None:
+    def ran(self, session: Session, row: Row, args: list[bytes], before: int, *, is_answered: bool) -> None:
         """After a command, notify other clients of what it wrote immediately."""
         if self._script_of is not None:
             self._script_of = None
-            if not self._saw_script:
-                # It runs on another node, which does not report what it reads there.
+            if not (self._saw_script and is_answered):
+                # It runs, or may run again, on another node, which does not report what it reads there.
                 self.remember(session, row, args)
         tracking = session.tracking
         if tracking is None:
