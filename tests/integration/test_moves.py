@@ -114,6 +114,20 @@ def test_a_preview_has_all_processes_of_a_machine(operator: Operator) -> None:
     assert joined == {"new": 4096, "new-2": 4096, "node1": 4096, "node2": 4096}
 
 
+def test_a_node_joins_the_datacenter_of_its_file(operator: Operator) -> None:
+    file, node = Path(operator.file).with_name("rome.toml"), '[[nodes]]\nrack = "r"\ndatacenter = '
+    at, operator.file = f":{load(Path(operator.file), {}).nodes[0].admin_port}", str(file)
+    words = "join", "127.0.0.1:1", "--rack", "r", "--name", "new", "--plan", "--at", at
+    text = f'[cluster]\nbase_port = 9000\n{node}"rome"\nname = "a"\n'
+
+    file.write_text(text, "utf-8")
+    assert [one["datacenter"] for one in operator.run(*words)[1]["nodes"] if one["name"] == "new"] == ["rome"]
+
+    file.write_text(f'{text}{node}"oslo"\nname = "b"\n', "utf-8")
+    code, error = operator.run(*words)
+    assert (code, "give --datacenter" in error) == (2, True), error
+
+
 def test_a_mistyped_node_is_not_replaced(operator: Operator) -> None:
     code, error = operator.run("replace", "node22", "--rack", "rack1", "--plan")
 
@@ -145,6 +159,28 @@ def test_a_node_that_is_taken_back_has_the_weight_of_its_file(capsys: pytest.Cap
         assert operator.targets("remove", "node2") == {"node1": 16384}
 
         assert operator.targets("rebalance", "--add", "node2", "--no-wait") == {"node1": 4096, "node2": 12288}
+
+
+def test_force_removes_a_dead_node_with_tokens_unless_a_name_is_mistyped(
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    cluster = PatientCluster({"dc1": [1, 1]}, SECTIONS)
+    file = cluster.directory / "cluster.toml"
+    file.write_text(file.read_text("utf-8").replace("[[nodes]]", "[[nodes]]\ntokens = [5]"), "utf-8")
+    with cluster:
+        operator = Operator(cluster, capsys)
+        cluster["node2"].kill()
+
+        def is_down() -> bool:
+            run(["status", "--json", operator.file])
+            nodes = json.loads(capsys.readouterr().out or '{"nodes": []}')["nodes"]
+            return "down" in [node["liveness"] for node in nodes]
+
+        wait_until(is_down, "node2 is down")
+
+        assert operator.run("remove", "node2", "node9", "--force")[0] == 1
+        assert operator.targets("rebalance", "--wait") == {"node1": 16384, "node2": 16384}
+        assert operator.targets("remove", "node2", "--force") == {"node1": 16384}
 
 
 def test_status_says_why_a_move_is_stuck_and_it_can_be_cancelled(

@@ -48,6 +48,8 @@ async def change(site: Site, request: Request) -> Response:
         raise RefusedError(_CONFLICT, str(refusal)) from None
     if asked.get("preview"):
         return json_reply(summary(preview))
+    if not base.version and _only_removes_former_members(asked, site.engine.table.view.nodes):
+        return await show(site, request)  # that is done, and must not fail for want of a first plan
     refusals, is_done = list[str](), trio.Event()
 
     def done(refusal: str) -> None:
@@ -59,6 +61,11 @@ async def change(site: Site, request: Request) -> Response:
     if refusals[0]:
         raise RefusedError(_CONFLICT, refusals[0])
     return await show(site, request)
+
+
+def _only_removes_former_members(asked: Mapping[str, Any], members: Mapping[str, Node]) -> bool:
+    wanted = {field for field, value in asked.items() if value} - {"whole_racks", "ignore_unknown"}
+    return wanted == {"remove"} and members.keys().isdisjoint(_names(asked, "remove"))
 
 
 async def _configured_weights(site: Site, names: list[str]) -> dict[str, int]:

@@ -96,7 +96,7 @@ def fetch(
     try:
         return _fetch(place, path, body, token)
     except RefusedError as refusal:
-        raise RefusedError(f"{place}: {refusal}", refusal.code) from None
+        raise type(refusal)(f"{place}: {refusal}", refusal.code) from None
 
 
 def _fetch(

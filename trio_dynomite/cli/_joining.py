@@ -29,6 +29,16 @@ def add_arguments(parser: ArgumentParser, example: str) -> None:
     )
 
 
+def datacenter(options: Namespace) -> str:
+    """The one that was typed, or else that of the file's nodes. A wrong one would become a new datacenter."""
+    if options.datacenter is not None:
+        return str(options.datacenter)
+    names = sorted({node.datacenter for node in settings(options.file, base_port=options.port).nodes})
+    if len(names) > 1:
+        raise RefusedError(f"{options.file} has nodes in {', '.join(names)}: give --datacenter", MISUSE)
+    return names[0]
+
+
 def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int:
     """Start a node with these further settings in this datacenter and rack, or preview or cancel that."""
     found = settings(options.file, base_port=options.port)

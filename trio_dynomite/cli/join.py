@@ -11,7 +11,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
     parser.add_argument("seed", metavar="SEED", help="HOST:PEER_PORT of any node")
     parser.add_argument("--rack", required=True, help="a new one adds a replica")
-    parser.add_argument("--datacenter", default="dc1", help="default: dc1")
+    parser.add_argument("--datacenter", help="default: that of the file's nodes")
     parser.add_argument(
         "--weight", metavar="N", type=int, default=1, help="relative to its rack's other nodes"
     )
@@ -20,6 +20,5 @@ def add_arguments(parser: ArgumentParser) -> None:
 
 def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
-    return _joining.run(
-        options, (options.datacenter, options.rack), {"joins": True, "weight": options.weight}
-    )
+    place = _joining.datacenter(options), options.rack
+    return _joining.run(options, place, {"joins": True, "weight": options.weight})

@@ -16,7 +16,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     parser.add_argument("old", metavar="OLD", help="the name of the node that leaves")
     parser.add_argument("--seed", metavar="HOST:PEER_PORT", help="default: the nodes in the file")
     parser.add_argument("--rack", help="that of OLD; default: from the file, or from an admin port")
-    parser.add_argument("--datacenter", default="dc1", help="with --rack; default: dc1")
+    parser.add_argument("--datacenter", help="with --rack; default: that of the file's nodes")
     _joining.add_arguments(parser, "trio-dynomite replace node2")
 
 
@@ -31,7 +31,7 @@ def run(options: Namespace) -> int:
 
 def _place(options: Namespace) -> tuple[str, str]:
     """The datacenter and rack of OLD. With a mistyped name, the new node would only join."""
-    typed = None if options.rack is None else (options.datacenter, options.rack)
+    typed = None if options.rack is None else (_joining.datacenter(options), options.rack)
     for node in settings(options.file).nodes:
         if node.name == options.old:
             return typed or node.place
