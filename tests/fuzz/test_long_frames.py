@@ -12,6 +12,7 @@ from trio_dynomite.protocol.frames import MISTAKES, decode_body, encode_body
 from trio_dynomite.storage.memory import memory_store
 
 STAMP, ENTRY_ID = bytes(11) + b"\1", bytes(15) + b"\1"
+GROUP = [b"g", [ENTRY_ID, 1, [[ENTRY_ID, b"c", 5, 1]] * 17, [[b"c", 5, 5]]]]
 FRAME = [
     7,
     [
@@ -19,7 +20,14 @@ FRAME = [
         *(CELLS, 0, b"k", 2, ["zset", *[value for at in range(9) for value in (b"%d" % at, at / 2)]], 0),
         *(RECORD, 0, b"k", 3, [STAMP, "hash", STAMP, 0, ["hash", STAMP, [b"f", STAMP, b"v", None] * 5]], 0),
         *(WHOLE, 0, b"k", 4, ["list", [b"element"] * 20], 0),
-        *(WHOLE, 0, b"k", 5, ["stream", [ENTRY_ID, ENTRY_ID, 1, [[ENTRY_ID, [b"f", b"v"]]] * 20, []]], 0),
+        *(
+            WHOLE,
+            0,
+            b"k",
+            5,
+            ["stream", [ENTRY_ID, ENTRY_ID, 1, [[ENTRY_ID, [b"f", b"v"]]] * 20, [GROUP]]],
+            0,
+        ),
     ],
 ]
 

@@ -51,6 +51,40 @@ def test_long_reply_keeps_its_place_in_a_pipeline_on_every_node(
     assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 4
 
 
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+def test_long_xread_is_sliced_whether_or_not_it_may_block(
+    level: Level, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    sliced: list[object] = []
+    finish = LongReplies.finish
+    monkeypatch.setattr(LongReplies, "finish", lambda *args: (sliced.append(args), finish(*args)))
+    monkeypatch.setattr("trio_dynomite.commands.streams.reads.LONG", 2)
+    simulation = Simulation(layout([2, 2], repair=Repair(interval=0)), seed=1)
+    simulation.start()
+    entries = [[b"1-%d" % number, [b"f", b"v"]] for number in range(3)]
+    adds = [[b"XADD", b"k", entry_id, b"f", b"v"] for entry_id, _ in entries]
+    others = [b"a", b"b", b"c", b"d"]
+
+    for name in simulation.nodes:
+        asked(simulation, name, level, [b"DEL", b"k"])
+        woken = asked(simulation, name, level, b"XREAD BLOCK 0 STREAMS k $".split(), [b"XLEN", b"k"])
+        sliced.clear()
+        asked(simulation, name, level, [b"MULTI"], *adds, [b"EXEC"])
+        assert woken == [[[b"k", entries]], 3]
+        assert len(sliced) == 1
+
+        for block, keys in (([], []), ([b"BLOCK", b"5000"], []), ([b"BLOCK", b"5000"], others)):
+            sliced.clear()
+            read = [b"XREAD", *block, b"STREAMS", *keys, b"k", *[b"0"] * len(keys), b"0"]
+            talk = [read, [b"XADD", b"k", b"*", b"f", b"v"], [b"XLEN", b"k"]]
+            replies = asked(simulation, name, level, *talk)
+            assert (replies[0], replies[2], len(sliced)) == ([[b"k", entries]], 4, 1)
+            asked(simulation, name, level, [b"XDEL", b"k", replies[1]])
+        gathered = [b"XREAD", b"STREAMS", *others, b"k", *[b"0"] * len(others), b"0"]
+        assert asked(simulation, name, level, gathered) == [[[b"k", entries]]]
+    assert [node.engine.load.in_flight for node in simulation.nodes.values()] == [0] * 4
+
+
 def test_waiting_replies_count_by_their_size() -> None:
     simulation = Simulation(layout([1]), seed=1)
     simulation.start()

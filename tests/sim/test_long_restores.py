@@ -6,8 +6,10 @@ import pytest
 from attrs import evolve
 
 from tests.keyspace import memory_keyspace
+from trio_dynomite.cluster.peers import long_frames
 from trio_dynomite.commands.dump.dump import decode, encode, payload_of, put_loaded
 from trio_dynomite.commands.dump.rdb import length_bytes, string_bytes
+from trio_dynomite.commands.dump.streams import STREAM, stream_bytes
 from trio_dynomite.commands.dump.values import LIST, SET, Loaded
 from trio_dynomite.config.settings import Repair, Timeouts
 from trio_dynomite.coordinator import long_restores
@@ -15,7 +17,9 @@ from trio_dynomite.data.cells import PARTS_FROM, Cells
 from trio_dynomite.data.entry_id import encode as encode_id
 from trio_dynomite.data.record import COUNTS, digest
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.model import Level
+from trio_dynomite.native import why_missing
 from trio_dynomite.storage.drafts import Steps, decode_in_steps
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
@@ -99,6 +103,36 @@ def test_every_type_replaces_another_and_is_equal_on_all_replicas(has_core: bool
                 assert not body.parts or (sum(body.parts) - body.sum) % (1 << 192) == 0
                 assert body.verify()
         assert len(digests) == 1
+
+
+def test_pending_entries_are_built_in_steps_on_every_node(monkeypatch: pytest.MonkeyPatch) -> None:
+    body, ids = StreamBody(), list(map(encode_id, range(1, 3501)))
+    body.set_id(ids[-1], len(ids), encode_id(0))
+    for group, consumer, part in ((b"g", b"a", ids[::2]), (b"g", b"b", ids[1::2]), (b"h", b"a", ids[:1])):
+        body.set_group(group, ids[-1], None)
+        body.read(group, consumer, part, 5, None)
+    payload = encode(STREAM, stream_bytes(body))
+    monkeypatch.setattr(long_frames, "LONG", 1000)
+    monkeypatch.setattr("trio_dynomite.protocol.frames._LONG_BYTES", 1000)
+    simulation, assign, assigned = started(), Group.assign, [0]
+
+    def counted(steps: Any) -> Any:
+        while True:
+            assigned.append(0)
+            try:
+                yield next(steps)
+            except StopIteration as end:
+                return end.value
+
+    fields = long_frames._Reader.fields
+    monkeypatch.setattr(long_frames._Reader, "fields", lambda reader: counted(fields(reader)))
+    monkeypatch.setattr(long_restores, "decode_in_steps", lambda *args: counted(decode_in_steps(*args)))
+    monkeypatch.setattr(Group, "assign", lambda *args: (assigned.append(assigned.pop() + 1), assign(*args)))
+
+    assert sent(simulation, "d1r1n1", [b"RESTORE", b"k", b"0", payload]) == [b"OK"]
+
+    assert bool(why_missing()) or max(assigned) < 600
+    assert {payload_of(node.engine.keyspace, b"k") for node in simulation.nodes.values()} == {payload}
 
 
 @pytest.mark.parametrize("name", ["d1r1n1", "d1r2n1", "d1r3n1"])

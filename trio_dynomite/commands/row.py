@@ -99,6 +99,8 @@ class Row:
     """Whether the command belongs to a module of the storage server, which runs it."""
     has_one_key: bool = field(init=False)
     """Whether the command has exactly one key at a fixed position, so that routing needs no checks."""
+    may_slice: bool = field(init=False)
+    """Whether its reply may be left to later turns (`long_replies.py`). Others may run commands within."""
 
     def __attrs_post_init__(self) -> None:
         self.write = "write" in self.flags
@@ -109,6 +111,7 @@ class Row:
         self.least_arity = -self.arity if self.arity < 0 else 1 << 30
         one_key = self.spread is Spread.KEY and self.first == self.last > 0
         self.has_one_key = one_key and not (self.keys_of or self.blocking or self.more_keys or self.is_module)
+        self.may_slice = self.has_one_key or self.name == "xread"
 
     def takes(self, count: int) -> bool:
         """Whether the command accepts `count` arguments, including its name."""

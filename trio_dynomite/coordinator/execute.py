@@ -93,7 +93,7 @@ class Executor:
 
     def read(self, row: Row, args: list[bytes], resp: int, route: Route) -> bytes | Pieces:
         """Run a read now. Return its reply, or the pieces of a long one, which may be encoded later."""
-        self.keyspace.may_slice = row.has_one_key  # the others may run commands within
+        self.keyspace.may_slice = row.may_slice
         try:
             return self.execute(row, args, resp, route)
         except LongReply as reply:

@@ -169,11 +169,10 @@ class StreamBody:
     def pack(self) -> list[Any]:
         """Encode the body as nested lists of bytes, integers and None; equal bodies give equal lists."""
         entries = [[encode(number), list(self.entries.get(number))] for number in self.entries.irange()]
-        return self.pack_with(entries)
+        return self.pack_with(entries, [[name, group.pack()] for name, group in sorted(self.groups.items())])
 
-    def pack_with(self, entries: Any) -> list[Any]:
-        """The same, with entries that are encoded already."""
-        groups = [[name, group.pack()] for name, group in sorted(self.groups.items())]
+    def pack_with(self, entries: Any, groups: Any) -> list[Any]:
+        """The same, with entries and groups that are encoded already."""
         return [encode(self.last_id), encode(self.max_deleted_id), self.added, entries, groups]
 
     @classmethod

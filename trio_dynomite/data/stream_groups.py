@@ -4,7 +4,7 @@ Pending entries are stored in the group, in the order of their ids. Each consume
 because Redis asks for both: https://redis.io/docs/latest/develop/data-types/streams/
 """
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from typing import Any, TypeAlias
 
 from attrs import define, field
@@ -129,7 +129,11 @@ class Group:
 
     def pack(self) -> list[Any]:
         """Encode the group as nested lists."""
-        return self.pack_with([[encode(entry_id), *state] for entry_id, state in self.pending.items()])
+        return self.pack_with(list(self.pack_pending()))
+
+    def pack_pending(self) -> Iterator[list[Any]]:
+        """Encode the pending entries, one after the other."""
+        return ([encode(entry_id), *state] for entry_id, state in self.pending.items())
 
     def pack_with(self, pending: Any) -> list[Any]:
         """The same, with pending entries that are encoded already."""
@@ -143,6 +147,10 @@ class Group:
         group = cls(decode(last_id), entries_read)
         for name, seen_ms, active_ms in consumers:
             group.see(name, seen_ms, active_ms)
-        for entry_id, name, time_ms, count in pending:
-            group.assign(group.consumers[name], [decode(entry_id)], time_ms, [count])
+        group.unpack_pending(pending)
         return group
+
+    def unpack_pending(self, pending: Iterable[list[Any]]) -> None:
+        """Add encoded pending entries."""
+        for entry_id, name, time_ms, count in pending:
+            self.assign(self.consumers[name], [decode(entry_id)], time_ms, [count])

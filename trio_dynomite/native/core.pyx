@@ -819,14 +819,15 @@ cdef inline Buffer* _emptied(Buffer* reply) noexcept:
 cdef inline bint _run_short(Runner runner, Route route, Request* request, Buffer* out, int resp) except -1:
     """Run a request. Return False for a read with a long reply: Python runs it again, and in slices."""
     cdef Command command = <Command>request.command
-    if command.native != NULL or command.writes or not command.has_one_key:
+    if command.native != NULL or command.writes or not (command.has_one_key or command.row.may_slice):
         runner.run(route, request, out, resp)
         return True
+    hits, misses = runner.host.hits, runner.host.misses
     runner.host.may_slice = True
     try:
         runner.run(route, request, out, resp)
     except LongReply:
-        runner.host.hits -= 1
+        runner.host.hits, runner.host.misses = hits, misses
         return False
     finally:
         runner.host.may_slice = False

@@ -700,6 +700,8 @@ cdef class StreamView(View):
     """The stream at one key."""
 
     def pages(self, start, end, most, *, reverse) -> tuple:
+        if isinstance(self.body.entries, dict):  # of another node, for one command
+            return self.python().pages(start, end, most, reverse=reverse)
         entries = self.body.entries.copy()
         ids = entries.irange(start, end, (True, True), reverse)
         count = min(len(ids), most or len(ids))

@@ -8,7 +8,7 @@ decoded in steps, and written like those of any RESTORE.
 from __future__ import annotations
 
 from collections.abc import Generator, Iterator
-from itertools import chain
+from itertools import chain, islice
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -26,6 +26,7 @@ from trio_dynomite.data.record import with_body
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.storage.large_records import A_STEP
 from trio_dynomite.storage.native_bodies import NativeBodies
 
 if TYPE_CHECKING:
@@ -97,7 +98,14 @@ def _stream(ks: StoreKeyspace, reader: Reader, form: StreamForm) -> Steps:
     for page in read_entries(reader, form, body):
         entries.extend(page)
         yield
-    return BUILT, Draft(ks, body, [STREAM, body.pack_with(entries.encoded())])
+    groups = []
+    for name, group in sorted(body.groups.items()):
+        pending, left = _Array(), group.pack_pending()
+        while page := list(islice(left, A_STEP)):
+            pending.extend(page)
+            yield
+        groups.append([name, group.pack_with(pending.encoded())])
+    return BUILT, Draft(ks, body, [STREAM, body.pack_with(entries.encoded(), groups)])
 
 
 def _list(ks: StoreKeyspace, pages: Iterator[list[Any]]) -> Steps:

@@ -9,7 +9,6 @@ from itertools import islice
 from typing import Any, cast
 
 import msgspec
-from attrs import evolve
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.entry_id import encode
@@ -60,10 +59,9 @@ def encoded(record: Record, has_changed: Callable[[], bool] | None = None) -> St
 
 
 def _of_stream(body: StreamBody) -> list[_Section]:
-    *numbers, _, _ = evolve(body, groups={}).pack_with(None)
     entries = body.entries.copy()
     sections: list[_Section] = [
-        _encode([*numbers, _HOLE, _HOLE])[:-2],
+        _encode(body.pack_with(_HOLE, _HOLE))[:-2],
         _pages([encode(number), entries.get(number)] for number in entries.irange()),
         _array(len(body.groups)),
     ]

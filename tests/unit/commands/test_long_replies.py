@@ -23,9 +23,14 @@ READS = {
     "set": ("SMEMBERS k",),
     "zset": ("ZRANGE k 3 -1 WITHSCORES", "ZREVRANGE k 3 -5", "ZRANGE k +inf 0 BYSCORE REV LIMIT 2 2020"),
     "list": ("LRANGE k 3 -2",),
-    "stream": ("XRANGE k - +", "XREVRANGE k 1-2040 - COUNT 2020"),
+    "stream": (
+        "XRANGE k - +",
+        "XREVRANGE k 1-2040 - COUNT 2020",
+        "XREAD STREAMS k absent k k 1-2045 0 $ 1-3",
+        "XREAD COUNT 60 STREAMS k k 0 1-7",
+    ),
 }
-MODULES = ("hashes.hashes", "sets.sets", "sorted_sets.ranges", "lists.lists", "streams.streams", "dump.dump")
+MODULES = "hashes.hashes sets.sets sorted_sets.ranges lists.lists streams.streams streams.reads dump.dump"
 
 
 def run(ks: StoreKeyspace, request: str) -> bytes:
@@ -57,7 +62,7 @@ def test_long_reply_shows_the_moment_of_its_command(
         reads = (*READS[kind], "DUMP k")
         usual = [run(ks, read) for read in reads]
         with monkeypatch.context() as patch:
-            for module in MODULES:
+            for module in MODULES.split():
                 patch.setattr(f"trio_dynomite.commands.{module}.LONG", 100)
             return list(zip(usual, [begun(ks, read) for read in reads], strict=True))
 
@@ -78,3 +83,21 @@ def test_long_reply_shows_the_moment_of_its_command(
     while later or earlier:
         usual, pieces = (later or earlier).pop()
         assert b"".join(pieces) == usual
+
+
+def test_pending_entries_of_a_trimmed_stream_are_dumped_in_pieces(monkeypatch: pytest.MonkeyPatch) -> None:
+    ks = memory_keyspace(effects=None)
+    for n in range(SIZE):
+        run(ks, f"XADD k 1-{n} f v")
+    for request in ("XGROUP CREATE k g 0", "XREADGROUP GROUP g a STREAMS k >", "XTRIM k MAXLEN 0"):
+        run(ks, request)
+    usual = run(ks, "DUMP k")
+    monkeypatch.setattr("trio_dynomite.commands.dump.dump.LONG", 100)
+
+    begun_before = begun(ks, "DUMP k")
+    for request in ("XACK k g 1-5", "XGROUP DELCONSUMER k g a", "XGROUP CREATE k h 0"):
+        run(ks, request)
+
+    pieces = list(begun_before)
+    assert b"".join(pieces) == usual
+    assert max(map(len, pieces)) < 0.7 * len(usual)

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Generator
 from functools import partial
+from itertools import islice
 from typing import TYPE_CHECKING, Any, TypeVar
 
 from attrs import define
@@ -20,6 +21,7 @@ from trio_dynomite.data.entry_id import decode
 from trio_dynomite.data.merge import STREAM
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.stream_groups import Group
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.native import compiled
 from trio_dynomite.protocol.frames import ReadInSteps, decode_array
@@ -153,6 +155,20 @@ class _Reader:
                 entries[decode(entry_id)] = tuple(fields)
 
         yield from self._pages(self._array(), add)
-        body = StreamBody.unpack([*numbers, [], *(yield from self._values(1))], self.shelf)
+        body = StreamBody.unpack([*numbers, [], []], self.shelf)
         body.entries = entries
+        for _ in range(self._array()):
+            self._array(2)
+            (name,) = self._short(1)
+            body.groups[name] = yield from self._group()
         return body
+
+    def _group(self) -> Steps[Group]:
+        self._array(4)
+        last_id, entries_read, pending, consumers = yield from self._values(4)
+        group = Group.unpack([last_id, entries_read, [], consumers])
+        left = iter(pending)
+        while page := list(islice(left, _A_STEP // 4)):
+            group.unpack_pending(page)
+            yield
+        return group

@@ -91,7 +91,9 @@ def _value(ks: Keyspace, key: bytes) -> tuple[int, Callable[[], Dumped]] | None:
         case "zset":
             return len(scored := ks.sorted_set_at(key)), partial(dump_sorted_set, scored)
         case "stream":
-            return len((stream := ks.stream_at(key)).body), partial(dump_stream, stream)
+            stream = ks.stream_at(key)
+            pending = sum([len(group.pending) for group in stream.body.groups.values()])
+            return len(stream.body) + pending, partial(dump_stream, stream)
         case "string":
             return 1, partial(_dump_string, ks.get(key) or b"")
     return None

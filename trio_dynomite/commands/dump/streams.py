@@ -11,18 +11,18 @@ pending entries without a consumer (`XNACK`). Here they belong to `NOBODY`, unti
 
 import enum
 from collections import deque
-from collections.abc import Iterable, Iterator
+from collections.abc import Generator, Iterable, Iterator
 from itertools import chain, groupby, islice
 from typing import Any
 
 from trio_dynomite.commands.dump import listpack
 from trio_dynomite.commands.dump.rdb import BAD_FORMAT, Reader, length_bytes, require, string_bytes
-from trio_dynomite.commands.keyspace import Stream
+from trio_dynomite.commands.keyspace import PAGE, Stream
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.streams.counters import position
 from trio_dynomite.data.entry_id import ID_MAX, PART_MAX, SEQUENCE_BITS, encode
 from trio_dynomite.data.stream import StreamBody
-from trio_dynomite.data.stream_groups import Consumer, Group
+from trio_dynomite.data.stream_groups import Consumer, Group, Pending
 from trio_dynomite.errors import CommandError
 
 STREAM = 19
@@ -36,6 +36,7 @@ _ID_BYTES = 16
 _NODE_ENTRIES_MAX = 100
 _NODE_BYTES_MAX = 4096
 _NODES_A_PIECE = 5
+_PENDING_A_STEP = 500
 _UNKNOWN = PART_MAX
 """The encoding of -1: it is unknown how many entries a group has read."""
 _NEVER = -1
@@ -62,7 +63,8 @@ def read_stream(reader: Reader, form: StreamForm) -> StreamBody:
 
 
 def read_entries(reader: Reader, form: StreamForm, body: StreamBody) -> Iterator[list[Any]]:
-    """Read it into an empty body. Yield the entries of each node, as `StreamBody.pack` lists them."""
+    """Read it into an empty body. Yield the entries of each node, as `StreamBody.pack` lists them, and
+    none after each step in its groups."""
     for _ in range(reader.length()):
         added = []
         for entry_id, fields in _node_entries(reader):
@@ -79,7 +81,7 @@ def read_entries(reader: Reader, form: StreamForm, body: StreamBody) -> Iterator
     for _ in range(reader.length()):
         name = reader.string()
         require(name not in body.groups)
-        body.groups[name] = _read_group(reader, form, body)
+        body.groups[name] = yield from _read_group(reader, form, body)
     if form >= StreamForm.REDIS_8_6:
         _skip_producers(reader)
 
@@ -108,7 +110,7 @@ def stream_bytes(body: StreamBody) -> bytes:
 def dump_stream(stream: Stream) -> tuple[int, Iterator[bytes]]:
     """Encode the same in pieces, some of them empty. Later writes do not change them."""
     body = stream.body
-    summary = summary_bytes(body, len(body), body.first_id)
+    summary = _summary(body, len(body), body.first_id)
     _, pages = stream.pages(0, ID_MAX, None, reverse=False)
 
     def pieces() -> Iterator[bytes]:
@@ -118,7 +120,7 @@ def dump_stream(stream: Stream) -> tuple[int, Iterator[bytes]]:
             yield b""  # their number comes first
         yield length_bytes(sum(map(len, groups)))
         yield from map(b"".join, groups)
-        yield summary
+        yield from summary
 
     return STREAM, pieces()
 
@@ -129,12 +131,18 @@ def _in_groups(nodes: Iterator[bytes]) -> Iterator[list[bytes]]:
 
 def summary_bytes(body: StreamBody, length: int, first_id: int) -> bytes:
     """Encode what follows the nodes of a stream: its counters and groups."""
+    return b"".join(_summary(body, length, first_id))
+
+
+def _summary(body: StreamBody, length: int, first_id: int) -> Iterator[bytes]:
+    """Encode the same in pieces. Later writes do not change them."""
     counters = (body.last_id, first_id, body.max_deleted_id)
     pieces = [length_bytes(length), *map(_id_lengths, counters), length_bytes(body.added)]
     pieces.append(length_bytes(len(body.groups)))
     # In the order of names, as in Redis: DEBUG DIGEST must not depend on how a replica has got them.
-    pieces += [_group_bytes(name, group) for name, group in sorted(body.groups.items())]
-    return b"".join(pieces)
+    groups = [_group_parts(name, group) for name, group in sorted(body.groups.items())]
+    parts = chain(pieces, *groups)
+    return map(b"".join, iter(lambda: list(islice(parts, PAGE)), []))
 
 
 # ---- reading ----------------------------------------------------------------------------------------
@@ -190,7 +198,7 @@ def _id(reader: Reader) -> int:
     return reader.length() << SEQUENCE_BITS | reader.length()
 
 
-def _read_group(reader: Reader, form: StreamForm, body: StreamBody) -> Group:
+def _read_group(reader: Reader, form: StreamForm, body: StreamBody) -> Generator[list[Any], None, Group]:
     group = Group(_id(reader), None)
     if form >= StreamForm.REDIS_7:
         entries_read = reader.length()
@@ -198,21 +206,23 @@ def _read_group(reader: Reader, form: StreamForm, body: StreamBody) -> Group:
     else:
         group.entries_read = position(body, group.last_id)
     deliveries: dict[int, tuple[int, int]] = {}
-    for _ in range(reader.length()):
+    for at in range(reader.length()):
         entry_id = int.from_bytes(reader.take(_ID_BYTES), "big")
         require(entry_id not in deliveries)
         deliveries[entry_id] = reader.number(8, signed=True), reader.length()
+        if not at % _PENDING_A_STEP:
+            yield []
     for _ in range(reader.length()):
-        _read_consumer(reader, form, group, deliveries)
+        yield from _read_consumer(reader, form, group, deliveries)
     if form >= StreamForm.REDIS_8_8 and (released := reader.length()):
-        _read_pending(reader, released, group, group.see(NOBODY, 0, None), deliveries)
+        yield from _read_pending(reader, released, group, group.see(NOBODY, 0, None), deliveries)
     require(not deliveries)
     return group
 
 
 def _read_consumer(
     reader: Reader, form: StreamForm, group: Group, deliveries: dict[int, tuple[int, int]]
-) -> None:
+) -> Iterator[list[Any]]:
     """Read a consumer and assign its entries of `deliveries` to it."""
     name = reader.string()
     require(name not in group.consumers)
@@ -220,17 +230,19 @@ def _read_consumer(
     if form >= StreamForm.REDIS_7_2:
         active_ms = reader.number(8, signed=True)
     consumer = group.see(name, seen_ms, None if active_ms == _NEVER else active_ms)
-    _read_pending(reader, reader.length(), group, consumer, deliveries)
+    yield from _read_pending(reader, reader.length(), group, consumer, deliveries)
 
 
 def _read_pending(
     reader: Reader, size: int, group: Group, consumer: Consumer, deliveries: dict[int, tuple[int, int]]
-) -> None:
+) -> Iterator[list[Any]]:
     for _ in range(size):
         entry_id = int.from_bytes(reader.take(_ID_BYTES), "big")
         require(entry_id in deliveries)
         time_ms, count = deliveries.pop(entry_id)
         group.assign(consumer, [entry_id], time_ms, [count])
+        if not len(deliveries) % _PENDING_A_STEP:
+            yield []
 
 
 def _skip_producers(reader: Reader) -> None:
@@ -288,14 +300,21 @@ def _id_lengths(entry_id: int) -> bytes:
     return length_bytes(entry_id >> SEQUENCE_BITS) + length_bytes(entry_id & PART_MAX)
 
 
-def _group_bytes(name: bytes, group: Group) -> bytes:
+def _group_parts(name: bytes, group: Group) -> Iterator[bytes]:
+    """Copy the pending entries now, and encode each when it is asked for."""
     entries_read = _UNKNOWN if group.entries_read is None else group.entries_read
-    pieces = [string_bytes(name), _id_lengths(group.last_id), length_bytes(entries_read)]
-    pieces.append(length_bytes(len(group.pending)))
-    for entry_id, (_, time_ms, count) in group.pending.items():
-        pieces += [encode(entry_id), time_ms.to_bytes(8, "little", signed=True), length_bytes(count)]
-    pieces.append(length_bytes(len(group.consumers)))
+    ids = list(group.pending)
+    parts: list[Iterable[bytes]] = [
+        [string_bytes(name), _id_lengths(group.last_id), length_bytes(entries_read), length_bytes(len(ids))],
+        map(_pending_bytes, ids, list(map(group.pending.__getitem__, ids))),
+        [length_bytes(len(group.consumers))],
+    ]
     for _, consumer in sorted(group.consumers.items()):
-        pieces += [string_bytes(consumer.name), consumer.seen_ms.to_bytes(8, "little", signed=True)]
-        pieces += [length_bytes(len(consumer.pending)), *map(encode, consumer.pending)]
-    return b"".join(pieces)
+        seen, own = consumer.seen_ms.to_bytes(8, "little", signed=True), list(consumer.pending)
+        parts += [string_bytes(consumer.name), seen, length_bytes(len(own))], map(encode, own)
+    return chain.from_iterable(parts)
+
+
+def _pending_bytes(entry_id: int, pending: Pending) -> bytes:
+    _, time_ms, count = pending
+    return encode(entry_id) + time_ms.to_bytes(8, "little", signed=True) + length_bytes(count)

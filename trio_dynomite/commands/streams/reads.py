@@ -4,9 +4,12 @@ A request with BLOCK that finds nothing answers BLOCKED and runs again when a ke
 something else then, so `resolve_ids` puts the id in its place that it means now.
 """
 
-from itertools import islice
+from collections.abc import Iterable
+from functools import partial
+from itertools import chain, islice, starmap
 
 from trio_dynomite.commands.keyspace import BLOCKED, Keyspace, Stream
+from trio_dynomite.commands.long_replies import LONG, Pieces, long_reply
 from trio_dynomite.commands.streams.counters import read_after
 from trio_dynomite.commands.streams.groups import no_group, see
 from trio_dynomite.commands.streams.ids import id_argument, spelled
@@ -50,11 +53,19 @@ def _answer(ks: Keyspace, reading: Reading, found: list[tuple[bytes, bytes]]) ->
     """Encode what was `found`: (key, entries) for each stream with new entries."""
     if not found:
         return BLOCKED if reading.block_ms is not None and ks.may_block else NULL_ARRAY[ks.resp]
-    head, before = (b"%", b"") if ks.resp == 3 else (b"*", b"*2\r\n")
-    parts = [b"%b%d\r\n" % (head, len(found))]
+    parts = [_head(ks, len(found))]
     for key, entries in found:
-        parts += before, bulk(key_of(key)), entries
+        parts += _named(ks, key), entries
     return b"".join(parts)
+
+
+def _head(ks: Keyspace, streams: int) -> bytes:
+    return b"%b%d\r\n" % (b"%" if ks.resp == 3 else b"*", streams)
+
+
+def _named(ks: Keyspace, key: bytes) -> bytes:
+    """Encode what precedes the entries of a stream."""
+    return (b"" if ks.resp == 3 else b"*2\r\n") + bulk(key_of(key))
 
 
 def xread(ks: Keyspace, args: list[bytes]) -> bytes:
@@ -62,14 +73,30 @@ def xread(ks: Keyspace, args: list[bytes]) -> bytes:
     reading = parse(args)
     asked = []
     for key, text in zip(reading.keys, reading.ids, strict=True):
-        body = ks.stream_at(key).body
-        asked.append((key, body, _after(body, text)))
-    found = []
-    for key, body, after in asked:
-        if body is not None and body.top_id > after:
-            ids = islice(body.entries.irange(after + 1), reading.count)
-            found.append((key, entries_reply(body, ids)))
+        stream = ks.stream_at(key)
+        after = _after(stream.body, text)
+        if stream.body is not None and stream.body.top_id > after:
+            asked.append((key, stream, after))
+    found, left = [], LONG
+    for key, stream, after in asked:
+        ids = list(islice(stream.body.entries.irange(after + 1), min(reading.count or left + 1, left + 1)))
+        left -= len(ids)
+        if left < 0:
+            return long_reply(ks, partial(_pieces, ks, asked, reading.count))
+        found.append((key, entries_reply(stream.body, ids)))
     return _answer(ks, reading, found)
+
+
+def _pieces(ks: Keyspace, asked: list[tuple[bytes, Stream, int]], most: int | None) -> Pieces:
+    """Take the entries of a long XREAD: (key, stream, id after which it reads) for each that has some."""
+    parts: list[Iterable[bytes]] = [[_head(ks, len(asked))]]
+    total = 0
+    for key, stream, after in asked:
+        count, pages = stream.pages(after + 1, ID_MAX, most, reverse=False)
+        parts.append([b"%b*%d\r\n" % (_named(ks, key), count)])
+        parts.append(b"".join(starmap(entry_reply, page)) for page in pages)
+        total += count
+    return total, chain.from_iterable(parts)
 
 
 def _after(body: StreamBody | None, text: bytes) -> int:

@@ -501,8 +501,8 @@ class Blocking:
         with self.router.executor.blocking():
             if row.write or not caller.read_level:
                 return self.router.submit_to(route, row, args, caller)
-            reply = self.router.executor.execute(row, args, caller.resp, route)
-        if reply is BLOCKED or is_error(reply):
+            reply = self.router.executor.read(row, args, caller.resp, route)
+        if isinstance(reply, bytes) and (reply is BLOCKED or is_error(reply)):
             return reply
         # There is something to read: a quorum must stand for it, as for any other read.
         return self.router.submit_to(route, row, args, caller)
