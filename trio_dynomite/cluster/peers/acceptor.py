@@ -108,6 +108,8 @@ class Acceptor:
     is_closed: bool = False
     pinged_s: float = 0.0
     """Monotonic time of its last ping."""
+    _alive_s: float = 0.0
+    """When this node last showed the peer that it is alive."""
     _reader: FrameReader = field(init=False)
     _parts: Parts | None = None
     """Of the huge slot that the peer's sync is reading."""
@@ -151,6 +153,17 @@ class Acceptor:
             self._line.received(len(data))
         except MISTAKES as mistake:
             self._broke(mistake)
+        else:
+            self._show_progress()
+
+    def _show_progress(self) -> None:
+        """Repeat the last acknowledgement while a long frame arrives, since pings wait behind it.
+
+        On a slow line, the peer cannot see that its bytes are read: buffers on the way hold megabytes."""
+        now_s = self.roster.turn.mono_s
+        if self.peer is not None and now_s - self._alive_s > self.roster.settings.down_after_s / 4:
+            self._alive_s = now_s
+            self._write(Ack(self._acked, []))
 
     def _keys_of_groups(self, groups: list[GroupEntry]) -> list[bytes]:
         return self.roster.coordinator.keys_to_fetch(groups)
@@ -202,7 +215,7 @@ class Acceptor:
             keys_of(fetch), partial(self._write, answer), partial(self._again, fetch)
         )
 
-    def _write(self, message: Records | Slots) -> None:
+    def _write(self, message: Ack | Records | Slots) -> None:
         if not self.is_closed:
             self.pipe.write(message.encoded())
 
@@ -339,7 +352,7 @@ class Acceptor:
 
     def _on_ping(self, ping: Ping) -> None:
         assert self.peer is not None
-        self.pinged_s = self.peer.pinged_s = self.roster.turn.mono_s
+        self._alive_s = self.pinged_s = self.peer.pinged_s = self.roster.turn.mono_s
         self.roster.peer_reported(self.peer, ping)
         if ping.stamp_ms:
             self.roster.follow_stamps(ping.stamp_ms)
@@ -362,7 +375,7 @@ class Acceptor:
             self._refuse(name, refusal)
             return
         self.peer, self.run = roster.peers[name], claim.run
-        self.peer.called_from = self.caller
+        self.peer.called_from, self._alive_s = self.caller, roster.turn.mono_s
         roster.introduced(self)
         self._reader.frame_max = FRAME_MAX
         report = report_in(hello)

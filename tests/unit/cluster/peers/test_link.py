@@ -1,5 +1,7 @@
 """Links: acknowledgements, gaps, and what becomes of everything when the connection ends."""
 
+from functools import partial
+
 import pytest
 
 from tests.unit.cluster.peers.peer_subject import A, B, acquainted
@@ -306,3 +308,21 @@ def test_a_peer_that_reads_no_replies_is_refused_and_served_again_later() -> Non
     again = pair.call(A, Level.DC_ONE, b"GETEX", key, b"PERSIST")
     pair.settle()
     assert again[0].startswith(b"$1000")
+
+
+@pytest.mark.parametrize("step_bytes", [1000, 0])
+def test_link_stays_while_a_long_frame_trickles_through_buffers(step_bytes: int) -> None:
+    pair, there, back = acquainted()
+    key, value = pair.key_led_by(A), b"v" * 30_000
+    pair.call(A, Level.DC_ONE, b"SET", key, value)
+    pair.turn(A, pair.engines[A].send_batches)
+    for _ in range(40):
+        pair.now_s += pair.engines[A].roster.settings.down_after_s / 10
+        data, there.near.out = there.near.out[:step_bytes], there.near.out[step_bytes:]
+        pair.turn(A, pair.engines[A].tick)
+        pair.turn(B, partial(there.acceptor.received, data) if data else lambda: None)
+        for end in (there.far, back.near, back.far):
+            end.deliver()
+
+    assert there.link.is_open is bool(step_bytes)
+    assert (pair.record(B, key)[1] == value) is bool(step_bytes)
