@@ -304,6 +304,30 @@ def test_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
     assert values(simulation, A) == {VALUE}
 
 
+@pytest.mark.parametrize("way", ["a replica starts", "the loss is accepted", "all are damaged"])
+def test_node_with_a_damaged_snapshot_waits_for_stopped_replicas(way: str) -> None:
+    def start_damaged(name: str) -> None:
+        simulation.nodes[name].disk.restore(None)
+        start(simulation, name)
+        simulation.nodes[name].engine.store.was_damaged = True
+
+    simulation = filled(1, 1, 1)
+    stop_all(simulation)
+    start_damaged(A)
+    simulation.run_for(5.0)
+    assert reason(simulation, A).endswith(f"their replicas do not answer ({SECOND}, {THIRD})")
+
+    if way == "a replica starts":
+        start(simulation, SECOND)
+    elif way == "the loss is accepted":
+        accept_loss(simulation, A)
+    else:
+        start_damaged(SECOND)
+        start_damaged(THIRD)
+
+    assert values(simulation, A) == {VALUE if way == "a replica starts" else ABSENT}
+
+
 def test_node_with_a_new_engine_waits_for_a_replica() -> None:
     simulation = filled(1, 1)
     stop_all(simulation)

@@ -140,6 +140,7 @@ def restored(
 
     Raises ConfigError if the snapshot was made with other settings."""
     store = _loaded(folder, make_store, partitioner, log)
+    store.was_damaged = (folder / DAMAGED).exists()
     store.members = _read_members(folder / MEMBERS, log) or store.members
     store.on_members = partial(_keep_members, folder / MEMBERS, log)
     return store

@@ -155,7 +155,9 @@ def _why_missing(roster: Roster, part: Missing) -> str:
         return f"nodes that may have them are not in [[nodes]] ({', '.join(sorted(removed))})"
     if reason := _why_unread(roster, part, read):
         return reason
-    silent = [peer.name for peer in replicas if peer.name not in read and _is_silent(roster, peer)]
+    # A damaged snapshot shows that this is no cold start: stopped replicas have snapshots, too.
+    is_awaited = _may_have_data if roster.store.was_damaged else _is_silent
+    silent = [peer.name for peer in replicas if peer.name not in read and is_awaited(roster, peer)]
     return f"their replicas do not answer ({', '.join(silent)})" if 2 * len(silent) > len(replicas) else ""
 
 
