@@ -77,7 +77,13 @@ def test_transaction_whose_second_script_strays_runs_once() -> None:
 
 
 @pytest.mark.parametrize(
-    "name", ["math.random(1e9)", "redis.call('TIME')[2]", "redis.call('SRANDMEMBER', KEYS[1])"]
+    "name",
+    [
+        "math.random(1e9)",
+        "redis.call('TIME')[2]",
+        "redis.call('SRANDMEMBER', KEYS[1])",
+        "redis.call('XADD', KEYS[1] .. 's', '*', 'a', 1) .. redis.call('DEL', KEYS[1] .. 's')",
+    ],
 )
 def test_script_finds_keys_that_depend_on_time_or_chance(name: str) -> None:
     client = started().client()

@@ -267,6 +267,10 @@ class Keyspace(Protocol):
     def now_ms(self) -> int:
         """Wall-clock milliseconds; the same during a whole command."""
 
+    @property
+    def told_ms(self) -> int:
+        """The same for a reply from which a script may make the names of keys: TIME, and the id of XADD."""
+
     resp: int
     """The protocol version of the client: 2 or 3."""
 

@@ -39,7 +39,8 @@ from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.calls import Publish, PublishToShard
-from trio_dynomite.protocol.replies import OK, PONG, array, bulk, integer
+from trio_dynomite.protocol.replies import OK, PONG, bulk, integer
+from trio_dynomite.server.answers.node import time_reply
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.topology.partitioner import SLOTS
@@ -178,8 +179,7 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
     pubsub = server.pubsub
     match row.name:
         case "time":
-            now_ms = server.scripts.keyspace.now_ms
-            return array([bulk(b"%d" % (now_ms // 1000)), bulk(b"%d" % (now_ms % 1000 * 1000))])
+            return time_reply(server.scripts.script_time_us())
         case "ping":
             return PONG if len(args) == 1 else bulk(args[1])
         case "echo":

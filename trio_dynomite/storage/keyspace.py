@@ -124,6 +124,11 @@ class StoreKeyspace(Reads):
         """Wall-clock milliseconds of the turn."""
         return self.clock.now_ms
 
+    @property
+    def told_ms(self) -> int:
+        """The time for replies."""
+        return self.clock.now_ms
+
     def event(self, name: str, key: bytes) -> None:
         """Report that `name` happened to `key`."""
         if self.on_event is not None:

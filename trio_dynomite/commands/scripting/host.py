@@ -44,6 +44,8 @@ _NO_FUNCTION = "ERR Function not found"
 _BAD_KEY_COUNT = "ERR Bad number of keys provided"
 _NO_ROOM = "OOM allow-oom flag is not set on the script, can not run it when used memory > 'maxmemory'"
 _SHA_SIZE = 40
+_AHEAD_US = 100_000
+"""If TIME was further ahead of the clock, that has been set back."""
 _WITH_SOURCE = frozenset(["eval", "eval_ro"])
 
 
@@ -115,6 +117,11 @@ class ScriptHost:
     """That of the running script."""
     keyspace: Any = field(init=False, repr=False, eq=False)
     """The one on which it runs."""
+    fixed_us: int = field(init=False, default=0)
+    """If set, the time that all scripts get."""
+    _script_us: int = field(init=False, default=0)
+    """The time of the running script, once it has asked."""
+    _last_us: int = field(init=False, default=0)
 
     def __attrs_post_init__(self) -> None:
         self.scripts = Scripts(lambda: self._machine(is_eval=True))
@@ -173,6 +180,18 @@ class ScriptHost:
         """Let math.random start from `seed`, so that a script can run again with the same numbers."""
         for machine in (self.scripts.machine, self.libraries.machine):
             machine.start_random(seed)
+
+    def next_time_us(self, now_ms: int) -> int:
+        """Return a new time for TIME. Programs use it as a unique name, but a whole turn has one `now_ms`."""
+        now_us = 1000 * now_ms
+        self._last_us = self._last_us + 1 if 0 <= self._last_us - now_us < _AHEAD_US else now_us
+        return self._last_us
+
+    def script_time_us(self) -> int:
+        """Return the time of the running script, which stands still."""
+        now_ms = self.keyspace.told_ms
+        self._script_us = self._script_us or self.fixed_us or self.next_time_us(now_ms)
+        return self._script_us
 
     def refuse_too_many(self, new: Iterable[bytes], *, without: Collection[bytes] = ()) -> None:
         """Raise CommandError if new sources would exceed the maximum size, `without` some libraries."""
@@ -261,7 +280,7 @@ class ScriptHost:
             readonly = readonly or "no-writes" in flags
         self.allows_oom = flags is not None
         self.undo = undo = self.begin_undo(ks)
-        self.keyspace = ks
+        self.keyspace, self._script_us = ks, 0
         self.calls.declare(args[3 : 3 + count])
         run, will_write = self.calls.run, None if readonly else undo.keep
 

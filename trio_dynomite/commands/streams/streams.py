@@ -65,7 +65,7 @@ def xadd(ks: Keyspace, args: list[bytes]) -> bytes:
     body = stream.body
     if body is None and options.nomkstream:
         return NULL[ks.resp]
-    entry_id = _next_id(0 if body is None else body.last_id, options, ks.now_ms)
+    entry_id = _next_id(0 if body is None else body.last_id, options, ks.told_ms)
     end = cut(StreamBody() if body is None else body, options, entry_id) if options.trims else None
     trimmed = stream.change(b"add", encode(entry_id), fields, end)
     if ks.wants_events:

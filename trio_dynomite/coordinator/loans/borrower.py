@@ -21,7 +21,7 @@ from itertools import islice
 from math import inf
 from typing import TYPE_CHECKING
 
-from attrs import define, field
+from attrs import define, evolve, field
 
 from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done
@@ -413,6 +413,8 @@ class Borrower:
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
         eviction.lenders_are_full = is_full
         run = ledger.copies.run((row, args), job.resp, job.draw, are_lent, look_ahead)
+        if run is None:
+            run = self._run_at_earlier_time(ledger, job)
         eviction.lenders_are_full = None
         self._stay_alive(job)
         if run is None:
@@ -427,6 +429,25 @@ class Borrower:
         self._stay_alive(job)
         job.args, job.keys = [], {}  # its deadline keeps this object for a while
         return True
+
+    def _run_at_earlier_time(self, ledger: Ledger, job: Job) -> Run | bytes | None:
+        """Run a script again whose keys may depend on the time: at the present, it might always lack some."""
+        draw = job.draw
+        if draw is None or draw.before_time is None or ledger.lacking(draw.before_time, job.number):
+            return None
+        if len(job.keys) > KEYS_MAX or not job.is_awaited:
+            return None
+
+        def are_lent(keys: Iterable[bytes]) -> bool:
+            job.keys |= dict.fromkeys(keys)
+            self._stay_alive(job)
+            if (lacks := bool(ledger.lacking(keys, job.number))) and len(job.keys) <= KEYS_MAX:
+                job.borrow(ledger)
+            return not lacks
+
+        self.load.counters.trials += 1
+        earlier = evolve(draw, is_time_fixed=True)
+        return ledger.copies.run(inner_of(job.args[1:]), job.resp, earlier, are_lent, lambda: None)
 
     def _stay_alive(self, job: Job) -> None:
         """Send heartbeats between the long steps around a script on very many keys, as its clock does."""
@@ -459,14 +480,14 @@ class Borrower:
             keys.update(job.keys)
 
     def _tried(self, job: Job) -> None:
-        """Count a trial. If a script finds other keys again, time and chance stand still for it."""
+        """Count a trial. If a script finds other keys again, it gets a time and chance that can be repeated."""
         job.trials += 1
         self.load.counters.trials += 1
         if len(job.keys) > KEYS_MAX:
             job.done(_TOO_MANY)
         elif job.trials == 2:
             keyspace = self.router.keyspace
-            job.draw = Draw(keyspace.now_ms, keyspace.rng.randrange(1 << 31))
+            job.draw = Draw(keyspace.scripts.next_time_us(keyspace.now_ms), keyspace.rng.randrange(1 << 31))
 
     def _committed(self, done: list[tuple[Waiter, Level, Run]], failure: bytes) -> None:
         for waiter, level, run in done:

@@ -8,7 +8,8 @@ stopped when it finds no more.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager, nullcontext
 from functools import cached_property, partial
 from typing import TYPE_CHECKING, Any
 
@@ -47,9 +48,13 @@ _GUESS_S = 0.02
 class Draw:
     """A time and random numbers that can be repeated, so that a script computes the same keys again."""
 
-    now_ms: int
+    time_us: int
     seed: int
     drawn: int = 0
+    is_time_fixed: bool = False
+    """Whether the script is told this time instead of the present. Keys expire by the present either way."""
+    before_time: list[bytes] | None = None
+    """The keys that its last run has used before it was told the time; None if it never was."""
 
     def random(self) -> float:
         """In [0, 1)."""
@@ -128,6 +133,14 @@ class Borrowed(StoreKeyspace):
 
     uses: dict[bytes, tuple[int | None, int]] = field(factory=dict)
     """For each key, its LFU counter and the wall-clock milliseconds of its last use."""
+    on_told: Callable[[], None] = lambda: None
+
+    @property
+    def told_ms(self) -> int:
+        """As for any keyspace, unless the time of scripts is fixed."""
+        self.on_told()
+        fixed_us: int = self.scripts.fixed_us
+        return fixed_us // 1000 or self.now_ms
 
     def frequency(self, key: bytes) -> int | None:
         """As for any keyspace."""
@@ -253,14 +266,11 @@ class Copies:
         self._store.may_lack_cutoffs = bool(self._unsure)
         self._store.on_expired = lambda name, key: self._expired(run, name, key)
         self._store.on_new = partial(own.event, "new") if "n" in own.event_classes else None
-        undo, now_ms = Undo(keyspace), keyspace.now_ms
+        undo = Undo(keyspace)
         undo.keep(row.keys(args))
-        if draw is not None:
-            keyspace.rng, keyspace.clock.now_ms, draw.drawn = draw, draw.now_ms, 0
-            own.scripts.start_random(draw.seed)
         keyspace.reach = reach = Reach(set())
-        run.reply = self._execute(row, args, resp, Watch(run, are_lent).is_futile)
-        keyspace.rng, keyspace.clock.now_ms = own.rng, now_ms
+        with nullcontext() if draw is None else self._repeating(draw, run):
+            run.reply = self._execute(row, args, resp, Watch(run, are_lent).is_futile)
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
         if not are_lent(run.keys):
             on_trial()
@@ -275,6 +285,24 @@ class Copies:
         if self.inherited:
             self._replace_patches(run)
         return run
+
+    @contextmanager
+    def _repeating(self, draw: Draw, run: Run) -> Iterator[None]:
+        """Give one run the numbers of `draw`, and no other script those that follow them."""
+        keyspace, own = self._keyspace, self.own.keyspace
+
+        def told() -> None:
+            if draw.before_time is None:
+                draw.before_time = list(run.keys)
+
+        keyspace.rng, keyspace.on_told, draw.drawn, draw.before_time = draw, told, 0, None
+        own.scripts.fixed_us = draw.time_us if draw.is_time_fixed else 0
+        own.scripts.start_random(draw.seed)
+        try:
+            yield
+        finally:
+            keyspace.rng, keyspace.on_told, own.scripts.fixed_us = own.rng, lambda: None, 0
+            own.scripts.start_random(own.rng.randrange(1 << 31))
 
     def foresee(self, row: Row, args: list[bytes], resp: int) -> tuple[dict[bytes, None], bool]:
         """Return the keys that a request uses after the trial that is under way, and whether it was stopped

@@ -21,9 +21,13 @@ if TYPE_CHECKING:
 
 
 def time(session: Session, args: list[bytes]) -> bytes:
-    """TIME: [seconds, microseconds] at the start of the turn, with a precision of milliseconds."""
-    seconds, milliseconds = divmod(session.server.engine.turn.now_ms, 1000)
-    return bulk_array([b"%d" % seconds, b"%d" % (milliseconds * 1000)])
+    """TIME: [seconds, microseconds] at the start of the turn. The last three digits only count the calls."""
+    return time_reply(session.server.scripts.next_time_us(session.server.engine.turn.now_ms))
+
+
+def time_reply(time_us: int) -> bytes:
+    """Encode the reply to TIME."""
+    return bulk_array([b"%d" % part for part in divmod(time_us, 1_000_000)])
 
 
 def role(session: Session, args: list[bytes]) -> bytes:
