@@ -20,7 +20,7 @@ from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.undo import Undo
 
 
-def beyond(row: Row, args: list[bytes]) -> bytes:
+def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
     """What a node answers in a script, as far as the comparison needs it."""
     if row.name == "publish":
         return ZERO

@@ -36,9 +36,9 @@ def test_script_with_many_steps_runs_at_the_present() -> None:
 def test_script_whose_keys_depend_on_the_time_revives_no_expired_key() -> None:
     cluster = started()
     other = cluster.client(level=QUORUM)
-    replies = walking(cluster, NOW_MS + "redis.call('GET', now) ", "return redis.call('PERSIST', key)")
-    cluster.run_until(lambda: cluster.count("trials") >= 5)
-    assert other("SET end 1 PX 1") == b"OK"
+    other("SET end 1 PX 100")
+    first = NOW_MS + "redis.call('MGET', 'end', now) "
+    replies = walking(cluster, first, "return redis.call('PERSIST', key)")
     cluster.run_until(lambda: replies)
     assert (replies, other("GET end")) == ([0], None)
 

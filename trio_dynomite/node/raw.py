@@ -27,6 +27,7 @@ from trio_dynomite.membership.messages import cluster_head
 from trio_dynomite.model import NodeState
 from trio_dynomite.node.engine_factory import build_engine, gossip_settings, in_memory
 from trio_dynomite.protocol.requests import Limits
+from trio_dynomite.server.answers.info.command import info_for_script
 from trio_dynomite.server.answers.table import ANSWERS
 from trio_dynomite.server.lua import recall_libraries
 from trio_dynomite.server.native import native_server
@@ -146,6 +147,7 @@ def assemble(
         settings.consistency.read,
         settings.consistency.write,
         ANSWERS,
+        info_for_script,
     )
     if not engine.store.capabilities.has_stamps:
         from trio_dynomite.node.passthrough.session import PassthroughSession  # few nodes need it

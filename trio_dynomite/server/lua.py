@@ -40,7 +40,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.calls import Publish, PublishToShard
 from trio_dynomite.protocol.replies import OK, PONG, bulk, integer
-from trio_dynomite.server.answers.node import time_reply
+from trio_dynomite.server.answers.answer import time_reply
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage.undo import Undo
 from trio_dynomite.topology.partitioner import SLOTS
@@ -85,7 +85,7 @@ def host_scripts(server: Server) -> ScriptHost:
             lookup,
             touch,
             may_run,
-            lambda row, args: _about_the_node(server, row, args),
+            partial(_about_the_node, server),
             server.script_runs,
             server.databases.number_of,
             checks_only_keys=lambda: not (host.keyspace.user or engine.eviction.is_full),
@@ -174,7 +174,7 @@ def _merge(host: ScriptHost, received: Entries) -> int:
     return max([stamp for stamp, _ in entries.values()], default=0)
 
 
-def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
+def _about_the_node(server: Server, row: Row, args: list[bytes], resp: int) -> bytes:
     """Answer the commands without keys that scripts may run."""
     pubsub = server.pubsub
     match row.name:
@@ -184,11 +184,13 @@ def _about_the_node(server: Server, row: Row, args: list[bytes]) -> bytes:
             return PONG if len(args) == 1 else bulk(args[1])
         case "echo":
             return bulk(args[1])
-        case "keys" | "scan" if server.script_is_on_loans:
+        case "info":
+            return server.info_for_script(server, args, resp)
+        case name if name in LISTING and server.script_is_on_loans:
             copies, database = server.scripts.keyspace, server.scripts.calls.database
-            return list_borrowed(server.engine.walker.surveyor, copies, row, args, database)
-        case "keys" | "scan":
-            return list_keys(server.engine.walker.surveyor, row, args, server.scripts.calls.database)
+            return list_borrowed(server.engine.walker.surveyor, copies, row, args, database, resp)
+        case name if name in LISTING:
+            return list_keys(server.engine.walker.surveyor, row, args, server.scripts.calls.database, resp)
         case "select":
             server.scripts.calls.database = server.databases.number_of(args[1])
             return OK

@@ -78,6 +78,7 @@ class Server:
     write_level: Level
     answers: Mapping[str, Callable[[Session, list[bytes]], bytes | None]]
     """The commands on the node itself, by name (`answers/table.py`)."""
+    info_for_script: Callable[[Server, list[bytes], int], bytes]
     snapshots: Saver | None = None
     """Makes snapshots or backups, if the storage has any."""
     session_kind: type[Session] = Session

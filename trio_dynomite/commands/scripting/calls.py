@@ -39,7 +39,7 @@ class ElsewhereError(OutOfReachError):
     """The same for a script that will run again where it has the key. It is stopped, even within `pcall`."""
 
 
-def not_from_scripts(row: Row, args: list[bytes]) -> bytes:
+def not_from_scripts(row: Row, args: list[bytes], resp: int) -> bytes:
     """Reject a command without a handler, unless the node answers it for scripts."""
     raise CommandError(NOT_ALLOWED)
 
@@ -59,7 +59,7 @@ class Calls:
     database. May raise OutOfReachError."""
     may_run: Callable[[list[bytes]], str | None] = lambda _: None
     """Returns why the user of the script may not run a command ("NOPERM …"), or None."""
-    beyond: Callable[[Row, list[bytes]], bytes] = not_from_scripts
+    beyond: Callable[[Row, list[bytes], int], bytes] = not_from_scripts
     """Answers commands without a handler: those about the node (TIME, PUBLISH…) and about all keys."""
     runs: Callable[[Row, list[bytes]], None] = lambda row, args: None
     """Called for every command that runs."""
@@ -108,7 +108,7 @@ class Calls:
             row, args = self._allowed(args, readonly=will_write is None)
             if row.write and will_write is not None:
                 will_write(row.keys(args))
-            return ks.call(row, args, resp) if row.handler is not None else self.beyond(row, args)
+            return ks.call(row, args, resp) if row.handler is not None else self.beyond(row, args, resp)
         except CommandError as refusal:
             return error(str(refusal))
         except ElsewhereError as reason:

@@ -1,4 +1,4 @@
-"""KEYS and SCAN in a script, which must find all keys on its own node, in the same turn.
+"""KEYS, SCAN, DBSIZE and RANDOMKEY in a script, which must find all keys on its own node, in the same turn.
 
 That holds if the pattern has a hash tag of this node, or if this node is primary for all keys.
 """
@@ -14,8 +14,8 @@ from trio_dynomite.coordinator.requests.internal_commands import LISTS, ON_BORRO
 from trio_dynomite.data.databases import key_of, split
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.calls import ListKeys, Scan
-from trio_dynomite.protocol.replies import array, bulk, bulk_array
+from trio_dynomite.protocol.calls import CountKeys, ListKeys, RandomKey, Scan
+from trio_dynomite.protocol.replies import NULL, array, bulk, bulk_array, integer
 from trio_dynomite.storage.contract import SLOTS
 
 if TYPE_CHECKING:
@@ -24,7 +24,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
     from trio_dynomite.topology.partitioner import Partitioner
 
-LISTING = frozenset(["keys", "scan"])
+LISTING = frozenset(["keys", "scan", "dbsize", "randomkey"])
 _ON_SERVER = "ERR scripts cannot list keys that are stored in a Redis or memcached: call KEYS or SCAN outside"
 _SPREAD = (
     "ERR scripts can list keys only if the pattern has a hash tag before any wildcard, or if one node is"
@@ -34,6 +34,8 @@ _SPREAD = (
 
 def tagged_key(partitioner: Partitioner, row: Row, args: list[bytes]) -> bytes | None:
     """Return a key with the hash tag of all keys that KEYS or SCAN can find; None if there is none."""
+    if len(args) == 1:
+        return None
     pattern = args[1] if row.name == "keys" else keyspace_commands.scan_options(args[2:])[0]
     return keyspace_commands.tag_of(partitioner, pattern)
 
@@ -55,8 +57,8 @@ def why_incomplete(surveyor: Surveyor, key: bytes | None) -> str | None:
     return "TRYAGAIN some of these keys are on loan for a transaction"
 
 
-def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int) -> bytes:
-    """Return the reply to KEYS or SCAN. The caller has checked the `tagged_key`. Raises CommandError."""
+def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, resp: int) -> bytes:
+    """Answer one of these commands. The caller has checked the `tagged_key`. Raises CommandError."""
     table = surveyor.table
     partitioner = table.view.partitioner
     if surveyor.store.capabilities.is_remote:
@@ -67,6 +69,11 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int) ->
         first, last = 0, partitioner.ring_size - 1
     else:
         raise CommandError(_SPREAD)
+    if row.name == "dbsize":
+        return integer(survey.count_keys(surveyor, CountKeys(first, last, Level.DC_ONE, database)))
+    if row.name == "randomkey":
+        chosen = survey.random_key(surveyor, RandomKey(first, last, Level.DC_ONE, database))
+        return bulk(chosen[0]) if chosen else NULL[resp]
     if row.name == "keys":
         asked = ListKeys(first, last, Level.DC_ONE, pattern_argument(args[1]), database)
         return bulk_array(survey.list_keys(surveyor, asked))
@@ -78,7 +85,7 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int) ->
 
 
 def list_borrowed(
-    surveyor: Surveyor, copies: StoreKeyspace, row: Row, args: list[bytes], database: int
+    surveyor: Surveyor, copies: StoreKeyspace, row: Row, args: list[bytes], database: int, resp: int
 ) -> bytes:
     """Like `list_keys`, for a script on the borrower's `copies`. SCAN has one step."""
     store = surveyor.store
@@ -88,10 +95,10 @@ def list_borrowed(
         if (tagged := tagged_key(surveyor.table.view.partitioner, row, args)) is not None:
             copies.reach.failure = LISTS + tagged
         raise CommandError(ON_BORROWER)
-    pattern: bytes | None
+    pattern = wanted = None
     if row.name == "keys":
-        pattern, wanted = pattern_argument(args[1]), None
-    else:
+        pattern = pattern_argument(args[1])
+    elif row.name == "scan":
         keyspace_commands.place_of(args[1])
         pattern, _, wanted = keyspace_commands.scan_options(args[2:])
     matches = compile_glob(b"*" if pattern is None else pattern).fullmatch
@@ -109,5 +116,9 @@ def list_borrowed(
             copies.call(PROBE, [PROBE.name.encode(), name], copies.resp, None)
             kinds[name] = copies.kind(name)
     names = [name for name, kind in kinds.items() if kind and wanted in (None, kind.encode())]
+    if row.name == "dbsize":
+        return integer(len(names))
+    if row.name == "randomkey":
+        return bulk(key_of(sorted(names)[copies.rng.randrange(len(names))])) if names else NULL[resp]
     keys = bulk_array([*map(key_of, names)])
     return keys if row.name == "keys" else array([bulk(b"0"), keys])

@@ -199,7 +199,8 @@ def list_keys(surveyor: Surveyor, survey: ListKeys) -> list[bytes]:
     ]
 
 
-def _count(surveyor: Surveyor, survey: CountKeys) -> int:
+def count_keys(surveyor: Surveyor, survey: CountKeys) -> int:
+    """Count the keys of a stretch."""
     first, last, database = survey.first, survey.last, survey.database
     slots = _slots(surveyor, first, last)
     store, edges = surveyor.store, _edges(surveyor, slots)
@@ -208,7 +209,7 @@ def _count(surveyor: Surveyor, survey: CountKeys) -> int:
     return count + (store.count_in(database, whole, surveyor.turn.now_ms) if whole else 0)
 
 
-def _random(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
+def random_key(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
     """Return a random key of the stretch in a list, or an empty list."""
     first, last, store = survey.first, survey.last, surveyor.store
     rng, position = surveyor.router.keyspace.rng, surveyor.table.view.partitioner.position
@@ -264,8 +265,8 @@ def _empty(surveyor: Surveyor, first: int, last: int, level: Level, database: in
 
 _LOOKS: dict[type[Survey], Callable[..., Any]] = {
     ListKeys: list_keys,
-    CountKeys: _count,
-    RandomKey: _random,
+    CountKeys: count_keys,
+    RandomKey: random_key,
 }
 
 

@@ -480,7 +480,7 @@ class Borrower:
             keys.update(job.keys)
 
     def _tried(self, job: Job) -> None:
-        """Count a trial. If a script finds other keys again, it gets a time and chance that can be repeated."""
+        """Count a trial. If a script finds other keys again, its time and chance become repeatable."""
         job.trials += 1
         self.load.counters.trials += 1
         if len(job.keys) > KEYS_MAX:

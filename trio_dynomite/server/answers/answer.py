@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING
 from trio_dynomite.commands.numeric import INT64_MAX, parse_int64
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import OK, array, simple
+from trio_dynomite.protocol.replies import OK, array, bulk_array, simple
 from trio_dynomite.topology.partitioner import SLOTS
 
 if TYPE_CHECKING:
@@ -35,6 +35,11 @@ def help_answer(name: str, lines: Sequence[str]) -> Answer:
     head = f"{name} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:"
     reply = array([simple(line) for line in (head, *lines, "HELP", "    Print this help.")])
     return lambda session, args: reply
+
+
+def time_reply(time_us: int) -> bytes:
+    """Encode the reply to TIME."""
+    return bulk_array([b"%d" % part for part in divmod(time_us, 1_000_000)])
 
 
 def is_cluster(server: Server) -> bool:

@@ -11,8 +11,8 @@ from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.table import SUBCOMMANDS
 from trio_dynomite.coordinator.replication.wait import Waiting
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, array, bulk, bulk_array
-from trio_dynomite.server.answers.answer import Answer, timeout_ms
+from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, array, bulk
+from trio_dynomite.server.answers.answer import Answer, time_reply, timeout_ms
 from trio_dynomite.server.answers.lolwut import lolwut
 from trio_dynomite.server.deferred import reply_of
 
@@ -23,11 +23,6 @@ if TYPE_CHECKING:
 def time(session: Session, args: list[bytes]) -> bytes:
     """TIME: [seconds, microseconds] at the start of the turn. The last three digits only count the calls."""
     return time_reply(session.server.scripts.next_time_us(session.server.engine.turn.now_ms))
-
-
-def time_reply(time_us: int) -> bytes:
-    """Encode the reply to TIME."""
-    return bulk_array([b"%d" % part for part in divmod(time_us, 1_000_000)])
 
 
 def role(session: Session, args: list[bytes]) -> bytes:

@@ -72,7 +72,7 @@ def test_what_the_user_may_not_is_refused(make_node: Callable[..., Node]) -> Non
 
 
 def test_commands_about_the_node_are_asked_elsewhere(make_node: Callable[..., Node]) -> None:
-    def beyond(row: Row, args: list[bytes]) -> bytes:
+    def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
         if row.name != "time":
             raise CommandError("ERR not that")
         return b"*2\r\n$1\r\n7\r\n$1\r\n8\r\n"
@@ -108,7 +108,7 @@ def test_a_script_for_one_server_is_refused_in_a_cluster(make_node: Callable[...
 
 
 def test_a_mistake_of_ours_comes_out_as_one(make_node: Callable[..., Node]) -> None:
-    def beyond(row: Row, args: list[bytes]) -> bytes:
+    def beyond(row: Row, args: list[bytes], resp: int) -> bytes:
         raise ZeroDivisionError
 
     node = make_node(calls={"beyond": beyond})

@@ -1,4 +1,4 @@
-"""KEYS and SCAN in scripts."""
+"""Commands on all keys in scripts."""
 
 from functools import partial
 
@@ -51,6 +51,27 @@ def test_a_script_lists_keys_that_it_borrows_from_its_own_node(racks: tuple[int,
         [*TAGGED, b"page:{b}:1", b"page:2", b"page:3"]
     )
     assert parsed(ask(KEYS, b"0", b"*")) == [b"x{c}{a}"]
+
+
+@pytest.mark.parametrize("racks", [(1, 1, 1), (1, 2, 2), (1, 1, 1, 1)])
+def test_a_script_counts_and_draws_keys_where_one_node_is_primary(racks: tuple[int, ...]) -> None:
+    ask = partial(start("one rack", racks).ask, "d1r3n1", Level.DC_QUORUM, b"EVAL")
+    both = b"return {redis.call('DBSIZE'), redis.call('RANDOMKEY')}"
+
+    count, key = parsed(ask(b"redis.call('DEL', 'page:1') " + both, b"0"))
+    assert count == 13
+    assert key in TAGGED + OTHERS
+    assert parsed(ask(b"redis.call('SELECT', 1) " + both, b"0")) == [0, None]
+    assert parsed(ask(b"redis.call('SELECT', 1) redis.call('SET', 'k', 1) " + both, b"0")) == [1, b"k"]
+
+
+def test_a_script_counts_no_part_of_the_keys() -> None:
+    ask = partial(start("spread").ask, "d1r3n1", Level.DC_QUORUM, b"EVAL")
+    for name in (b"DBSIZE", b"RANDOMKEY"):
+        assert ask(b"return redis.call(ARGV[1])", b"1", b"{a}", name).startswith(b"-ERR scripts can list")
+    info = ask(b"return redis.call('INFO')", b"1", b"{a}")
+    assert b"redis_version:" in info
+    assert b"# Keyspace" not in info
 
 
 @pytest.mark.parametrize("declared", [[b"0"], [b"1", b"{a}"]])

@@ -41,12 +41,7 @@ _NOT_BY_DEFAULT = frozenset(["Commandstats", "Latencystats"])
 
 def info(session: Session, args: list[bytes]) -> bytes | None:
     """INFO [section…]: reply with these sections, in their own order; unknown ones are ignored."""
-    asked = {word.decode("utf-8", "replace").lower() for word in args[1:]} or {"default"}
-    wanted = [
-        title
-        for title in SECTIONS
-        if title.lower() in asked or asked & _ALL or ("default" in asked and title not in _NOT_BY_DEFAULT)
-    ]
+    wanted = _titles(args)
 
     def finish() -> bytes:
         parts = [_section(title, _fields(session, title)) for title in wanted]
@@ -55,6 +50,21 @@ def info(session: Session, args: list[bytes]) -> bytes | None:
     if "Keyspace" not in wanted:
         return finish()
     return reply_of(session, lambda done: session.server.census.ask(lambda: done(finish())))
+
+
+def info_for_script(server: Server, args: list[bytes], resp: int) -> bytes:
+    """INFO in a script, which cannot wait for the other nodes to count their keys."""
+    parts = [_section(title, SECTIONS[title](server)) for title in _titles(args) if title != "Keyspace"]
+    return verbatim("\r\n".join(parts).encode(), resp)
+
+
+def _titles(args: list[bytes]) -> list[str]:
+    asked = {word.decode("utf-8", "replace").lower() for word in args[1:]} or {"default"}
+    return [
+        title
+        for title in SECTIONS
+        if title.lower() in asked or asked & _ALL or ("default" in asked and title not in _NOT_BY_DEFAULT)
+    ]
 
 
 def _fields(session: Session, title: str) -> node.Fields:
