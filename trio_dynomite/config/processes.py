@@ -24,13 +24,14 @@ def multiply(tree: dict[str, Any], problems: list[Problem]) -> dict[int, int]:
     origins: dict[int, int] = {}
     if count == 1 or tables != tree[NODES]:  # the check of the nodes reports what is no table
         return origins
-    for index, table in enumerate(tables):
-        further = [_further(table, number) for number in range(1, count)]
-        if "tokens" in table:
-            _deal_tokens([table, *further], index, problems)
-        for one in further:
+    # All second nodes come before any third, so that each keeps its ports when the number changes.
+    for number in range(1, count):
+        for index, table in enumerate(tables):
             origins[len(tree[NODES])] = index
-            tree[NODES].append(one)
+            tree[NODES].append(_further(table, number))
+    for index, table in enumerate(tables):
+        if "tokens" in table:
+            _deal_tokens(tree[NODES][index :: len(tables)], index, problems)
     return origins
 
 

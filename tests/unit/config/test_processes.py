@@ -33,6 +33,14 @@ def test_a_base_port_leaves_the_first_nodes_their_ports() -> None:
     assert [one.name for one in settings.nodes[:4]] == ["node1", "node2", "node3", "node1-2"]
 
 
+def test_nodes_keep_their_ports_when_the_number_is_raised() -> None:
+    def ports(count: int) -> set[tuple[str, int]]:
+        settings = load(CLUSTER_TOML, {}, [f"cluster.processes={count}"], base_port=7100)
+        return {(one.name, one.client_port) for one in settings.nodes}
+
+    assert ports(2) < ports(3) < ports(8)
+
+
 @pytest.mark.parametrize(("cores", "nodes"), [(1, 3), (8, 6), (12, 12)])
 def test_cores_are_divided_among_the_tables(cores: int, nodes: int, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(os, "sched_getaffinity", lambda _: set(range(cores)))
