@@ -42,6 +42,8 @@ class Patches:
 
     size: int = 0
     """The memory that they take."""
+    is_on_disk: bool = False
+    """Whether weighing a value reads from a disk, which is too slow for each write of a small one."""
     _trails: OrderedDict[bytes, Trail] = field(factory=OrderedDict)
     """By key; that with the oldest write first."""
 
@@ -55,7 +57,8 @@ class Patches:
         size = len(patch) + _PATCH_BYTES
         if trail is None or trail.last != parent:
             self._drop(key)
-            if len(record[COUNTS]) * len(patch) < LARGE_BYTES:  # an estimate that reads no element
+            estimate = len(record[COUNTS]) * len(patch)
+            if estimate < LARGE_BYTES and (self.is_on_disk or weight(key, record) < LARGE_BYTES):
                 return
             trail = self._trails[key] = Trail(size=_TRAIL_BYTES + len(key))
             self.size += trail.size

@@ -49,6 +49,13 @@ def test_a_small_list_keeps_no_patches() -> None:
     assert not kept.size
 
 
+def test_a_small_patch_of_few_large_elements_is_kept() -> None:
+    kept, body = Patches(), ListBody()
+    body.items.extend([b"v" * 30_000] * 20)
+    kept.add(b"k", 1 << 32 | 9, with_body(2 << 32 | 9, body), PUSH)
+    assert clocks(kept, b"k", 1, 2) == [2]
+
+
 def test_patches_take_no_more_memory_than_their_list() -> None:
     kept = Patches()
     push(kept, b"k", range(1, 500), size=200)

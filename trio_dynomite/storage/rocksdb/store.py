@@ -94,6 +94,7 @@ class RocksStore(Store):
         if self.disk.tuning.durability == ALWAYS:
             self.gate = Gate(self.disk.commits, self.disk.commits)
         self.expiry_index = self._calendar = DiskExpiryIndex(self.disk)
+        self.patches.is_on_disk = True
         self._book = self._make_book()
         self._journal = self._book.journal
         self.short_sums = self._journal.short_sums
