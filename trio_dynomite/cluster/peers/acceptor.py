@@ -159,9 +159,11 @@ class Acceptor:
     def _show_progress(self) -> None:
         """Repeat the last acknowledgement while a long frame arrives, since pings wait behind it.
 
-        On a slow line, the peer cannot see that its bytes are read: buffers on the way hold megabytes."""
+        On a slow line, the peer cannot see that its bytes are read: buffers on the way hold megabytes.
+        A node whose storage hangs stays silent, so that its peers take over."""
         now_s = self.roster.turn.mono_s
-        if self.peer is not None and now_s - self._alive_s > self.roster.settings.down_after_s / 4:
+        is_due = now_s - self._alive_s > self.roster.settings.down_after_s / 4
+        if is_due and self.peer is not None and not self._line.holds_heartbeats:
             self._alive_s = now_s
             self._write(Ack(self._acked, []))
 

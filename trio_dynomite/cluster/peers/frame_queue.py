@@ -85,6 +85,11 @@ class FrameQueue:
     def _is_slow(self) -> bool:
         return self.store.is_congested or self.undecoded > 0
 
+    @property
+    def holds_heartbeats(self) -> bool:
+        """Whether a heartbeat has arrived, and waits for storage."""
+        return self._heartbeats > 0
+
     def receive(self, kind: int, fields: list[Any]) -> None:
         """Handle a frame that has arrived, now or after the ones before it. May raise one of `MISTAKES`."""
         message = self.read(kind, fields)

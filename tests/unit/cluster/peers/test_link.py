@@ -326,3 +326,17 @@ def test_link_stays_while_a_long_frame_trickles_through_buffers(step_bytes: int)
 
     assert there.link.is_open is bool(step_bytes)
     assert (pair.record(B, key)[1] == value) is bool(step_bytes)
+
+
+def test_link_ends_while_its_pings_wait_for_storage(monkeypatch: pytest.MonkeyPatch) -> None:
+    pair, there, back = acquainted()
+    monkeypatch.setattr(there.acceptor._line, "_fetches", True)
+    monkeypatch.setattr(type(pair.engines[B].store), "when_here", lambda *_: False)
+    for _ in range(40):
+        pair.now_s += pair.engines[A].roster.settings.down_after_s / 10
+        pair.turn(A, pair.engines[A].tick)
+        pair.turn(B)
+        for end in (there.near, there.far, back.near, back.far):
+            end.deliver()
+
+    assert not there.link.is_open
