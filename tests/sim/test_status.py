@@ -19,6 +19,7 @@ from trio_dynomite.commands.memcached.rows import SET, STORING
 from trio_dynomite.commands.memcached.store import STALE
 from trio_dynomite.commands.row import Row
 from trio_dynomite.config.settings import Repair
+from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.report.report import report_of
 from trio_dynomite.server.report.troubles import RECENT_S, Trouble
@@ -338,3 +339,13 @@ def test_repair_now_is_done_while_two_datacenters_keep_writing_a_key() -> None:
     simulation.run_for(3.0)
     assert not late()
     assert b"missed" in near.store.records[slot]
+
+
+def test_node_that_waits_for_its_storage_has_metrics_and_a_status(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    monkeypatch.setattr(Engine, "set_state", lambda *_: None)
+    simulation.nodes[A].start()
+
+    assert simulation.nodes[A].engine.own.state is NodeState.INIT
+    assert metric(simulation, A, 'problem{kind="keys_unavailable"') == 1
+    assert trio.run(observer(simulation, A).document)["status"] == "critical"

@@ -51,7 +51,9 @@ def cluster(options: Namespace) -> tuple[AdminPort, Document]:
 
 
 def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
-    """GET `path` from the first node that answers. Returns node and reply; raises RefusedError."""
+    """GET `path` from the first node that answers. Returns node and reply; raises RefusedError.
+
+    The document of a node that waits for its storage counts only if no other node answers."""
     answers: SimpleQueue[tuple[AdminPort, Any, str]] = SimpleQueue()
 
     def one(place: AdminPort) -> None:
@@ -62,6 +64,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
 
     failures: dict[AdminPort, str] = {}
     conflicts: list[str] = []
+    last_resort: tuple[AdminPort, Any] | None = None
     waiting = list(asked.places)
     while len(failures) < len(asked.places):
         is_last = len(waiting) <= 1
@@ -74,6 +77,9 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
             if is_last:
                 break
             continue
+        if not why and path == "/api/cluster" and _knows_no_peers(answer):
+            last_resort, failures[place] = (place, answer), "starting"
+            continue
         if not why:
             return place, answer
         if why == _NEEDS_TOKEN or answer.code == MISUSE:  # other nodes would give the same result
@@ -81,12 +87,20 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         failures[place] = why
         if isinstance(answer, ConflictError):
             conflicts.append(f"{place}: {why}")
+    if last_resort is not None:
+        return last_resort
     if conflicts:
         raise ConflictError(conflicts[0])
     if any(_UNTRUSTED in why for why in failures.values()):
         asked = asked._replace(advice="Give the file of their CA with --ca or tls.ca.", command="")
     silent = f"no answer in {_TIMEOUT_S:g} s"
     raise NoAnswerError(asked, [(place, failures.get(place, silent)) for place in asked.places])
+
+
+def _knows_no_peers(document: Document) -> bool:
+    """Whether it is from a node that has not opened its storage, and so has called no other node."""
+    nodes = document.get("nodes", ())
+    return any([node["name"] == document["answered_by"] and node["state"] == "INIT" for node in nodes])
 
 
 def fetch(

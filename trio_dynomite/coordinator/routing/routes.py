@@ -38,6 +38,7 @@ HELD_MAX = 500 * FIELDS
 """A batch with more values than this is sent immediately."""
 _GUARDED_FROM = 3
 """With fewer racks, there is no majority without the primary."""
+_NOT_STARTED = "this node is still opening its storage"
 
 
 @define(eq=False, repr=False)
@@ -113,9 +114,9 @@ class Route:
     """The primary, if it is another node; else None."""
     acks: list[int] = field(factory=lambda: [UNREACHABLE] * len(Level))
     """For each level, how many acknowledgements a write needs from peers."""
-    write_shortfall: list[str | None] = field(factory=list)
+    write_shortfall: list[str | None] = field(factory=lambda: [_NOT_STARTED] * len(Level))
     """For each level, why a write cannot reach it now, or None."""
-    read_shortfall: list[str | None] = field(factory=list)
+    read_shortfall: list[str | None] = field(factory=lambda: [_NOT_STARTED] * len(Level))
     is_away: bool = False
     """Whether another node is primary and accepts groups of requests."""
     is_read_at_primary: bool = False
