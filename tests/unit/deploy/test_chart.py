@@ -74,6 +74,11 @@ def test_the_service_monitor_reads_each_node_once_as_a_viewer(tmp_path: Path) ->
     assert [one.role for one in settings_of(objects, tmp_path).admin.tokens] == ["viewer"]
 
 
+def test_an_empty_setting_is_refused_by_its_name() -> None:
+    with pytest.raises(AssertionError, match=r"settings\.access\.requirepass is empty"):
+        render(settings={"access": {"requirepass": ""}})
+
+
 def hooks(folder: Path, racks: int, pods: int) -> dict[str, list[str]]:
     """The commands of each hook, in an upgrade from so many racks and pods to two racks of two."""
     labels = {"app.kubernetes.io/name": "trio-dynomite"}

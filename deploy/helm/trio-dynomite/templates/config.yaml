@@ -11,6 +11,12 @@
 {{- $access := $settings.access | default dict }}
 {{- $storage := $settings.storage | default dict }}
 {{- $admin := $settings.admin | default dict | deepCopy }}
+{{- range $name := list "cluster.name" "access.requirepass" "admin.host" "admin.token" "storage.path" }}
+{{- $path := splitList "." $name }}
+{{- if eq (toJson (index (get $settings (first $path) | default dict) (last $path))) `""` }}
+{{- fail (printf "settings.%s is empty: leave it out to use the chart's" $name) }}
+{{- end }}
+{{- end }}
 {{- if (.Values.serviceMonitor).enabled }}
 {{- $viewer := dict "name" "prometheus" "role" "viewer" "token" (dict "env" "VIEWER_TOKEN") }}
 {{- $_ := set $admin "tokens" (append ($admin.tokens | default list) $viewer) }}
