@@ -15,6 +15,7 @@ import subprocess
 import sys
 import tempfile
 import threading
+import time
 from contextlib import ExitStack
 from functools import partial
 from pathlib import Path
@@ -124,6 +125,11 @@ def sent_bytes(ports: list[int]) -> int:
     return sum(info(port, "stats")["total_net_repl_output_bytes"] for port in ports)
 
 
+def held_keys(ports: list[int]) -> list[int]:
+    """The number of keys on each of these nodes."""
+    return [info(port, "keyspace").get("db0", {"keys": 0})["keys"] for port in ports]
+
+
 def report(plan: Any, sent: int) -> None:
     """Print the shares of the first rack."""
     shares = [f"{node['name']} {node['slots']}" for node in plan["nodes"] if node["rack"] == "rack1"]
@@ -163,14 +169,15 @@ def main() -> None:
         wait_for(ports)
         while len((plan := operator.run("rebalance", "--wait"))["nodes"]) < options.nodes:
             pass
+        while sum(held_keys(ports)) > RACKS * options.keys:  # the former owners free their keys
+            time.sleep(0.2)
         report(plan, (grown := sent_bytes(ports)) - before)
 
         print("They leave again:")
         report(operator.run("remove", *names), sent_bytes(ports) - grown)
         load.stop.set()
         load.join()
-        held = [info(port, "keyspace").get("db0", {"keys": 0})["keys"] for port in ports]
-        print(f"Keys on each node: {held}")
+        print(f"Keys on each node: {held_keys(ports)}")
         print(
             f"The client had {load.errors} errors and {load.wrong} wrong values in {load.requests} requests."
         )
