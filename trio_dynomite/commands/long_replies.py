@@ -1,6 +1,9 @@
 """Replies with so many elements that other clients should be served while they are encoded.
 
 The command takes the elements as they are now, and encodes them page by page. Later writes do not show.
+
+For that, the native core notes the addresses of the cells, and frees none of them meanwhile. Lists and
+streams share their chunks until a write changes one.
 """
 
 from collections.abc import Callable, Iterator

@@ -7,6 +7,8 @@ hash of the sum, and misses a difference with a chance of about 2**-64.
 
 Nodes without `Ability.DIGESTS` know only the **truncated** digest: the lowest 64 bits of the same sum. It has
 16 bits of a timestamp's milliseconds, and misses about one write in 4000.
+
+WATCH compares 63 bits of a key's digest.
 """
 
 from collections.abc import Iterable

@@ -7,6 +7,10 @@ raises the reset. So merging takes maxima. What can never matter again is droppe
 and those of a type that lost.
 
 Of two concurrent writes that give a key different types, the later one wins as a whole.
+
+A removal counts as a change of its type, or replicas might never agree. An expired collection keeps its
+expiry time, or a late element would live on. Counts stay separate until the key is set or deleted; after an
+expiry, all nodes count on the same tombstone.
 """
 
 from typing import Any

@@ -5,6 +5,9 @@ answer after `probe_timeout_s` is repeated, and some other members send one, too
 no answer (a nack): a node that receives not even nacks is probably slow itself (`suspicion.py`). After
 `interval_s` without an answer, the member is suspected. All these times grow with the local health score.
 An answer from another datacenter has `datacenter_round_trip_s` more.
+
+Members that have just sent a heartbeat are skipped, but a node pings at least every 2 s. A suspect gets a
+last ping before it is declared dead.
 """
 
 from collections.abc import Callable

@@ -3,6 +3,13 @@
 All bytes of a client pass here before Python parses them, or they pass the loop around the core, which is a
 shortcut for the same. The core takes the requests that it can run, and Python goes on behind them. Only one
 of the two has requests of a client at a time, so replies leave in order.
+
+After a read of 4 KB or more, Python reads on only when it has answered, and gives an incomplete request back.
+So a client that never pauses returns to the core.
+
+After each write, the core runs the blocked commands that wait for its keys. It publishes key-space events and
+its requests for MONITOR itself. For clients' caches, it reports a written key only if `storage/watched.py`
+has it.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 They are only in memory, with a limit for each key and one for the node. A replica whose version is older than
 all of them gets the whole value.
+
+None are kept for fewer than 8 elements. With RocksDB, they begin at an operation whose size times the number
+of elements is 16 KB.
 """
 
 from collections import OrderedDict, deque

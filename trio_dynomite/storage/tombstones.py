@@ -11,6 +11,10 @@ another from the cutoff. Both mean "from nothing" and are merged (`data/record.p
 A **partial** cutoff was decided without some replicas (`coordinator/limits/garbage.py`). These lack
 tombstones that are gone, so they take it only after all records of the slot (`copy_afresh`).
 
+A collection that has lost its last element keeps its expiry time for concurrent writes. Its primary ends that
+time at the next cutoff, and the following round removes the record. A partial cutoff is part of its slot's
+digest.
+
 Source: Riak reaps tombstones when all primaries have answered with them; ScyllaDB's `tombstone_gc = repair`.
 """
 

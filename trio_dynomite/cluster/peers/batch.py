@@ -2,6 +2,8 @@
 
 All effects that a primary makes in a turn for the same replicas leave in one frame. One acknowledgement
 counts for all of them, and each waiting request costs only a list entry.
+
+While the replicas are busy with a batch, the next one grows.
 """
 
 from collections.abc import Callable

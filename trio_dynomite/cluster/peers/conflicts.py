@@ -11,6 +11,11 @@ Versions have no history. But the node that made one of the writes can tell in t
 * It meets a version of another node, and both were written while the two nodes were not connected.
 
 So the count is a sign of conflicts, not the number of lost elements.
+
+It can miss a conflict after a partition if a writer has restarted meanwhile, or if the key is written anew
+before the nodes have exchanged it. A node remembers only its last changed strings (`_PATCHED_MAX`). Without a
+partition, it misses a plain SET or DEL that loses against a change of a new key, a counter, a small
+HyperLogLog, or an item with memcached flags.
 """
 
 from collections import OrderedDict

@@ -8,6 +8,9 @@ that starts empty learns the former ring from its peers.
 Data can also have all ranges and be **behind**: a snapshot of a killed node, a backup, an old copy of a disk.
 The store knows some of these cases (`storage/last_run.py`). Peers see the others, and a node that has lost
 all its data, because they remember when its last run began (`runs.py`).
+
+A node that is behind counts for no quorum until the replicas that it has not read are too few to have made a
+majority with it.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The frame is then handled like any other, in its place (`frame_queue.py`). A `Built` stands for each such
 collection, so putting it at a key visits no element. This needs the native core, and records in memory.
+
+Meanwhile, anti-entropy skips its turn. Writes at `DC_ONE` are merged even if their connection ends.
 """
 
 from __future__ import annotations

@@ -8,6 +8,8 @@ delivered and both nodes sync. The task that connects to the peer (`network/supe
 connections and is cancelled by `on_down`. All decisions are made here, from calls and the time.
 
 A peer that is not needed sleeps (`neighbours.py`). It stays UP until a call to it fails.
+
+A node that is still receiving a long value says so in place of heartbeats.
 """
 
 from __future__ import annotations

@@ -3,6 +3,10 @@
 If another node serves them, they go there as one group. Reads at a quorum level compare one digest for each
 client. The core gives each client its replies. If a bundle comes back undone, or its connection ends, each
 client's requests go on like any others. The core also runs the groups that peers send. See `native/core.pyx`.
+
+A client's next write waits for its quorum reads, since they may run again. The primary of a cluster with one
+datacenter avoids this wait while all replicas are up and in sync: such a read is confirmed with the writes
+behind it, as in a transaction.
 """
 
 from __future__ import annotations

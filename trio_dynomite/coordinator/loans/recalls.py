@@ -3,6 +3,9 @@
 So the borrower runs nothing but requests on several primaries, and all other commands need not know of it.
 Waiting commands run in the turn in which the keys come back, in their order, before the next loan can begin.
 Another replica cannot count on such a moment, and passes its reads to the primary.
+
+Flushes recall the keys of their range, and SCAN and DBSIZE the changed ones. Expiry and eviction leave lent
+keys alone.
 """
 
 from __future__ import annotations

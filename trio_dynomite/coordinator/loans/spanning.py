@@ -9,6 +9,9 @@ which scripts do: they go there directly. The borrower sends back one that lists
 
 Only scripts are pipelined: behind a script that goes to the same primary, or to the borrower as they do. Each
 names the attempt before it, and runs only if that one has succeeded there. Otherwise it is repeated in turn.
+
+After a change of the ring, a client's waiting requests run one by one, up to the last one that may need the
+borrower now. A node returns such a request undone if a peer has routed it by another ring.
 """
 
 from __future__ import annotations

@@ -17,6 +17,9 @@ After a change of the ring, the keys may have several routes and other replicas.
 once, by the former and the present replicas together. If all of them answer, the writes are withdrawn: that
 is safe with any primaries, and a replica that has the writes gives all of them back. While one is silent,
 they are kept only by a replica that is a majority with this node both before and after the change.
+
+A sync from another datacenter does not wait for a doubt: it gets the other keys, and a node that lacks its
+data asks again.
 """
 
 from __future__ import annotations

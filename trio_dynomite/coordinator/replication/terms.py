@@ -5,6 +5,8 @@ write, and that up to which it has copied the primary's records. Both are stored
 goes to every peer that connects, so a replica that has lost its data knows it again.
 
 The parts are spans, so the clocks stay true when the ring changes.
+
+A replica syncs once more with a primary that begins to write.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@ One Trio task waits for one epoll set with all these sockets. When some are read
 each ready socket, call its handler, and then write each channel with new output once. Nothing in a turn
 awaits, so a turn is atomic and needs no locks and no new tasks. The hub moves bytes and does not interpret
 them.
+
+Switching to another Trio task costs more than a turn, so the hub stays in its loop for up to 10 ms.
 """
 
 import time
