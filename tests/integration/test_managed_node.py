@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from tests.clusters import PatientCluster, wait_logged
+from tests.integration.admin_port import get, request
 from tests.integration.storage_servers import facts, kill_server, server_of, wait_replaced
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 from trio_dynomite.testing.processes import freeze, is_alive
@@ -36,7 +37,7 @@ notices_silence = pytest.mark.parametrize("settings", [{"silent_after": "2s"}], 
 def node(tmp_path: Path, engine: str, settings: dict[str, object]) -> Iterator[LocalNode]:
     """A node with a server of its own."""
     sections = {"storage": {"engine": engine, "path": str(tmp_path)}, engine: settings}
-    with PatientCluster({"dc1": [1]}, sections) as cluster:
+    with PatientCluster({"dc1": [1]}, sections | {"admin": {"open_changes": True}}) as cluster:
         yield cluster["node1"]
 
 
@@ -86,6 +87,28 @@ def test_a_server_that_stood_still_has_what_it_had(node: LocalNode) -> None:
     wait_until(lambda: facts(node).get("up") == "1", "the node serves again")
     assert server_of(node) == server
     assert node.command("GET", "key") == b"value"
+
+
+@notices_silence
+@pytest.mark.parametrize("engine", ["redis"])
+def test_a_node_that_waits_for_its_server_refuses_a_drain(node: LocalNode) -> None:
+    server = server_of(node)
+    freeze(server)
+    wait_until(lambda: node.log_text().count(" starting ") == 2, "the node waits for its server")
+    wait_until(lambda: _is_listening(node), "its admin port is open")
+    changes = [("drain", {}), ("state", {"state": "STANDBY"}), ("forget", {"node": "node2"}), ("plan", {})]
+    for path, body in changes:
+        reply = request(node, "POST", f"/api/{path}", json=body)
+        assert (reply.status_code, "opening its storage" in reply.text) == (409, True)
+    assert get(node, "/state/normal").status_code == 200
+    os.kill(server, signal.SIGCONT)
+    wait_until(lambda: facts(node).get("up") == "1", "the node serves again")
+    assert node.command("SET", "key", "value") == b"OK"
+
+
+def _is_listening(node: LocalNode) -> bool:
+    with socket.socket() as wire:
+        return not wire.connect_ex((node.host, node.admin_port))
 
 
 def test_it_ends_with_its_node(node: LocalNode) -> None:

@@ -12,7 +12,7 @@ from trio_dynomite.admin.console import ask
 from trio_dynomite.admin.draining import left_behind
 from trio_dynomite.admin.endpoint import Endpoint, Field
 from trio_dynomite.admin.replies import RefusedError, json_reply
-from trio_dynomite.admin.states import STATES, enter
+from trio_dynomite.admin.states import STATES, enter, refuse_if_starting
 from trio_dynomite.model import Level, NodeState
 from trio_dynomite.server.answers.cluster.members import forget as cluster_forget
 from trio_dynomite.server.answers.cluster.repair import repair as cluster_repair
@@ -34,6 +34,7 @@ async def drain(site: Site, request: Request) -> Response:
     """Let other nodes become primary, and wait until running requests have finished."""
     await given(request, ())
     _refuse_if_stopping(site)
+    refuse_if_starting(site.engine)
     engine, peers = site.engine, None
     with trio.move_on_after(DRAIN_S):
         peers = await site.task.drain()
@@ -56,6 +57,8 @@ async def state(site: Site, request: Request) -> Response:
 def set_state(site: Site, wanted: NodeState) -> str:
     """Request a state. Returns the current one, which may be an intermediate state."""
     _refuse_if_stopping(site)
+    if wanted is not NodeState.NORMAL:  # a node that starts is on its way there
+        refuse_if_starting(site.engine)
     site.observer.turn(lambda: enter(site.engine, wanted))
     return site.engine.own.state.name
 
@@ -113,6 +116,7 @@ async def repair(site: Site, request: Request) -> Response:
 async def forget(site: Site, request: Request) -> Response:
     """CLUSTER FORGET, by name."""
     fields = await given(request, _FORGET)
+    refuse_if_starting(site.engine)
     name, words = fields["node"], ["FORCE"] if fields.get("force") else []
     members = site.engine.roster.members.known
     if name not in members:

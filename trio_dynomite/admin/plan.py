@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from trio_dynomite.admin.bodies import given
 from trio_dynomite.admin.endpoint import Endpoint, Field
 from trio_dynomite.admin.replies import RefusedError, json_reply
+from trio_dynomite.admin.states import refuse_if_starting
 from trio_dynomite.config.kinds import PRIMARIES
 from trio_dynomite.coordinator.moves.proposals import Proposal
 from trio_dynomite.topology import changes
@@ -36,6 +37,7 @@ async def show(site: Site, request: Request) -> Response:
 async def change(site: Site, request: Request) -> Response:
     """Make the next version, or only show it."""
     asked, proposals = await given(request, _CHANGE), site.engine.moves.proposals
+    refuse_if_starting(site.engine)
     base, leavers = _base(site), _names(asked, "remove")
     known = site.engine.roster.members.known
     if not asked.get("ignore_unknown") and (unknown := [name for name in leavers if name not in known]):

@@ -4,12 +4,19 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from trio_dynomite.admin.replies import RefusedError
 from trio_dynomite.model import NodeState
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
 
 STATES = (NodeState.NORMAL, NodeState.STANDBY, NodeState.WRITES_ONLY, NodeState.RESUMING)
+
+
+def refuse_if_starting(engine: Engine) -> None:
+    """Raise RefusedError while the storage is not open, since changes of state and members are stored."""
+    if engine.own.state is NodeState.INIT:
+        raise RefusedError(409, "the node is still opening its storage: try again when that is done")
 
 
 def enter(engine: Engine, wanted: NodeState) -> None:
