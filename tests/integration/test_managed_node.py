@@ -56,6 +56,16 @@ def test_a_crashed_server_is_reported_and_replaced(node: LocalNode, engine: str)
     assert node.command("GET", "key") == b"again"
 
 
+def test_changes_at_run_time_outlast_a_crashed_server(node: LocalNode) -> None:
+    changed = {"write-consistency": "DC_QUORUM", "notify-keyspace-events": "AKE", "hz": "33"}
+    for name, value in changed.items():
+        assert node.command("CONFIG", "SET", name, value) == b"OK"
+    assert node.command("ACL", "SETUSER", "default", "-flushall") == b"OK"
+    before = node.command("CONFIG", "GET", *changed), node.command("ACL", "LIST")
+    wait_replaced(node, kill_server(node))
+    assert (node.command("CONFIG", "GET", *changed), node.command("ACL", "LIST")) == before
+
+
 def test_a_clean_stop_is_not_logged_as_a_lost_server(node: LocalNode) -> None:
     seen = len(node.log_text())
     node.stop()

@@ -15,6 +15,7 @@ from trio_dynomite.network.hub.connecting import until_resolved
 from trio_dynomite.node import ports, store_factory
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.services import unless_set
+from trio_dynomite.server.answers.config.carrying import carry_over
 
 if TYPE_CHECKING:
     from trio_dynomite.node.reload import Reload
@@ -72,13 +73,14 @@ async def run(
 
 async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]) -> None:
     """Run the node again and again, until `stop` is set."""
-    has_run = False
+    before: NodeProcess | None = None
     while not stop.is_set():
         began_s = trio.current_time()
         process = begin()
-        # The server may have restarted from older files.
-        process.engine.store.may_lack_writes |= has_run
-        has_run = True
+        if before is not None:
+            process.engine.store.may_lack_writes = True  # the server may have restarted from older files
+            carry_over(before.server, process.server)
+        before = process
         await process.run(stop, status)
         if process.storage is not None and process.storage.lost and not stop.is_set():
             log.warning("the storage server is lost; the node waits for it", why=process.storage.lost)
