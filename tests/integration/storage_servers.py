@@ -145,7 +145,8 @@ def wait_replaced(node: LocalNode, server: int) -> None:
 
     def is_replaced() -> bool:
         now = facts(node)
-        return now.get("up") == "1" and now["pid"] != str(server)
+        # The node can see the process end (pid 0) before it sees the connection end.
+        return now.get("up") == "1" and now["pid"] not in ("0", str(server))
 
     wait_until(is_replaced, f"{node.name} has a new server")
 
