@@ -12,7 +12,7 @@ import pytest
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration.admin_port import get, request
 from tests.integration.storage_servers import facts, kill_server, server_of, wait_replaced
-from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
+from trio_dynomite.testing.local import PATIENCE_S, LocalNode, Sections, wait_until
 from trio_dynomite.testing.processes import freeze, is_alive
 
 pytestmark = pytest.mark.integration
@@ -34,14 +34,29 @@ notices_silence = pytest.mark.parametrize("settings", [{"silent_after": "2s"}], 
 
 
 @pytest.fixture
-def node(tmp_path: Path, engine: str, settings: dict[str, object]) -> Iterator[LocalNode]:
+def sections(tmp_path: Path, engine: str, settings: dict[str, object]) -> Sections:
+    storage = {"engine": engine, "path": str(tmp_path)}
+    return {"storage": storage, engine: settings, "admin": {"open_changes": True}}
+
+
+@pytest.fixture
+def cluster(sections: Sections) -> Iterator[PatientCluster]:
+    with PatientCluster({"dc1": [1]}, sections) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def node(cluster: PatientCluster) -> LocalNode:
     """A node with a server of its own."""
-    sections = {"storage": {"engine": engine, "path": str(tmp_path)}, engine: settings}
-    with PatientCluster({"dc1": [1]}, sections | {"admin": {"open_changes": True}}) as cluster:
-        yield cluster["node1"]
+    return cluster["node1"]
 
 
-@pytest.mark.parametrize("engine", ["memcached", "redis"])
+# With "everysec", Redis replies before it writes to its file while a slow disk syncs.
+@pytest.mark.parametrize(
+    ("engine", "settings"),
+    [("memcached", {}), ("redis", {"append_only": "always"})],
+    ids=["memcached", "redis"],
+)
 def test_a_crashed_server_is_reported_and_replaced(node: LocalNode, engine: str) -> None:
     assert node.command("SET", "key", "value") == b"OK"
     first = kill_server(node)
@@ -56,14 +71,57 @@ def test_a_crashed_server_is_reported_and_replaced(node: LocalNode, engine: str)
     assert node.command("GET", "key") == b"again"
 
 
+@pytest.mark.parametrize("engine", ["redis"])
 def test_changes_at_run_time_outlast_a_crashed_server(node: LocalNode) -> None:
     changed = {"write-consistency": "DC_QUORUM", "notify-keyspace-events": "AKE", "hz": "33"}
     for name, value in changed.items():
         assert node.command("CONFIG", "SET", name, value) == b"OK"
     assert node.command("ACL", "SETUSER", "default", "-flushall") == b"OK"
+    script = node.command("SCRIPT", "LOAD", "return 7")
+    assert node.command("CLIENT", "PAUSE", 3_600_000, "WRITE") == b"OK"
     before = node.command("CONFIG", "GET", *changed), node.command("ACL", "LIST")
     wait_replaced(node, kill_server(node))
     assert (node.command("CONFIG", "GET", *changed), node.command("ACL", "LIST")) == before
+    with pytest.raises(TimeoutError):
+        node.command("SET", "key", "value", timeout_s=0.2)
+    assert node.command("CLIENT", "UNPAUSE") == b"OK"
+    assert node.command("EVALSHA", script, 0) == 7
+
+
+def test_a_drain_outlasts_a_crashed_server(node: LocalNode) -> None:
+    assert request(node, "POST", "/api/drain", json={}).json()["drained"]
+    wait_replaced(node, kill_server(node))
+    assert get(node, "/readyz").json()["state"] == "STANDBY"
+    assert get(node, "/state/normal").status_code == 200
+    wait_until(lambda: get(node, "/readyz").json()["ready"], "the node serves again")
+
+
+def test_a_file_that_is_reloaded_between_two_runs_takes_effect(
+    cluster: PatientCluster, node: LocalNode, sections: Sections
+) -> None:
+    assert node.command("CONFIG", "SET", "maxclients", 77, "timeout", 500) == b"OK"
+    cluster.configure({**sections, "limits": {"clients": 88}})
+    server = kill_server(node)
+    wait_logged(node, "the storage server is lost")
+    node.send_signal(signal.SIGHUP)
+    wait_replaced(node, server)
+    wait_logged(node, "setting changed")
+    assert node.command("CONFIG", "GET", "maxclients") == [b"maxclients", b"88"]
+    assert node.command("CONFIG", "GET", "timeout") == [b"timeout", b"500"]
+
+
+@pytest.mark.parametrize("engine", ["redis"])
+def test_a_reload_at_the_end_of_a_stop_is_no_crash(node: LocalNode) -> None:
+    freeze(server_of(node))  # the node waits 1.5 s for its end
+
+    def has_ended() -> bool:
+        node.send_signal(signal.SIGHUP)
+        return not node.is_running
+
+    node.send_signal(signal.SIGTERM)
+    wait_until(has_ended, "the node ends")
+    assert node.process is not None
+    assert node.process.wait() == 0
 
 
 def test_a_clean_stop_is_not_logged_as_a_lost_server(node: LocalNode) -> None:

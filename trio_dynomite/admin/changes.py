@@ -59,6 +59,7 @@ def set_state(site: Site, wanted: NodeState) -> str:
     _refuse_if_stopping(site)
     if wanted is not NodeState.NORMAL:  # a node that starts is on its way there
         refuse_if_starting(site.engine)
+    site.task.was_drained = False
     site.observer.turn(lambda: enter(site.engine, wanted))
     return site.engine.own.state.name
 

@@ -50,6 +50,8 @@ class AdminTask:
     """Needed for ports with TLS."""
     is_stopping: bool = False
     """The node stops: nothing changes its state any more."""
+    was_drained: bool = False
+    """It was drained when it lost its storage server, and is drained again as soon as it has synced."""
     _closed: dict[str, str] = field(factory=dict)
     """Why a port is not open, by its setting."""
 

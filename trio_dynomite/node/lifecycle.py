@@ -13,9 +13,9 @@ from trio_dynomite.config import Settings, kinds
 from trio_dynomite.logs import get_logger
 from trio_dynomite.network.hub.connecting import until_resolved
 from trio_dynomite.node import ports, store_factory
+from trio_dynomite.node.carrying import carry_over
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.services import unless_set
-from trio_dynomite.server.answers.config.carrying import carry_over
 
 if TYPE_CHECKING:
     from trio_dynomite.node.reload import Reload
@@ -79,7 +79,7 @@ async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: t
         process = begin()
         if before is not None:
             process.engine.store.may_lack_writes = True  # the server may have restarted from older files
-            carry_over(before.server, process.server)
+            carry_over(before, process)
         before = process
         await process.run(stop, status)
         if process.storage is not None and process.storage.lost and not stop.is_set():

@@ -261,6 +261,9 @@ class NodeProcess:
         if self.settings.cluster.seeds is not None:
             await start("seeds", self._ask_seeds)
         await self.is_normal.wait()
+        if self.admin.was_drained:  # not earlier: peers take a node in STANDBY to have its data
+            self.admin.was_drained = False
+            self.hub.turn(lambda: self.engine.set_state(NodeState.STANDBY))
         while self.engine.moves.awaits_rack:
             self._has_plan = trio.Event()
             await self._has_plan.wait()

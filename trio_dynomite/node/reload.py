@@ -37,7 +37,9 @@ class Reload:
     settings: Settings = field(init=False)
     """As they were read last."""
     node: NodeProcess | None = None
-    """The running node."""
+    """The node's latest run."""
+    _has_begun: trio.Event = field(factory=trio.Event, init=False)
+    """Set by the next run."""
     _at_start: Mapping[str, bytes] = field(factory=dict, init=False)
     """The node's parameters before CONFIG SET changed any."""
 
@@ -51,15 +53,21 @@ class Reload:
         self._at_start = parameters(node.server)
         if self.file is not None:
             node.server.rewrite = partial(self._rewrite, node, self.file)
+        self._has_begun.set()
 
     async def now(self) -> None:
-        """Read the configuration; log what is different, and whether that is in force."""
+        """Read the configuration; log what is different, and whether that is in force.
+
+        After the end of a run, it waits for the next, so that the file replaces what is carried over."""
         try:
             # In a thread: the file may be on a file system that hangs.
             settings = await trio.to_thread.run_sync(self._read, abandon_on_cancel=True)
         except ConfigError as mistake:
             log.error("configuration not read again: all stays as it is", reason=str(mistake))
             return
+        while self.node is not None and self.node.hub.is_closed:
+            self._has_begun = trio.Event()
+            await self._has_begun.wait()
         before, self.settings = self.settings, settings
         outcomes: list[tuple[Change, str]] = []
         if self.node is not None:

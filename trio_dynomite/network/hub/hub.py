@@ -80,6 +80,8 @@ class Hub:
     turns: int = 0
     turn_ms_max: float = 0.0
     """Milliseconds of the longest turn."""
+    is_closed: bool = False
+    """No turn may run any more."""
     _poller: poller.Poller = field(factory=poller.new_poller)
     _channels: dict[int, Ready] = field(factory=dict)
     touched: list[Flushable] = field(factory=list)
@@ -175,3 +177,4 @@ class Hub:
         for channel in list(self._channels.values()):
             channel.close()
         self._poller.close()
+        self.is_closed = True

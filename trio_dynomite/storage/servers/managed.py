@@ -48,8 +48,8 @@ class ManagedServer:
     on_ready: Callable[[], None] = lambda: None
     """Called whenever the server is ready for connections."""
     grace_s: float = 1.5
-    """How long the server may take to stop; less than the node's supervisor waits for the node. Killing it
-    loses nothing that it has confirmed: its file is in the kernel's cache."""
+    """How long the server may take to stop; less than the node's supervisor waits for the node. Redis writes
+    its file first, so killing it afterwards loses nothing."""
     version: str = ""
     pid: int | None = None
     """The process id, while it runs."""

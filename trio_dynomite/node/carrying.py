@@ -1,0 +1,45 @@
+"""Keep what was changed at run time when a node has lost its storage server, and begins a new run."""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from trio_dynomite.commands.scripting.shared import is_of_libraries
+from trio_dynomite.model import NodeState
+from trio_dynomite.server.answers.config.parameters import SHARED, parameters, prepare
+from trio_dynomite.server.permission import share
+
+if TYPE_CHECKING:
+    from trio_dynomite.node.process import NodeProcess
+    from trio_dynomite.server.server import Server
+
+
+def carry_over(before: NodeProcess, node: NodeProcess) -> None:
+    """Give a node that has not started what clients and operators have changed in the run before it."""
+    _carry_shared(before.server, node.server)
+    _carry_parameters(before.server, node.server)
+    if (pause := before.server.pause).is_on:
+        node.server.pause.begin(pause.until_s - node.engine.turn.mono_s, is_for_all=pause.is_for_all)
+    node.admin.was_drained = before.admin.was_drained or before.engine.own.state is NodeState.STANDBY
+
+
+def _carry_shared(before: Server, server: Server) -> None:
+    """Keep the timestamps of what all nodes share, so that it loses against changes missed meanwhile."""
+    server.users, events = before.users, before.notifications
+    share(server)
+    if events.since:
+        server.notifications.want(events.letters, events.since)
+    # Libraries are data: they come from the store.
+    scripts = {name: one for name, one in before.scripts.shared.entries.items() if not is_of_libraries(name)}
+    server.scripts.merge(scripts)
+    stamps = [server.users.newest, events.since, *[since for since, _ in scripts.values()]]
+    server.engine.keyspace.clock.observe(max(stamps))
+
+
+def _carry_parameters(before: Server, server: Server) -> None:
+    fresh = parameters(server)
+    for name, value in parameters(before).items():
+        if name not in SHARED and value != fresh.get(name):
+            with suppress(ValueError):  # CONFIG SET cannot have changed it
+                prepare(server, name, value)()
