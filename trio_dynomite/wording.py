@@ -1,4 +1,4 @@
-"""Counts, bytes and exceptions as they stand in messages: with right plurals, and not as Python literals."""
+"""Counts, values and exceptions as they stand in messages: with right plurals, and not as Python literals."""
 
 
 def counted(number: int, one: str, several: str = "") -> str:
@@ -9,6 +9,16 @@ def counted(number: int, one: str, several: str = "") -> str:
 def quoted_text(data: bytes) -> str:
     """`data` in quotes, with escapes for what is not printable ASCII."""
     return repr(bytes(data))[1:]
+
+
+def quoted_value(value: object) -> str:
+    """A value of a setting: a text in quotes, and others as in TOML, or by their kind. Long ones are cut."""
+    if isinstance(value, list | tuple | dict):
+        return "a table" if isinstance(value, dict) else "a list"
+    if isinstance(value, bool):
+        return "true" if value else "false"
+    shown = repr(str(value)) if isinstance(value, str) else str(value)
+    return shown if len(shown) <= 60 else shown[:57] + "..."
 
 
 def reason_of(error: BaseException) -> str:

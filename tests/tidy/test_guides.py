@@ -18,7 +18,7 @@ pytestmark = pytest.mark.parametrize("page", PAGES, ids=lambda page: str(page.re
 
 
 def test_the_commands_of_a_page_are_accepted(page: Path) -> None:
-    text = "".join(blocks(page, "")).replace("\\\n", "")
+    text = "".join([*blocks(page, ""), *blocks(page, "sh")]).replace("\\\n", "")
     for line in re.findall(r"^[$ ]*(?:trio-dynomite|\./run) ([^|>&;\n]*)", text, re.MULTILINE):
         words = shlex.split(line, comments=True)
         command = words[0] if words and words[0] in _parsers.summaries() else ""

@@ -204,7 +204,7 @@ def _equal(document: Document, width: int, style: Style) -> list[str]:
     known = [node["agreed_seconds"] for node in up if node["agreed_seconds"] is not None]
     answer = []
     if known:
-        who, verb = "All others" if busy else "All", "was" if len(known) == 1 else "were"
+        who, verb = "All others" if busy else "All nodes", "was" if len(known) == 1 else "were"
         if len(known) < len(up) or len(known) == 1:
             who = words.names([node["name"] for node in up if node["agreed_seconds"] is not None])
         answer += paragraph(

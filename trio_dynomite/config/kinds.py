@@ -28,6 +28,7 @@ from trio_dynomite.membership.seeds import (
 )
 from trio_dynomite.model import ENGINES
 from trio_dynomite.protocol.inline import split_arguments
+from trio_dynomite.wording import quoted_value
 
 SLOTS = "slots"
 HASHES = (
@@ -113,7 +114,7 @@ class Text(str):
 def text(value: object) -> str:
     """Plain, non-empty text."""
     if not isinstance(value, str) or not value.strip():
-        raise ValueError(f"must be a text that is not empty, not {_shown(value)}")
+        raise ValueError(f"must be a text that is not empty, not {quoted_value(value)}")
     return str(value)
 
 
@@ -140,7 +141,7 @@ def integer(value: object) -> int:
     if isinstance(value, Text) and re.fullmatch(r"[+-]?\d+", value, re.ASCII):
         return int(value)
     if isinstance(value, bool) or not isinstance(value, int):
-        raise ValueError(f"must be an integer, not {_shown(value)}")
+        raise ValueError(f"must be an integer, not {quoted_value(value)}")
     return value
 
 
@@ -187,7 +188,7 @@ def chance(value: object) -> float:
     if isinstance(value, Text) and re.fullmatch(r"(?:\d*\.)?\d+", value, re.ASCII):
         value = float(value)
     if isinstance(value, bool) or not isinstance(value, int | float) or not 0 <= value <= 1:
-        raise ValueError(f"must be a number from 0 to 1, not {_shown(value)}")
+        raise ValueError(f"must be a number from 0 to 1, not {quoted_value(value)}")
     return float(value)
 
 
@@ -195,7 +196,7 @@ def size(value: object) -> int:
     """At least one byte."""
     found = units.size_bytes(value)
     if found < 1:
-        raise ValueError(f"must be at least 1 byte, not {_shown(value)}")
+        raise ValueError(f"must be at least 1 byte, not {quoted_value(value)}")
     return found
 
 
@@ -203,7 +204,7 @@ def size_or_zero(value: object) -> int:
     """Bytes; 0 where that means no limit."""
     found = units.size_bytes(value)
     if found < 0:
-        raise ValueError(f"must be 0 or more bytes, not {_shown(value)}")
+        raise ValueError(f"must be 0 or more bytes, not {quoted_value(value)}")
     return found
 
 
@@ -230,7 +231,9 @@ def primaries(value: object) -> str:
 def hash_tag(value: object) -> str:
     """Two characters, or none."""
     if not isinstance(value, str) or len(value) not in (0, 2) or not value.isascii():
-        raise ValueError(f'must be two ASCII characters such as "{{}}", or "" for none, not {_shown(value)}')
+        raise ValueError(
+            f'must be two ASCII characters such as "{{}}", or "" for none, not {quoted_value(value)}'
+        )
     return str(value)
 
 
@@ -254,7 +257,7 @@ def flag(value: object) -> bool:
     if isinstance(value, Text):
         value = {"true": True, "false": False}.get(value.lower(), value)
     if not isinstance(value, bool):
-        raise ValueError(f"must be true or false, not {_shown(value)}")
+        raise ValueError(f"must be true or false, not {quoted_value(value)}")
     return value
 
 
@@ -314,7 +317,7 @@ _SEED_TABLES = {"file": {"file"}, "dns": {"dns", "type", "port", "servers"}, "ht
 def _dns_seeds(table: dict[str, object]) -> SeedsFrom:
     servers = table.get("servers", [])
     if not isinstance(servers, list):
-        raise ValueError(f"servers must be a list of name servers, not {_shown(servers)}")
+        raise ValueError(f"servers must be a list of name servers, not {quoted_value(servers)}")
     return DnsSeeds(
         name=text(table["dns"]),
         type=one_of(text(table.get("type", "A")).upper(), DNS_TYPES),
@@ -326,7 +329,9 @@ def _dns_seeds(table: dict[str, object]) -> SeedsFrom:
 def _http_seeds(table: dict[str, object]) -> SeedsFrom:
     url = text(table["http"])
     if not url.startswith(("http://", "https://")):
-        raise ValueError(f"http must be an address that begins with http:// or https://, not {_shown(url)}")
+        raise ValueError(
+            f"http must be an address that begins with http:// or https://, not {quoted_value(url)}"
+        )
     return HttpSeeds(url)
 
 
@@ -347,7 +352,9 @@ def one_of(value: str, allowed: Iterable[str]) -> str:
     choices = list(allowed)
     found = next((choice for choice in choices if choice.casefold() == value.strip().casefold()), None)
     if found is None:
-        raise ValueError(f"must be {listed(choices)}, not {value!r}{did_you_mean(value, choices)}")
+        raise ValueError(
+            f"must be {listed(choices)}, not {quoted_value(value)}{did_you_mean(value, choices)}"
+        )
     return found
 
 
@@ -361,12 +368,6 @@ def did_you_mean(value: str, choices: Iterable[str]) -> str:
     """`; did you mean 'x'?`, or nothing when no choice is close."""
     close = difflib.get_close_matches(value, list(choices), n=1)
     return f"; did you mean {close[0]!r}?" if close else ""
-
-
-def _shown(value: object) -> str:
-    """A value as a message shows it: text in quotes, long things cut."""
-    shown = repr(str(value)) if isinstance(value, str) else repr(value)
-    return shown if len(shown) <= 60 else shown[:57] + "..."
 
 
 READERS: tuple[tuple[object, Callable[[object], object]], ...] = (

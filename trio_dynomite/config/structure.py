@@ -21,6 +21,7 @@ from cattrs.gen import make_dict_structure_fn
 from trio_dynomite.config import admin, kinds, levels, security, servers
 from trio_dynomite.config.sources import Place, Problem
 from trio_dynomite.model import Level
+from trio_dynomite.wording import quoted_value
 
 T = TypeVar("T")
 
@@ -80,7 +81,7 @@ def _tuple_hook(into: Any, converter: Converter) -> Callable[[Any, Any], Any]:
         if isinstance(value, kinds.Text):
             value = value.parts()
         if not isinstance(value, list):
-            raise ValueError(f"must be a list, not {value!r}")
+            raise ValueError(f"must be a list, not {quoted_value(value)}")
         return tuple(converter.structure(value, items))
 
     return structure_list

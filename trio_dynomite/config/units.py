@@ -8,6 +8,8 @@ import re
 from collections.abc import Mapping
 from itertools import pairwise
 
+from trio_dynomite.wording import quoted_value
+
 SECONDS = {"ms": 0.001, "s": 1.0, "m": 60.0, "h": 3600.0, "d": 86400.0}
 BYTES = {
     "b": 1,
@@ -49,9 +51,9 @@ def seconds(value: object) -> float:
         expected = 'a duration such as "500ms", "2s" or "5m"'
         amount = _read(value, SECONDS, "s", expected) if summed is None else summed
     else:
-        raise ValueError(f'must be a duration such as "500ms", "2s" or "5m", not {value!r}')
+        raise ValueError(f'must be a duration such as "500ms", "2s" or "5m", not {quoted_value(value)}')
     if not math.isfinite(amount) or amount < 0:
-        raise ValueError(f"must be a duration of zero or more, not {value!r}")
+        raise ValueError(f"must be a duration of zero or more, not {quoted_value(value)}")
     return amount
 
 
@@ -59,10 +61,10 @@ def size_bytes(value: object) -> int:
     """Convert a whole number or a text such as `64mb` to bytes. Raises ValueError."""
     expected = 'a size such as "64kb", "512mb" or 1048576'
     if isinstance(value, bool) or not isinstance(value, int | str):
-        raise ValueError(f"must be {expected}, not {value!r}")
+        raise ValueError(f"must be {expected}, not {quoted_value(value)}")
     amount = value if isinstance(value, int) else _read(value, BYTES, "b", expected)
     if amount != int(amount):
-        raise ValueError(f"must be a whole number of bytes, not {value!r}")
+        raise ValueError(f"must be a whole number of bytes, not {quoted_value(value)}")
     return int(amount)
 
 

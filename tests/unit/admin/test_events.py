@@ -40,7 +40,18 @@ def test_the_same_later_is_another_event_and_the_newest_comes_first() -> None:
     ]
 
 
-def test_what_clients_wrote_stays_in_the_log() -> None:
+def test_counts_of_one_are_singular() -> None:
+    records = [
+        Record(1.0, "info", "ring.adopted", {"members": 1}),
+        Record(2.0, "info", "ring.shed", {"records": 1}),
+    ]
+    assert [event.text for event in events_of("n1", records)] == [
+        "n1 has a new ring, of 1 node",
+        "n1 has handed over 1 record to new owners",
+    ]
+
+
+def test_text_from_clients_stays_in_the_log() -> None:
     assert not events_of("n1", [Record(1.0, "info", "debug.log", {"message": "secret"})])
 
 

@@ -153,7 +153,13 @@ def test_the_error_reads_as_a_list(file: File) -> None:
         ("[timeouts]\nrequest = inf", "timeouts.request", "must be a duration of zero or more"),
         ("[limits]\nhints = 0", "limits.hints", "must be at least 1 byte"),
         ("[limits]\nclients = 0", "limits.clients", "must be at least 1"),
-        ("[limits]\nclients = true", "limits.clients", "must be an integer, not True"),
+        ("[limits]\nclients = true", "limits.clients", "must be an integer, not true"),
+        (
+            "[timeouts]\nstop = [1]",
+            "timeouts.stop",
+            'must be a duration such as "500ms", "2s" or "5m", not a list',
+        ),
+        ("[limits]\nclients = { a = 1 }", "limits.clients", "must be an integer, not a table"),
         ('[limits]\nclients = "10"', "limits.clients", "must be an integer, not '10'"),
         ("[limits]\nbulk = 1.5", "limits.bulk", "must be a size"),
         ("cluster = []", "cluster", "must be a table"),
@@ -185,7 +191,7 @@ def test_a_file_that_is_not_text_is_refused(file: File) -> None:
 
 
 @pytest.mark.parametrize("value", ["9" * 5000, "[" * 2000])
-def test_what_python_does_not_read_is_a_mistake_like_others(file: File, value: str) -> None:
+def test_file_that_python_cannot_read_is_a_normal_mistake(file: File, value: str) -> None:
     assert "cannot be read" in file.problems(f"cluster = {value}")[""]
 
 
@@ -199,7 +205,7 @@ def test_nodes_written_as_one_table_get_an_error_with_the_remedy(file: File, tex
     assert file.problems(text) == {"nodes": "must be a list of tables: write [[nodes]] above each node"}
 
 
-def test_what_a_node_lacks_is_named(file: File) -> None:
+def test_missing_settings_of_a_node_are_named(file: File) -> None:
     problems = file.problems('[[nodes]]\nname = "a"')
 
     assert set(problems) == {

@@ -13,6 +13,7 @@ import msgspec
 
 from trio_dynomite.cluster.peers.peer import NOT_YET
 from trio_dynomite.logs import Record
+from trio_dynomite.wording import counted
 
 INFO, WARNING = "info", "warning"
 _NEWEST = 30
@@ -75,11 +76,16 @@ def _state(facts: Facts) -> str:
 
 
 def _repaired(facts: Facts) -> str:
-    slots, records = facts["slots"], facts["records"]
-    return (
-        f"{facts['own']} and {facts['peer']} differed in {slots} slot{'s' * (slots != 1)},"
-        f" and have merged {records} record{'s' * (records != 1)}"
-    )
+    slots, records = counted(facts["slots"], "slot"), counted(facts["records"], "record")
+    return f"{facts['own']} and {facts['peer']} differed in {slots}, and have merged {records}"
+
+
+def _adopted(facts: Facts) -> str:
+    return f"{facts['own']} has a new ring, of {counted(facts['members'], 'node')}"
+
+
+def _handed_over(facts: Facts) -> str:
+    return f"{facts['own']} has handed over {counted(facts['records'], 'record')} to new owners"
 
 
 _SENTENCES: Mapping[str, tuple[str, str | Callable[[Facts], str]]] = {
@@ -98,8 +104,8 @@ _SENTENCES: Mapping[str, tuple[str, str | Callable[[Facts], str]]] = {
     "hints.expired": (WARNING, "{own} has dropped its hints for {peer}, which was down for too long"),
     "repair.done": (INFO, _repaired),
     "digest.drifted": (WARNING, "{own} has corrected the digest of slot {slot}: its memory may be faulty"),
-    "ring.adopted": (INFO, "{own} has a new ring, of {members} nodes"),
-    "ring.shed": (INFO, "{own} has handed over {records} records that belong to others now"),
+    "ring.adopted": (INFO, _adopted),
+    "ring.shed": (INFO, _handed_over),
     "snapshot.made": (INFO, "{own} has made a snapshot"),
     "snapshot.failed": (WARNING, "{own} could not make a snapshot: {reason}"),
     "backup.made": (INFO, "{own} has made a backup"),
