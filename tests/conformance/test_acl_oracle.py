@@ -152,7 +152,7 @@ def test_the_same_is_forbidden(
             administrators.same("ACL", "DRYRUN", "alice", *request)
 
 
-def test_what_cannot_be_asked(administrators: Pair) -> None:
+def test_invalid_acl_requests_get_the_same_errors(administrators: Pair) -> None:
     for line in (
         *(
             "CAT",

@@ -121,9 +121,7 @@ def remove(element: bytes) -> Act:
     return lambda ks: ks.hash_at(KEY).remove([element])
 
 
-def test_what_is_forgotten_of_a_collection_does_not_come_back_with_a_record(
-    here: Replica, there: Replica
-) -> None:
+def test_collected_elements_do_not_come_back_with_a_record(here: Replica, there: Replica) -> None:
     here.hear(THERE, there.run(put(b"a", b"b"), 1))
     there.hear(HERE, here.run(remove(b"a"), 2))
     here.collect(3)
@@ -177,7 +175,7 @@ def test_an_effect_that_comes_once_more_after_a_collection_does_nothing(
 
 
 @pytest.mark.parametrize("kind", EFFECTS)
-def test_who_has_collected_as_much_is_believed(here: Replica, there: Replica, kind: str) -> None:
+def test_replica_with_an_equal_cutoff_is_believed(here: Replica, there: Replica, kind: str) -> None:
     add, _ = EFFECTS[kind]
     here.hear(THERE, there.run(add, 1))
     there.collect(2)

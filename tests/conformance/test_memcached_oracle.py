@@ -146,7 +146,7 @@ def test_both_together(port: int, lines: list[bytes]) -> None:
 
 @quickly
 @given(lines=st.lists(ODD, min_size=1, max_size=8))
-def test_what_is_wrong_with_a_line(port: int, lines: list[bytes]) -> None:
+def test_malformed_lines_get_the_same_errors(port: int, lines: list[bytes]) -> None:
     compare(port, lines)
 
 

@@ -91,7 +91,7 @@ def test_ranges_by_member_get_the_same_replies(
     adds=st.lists(ADDS[0], max_size=2),
     requests=st.lists(st.one_of(BLOCKING_SORTED_SETS), min_size=1, max_size=5),
 )
-def test_nobody_waits_in_a_transaction(
+def test_blocking_commands_do_not_wait_in_a_transaction(
     make_subject: MakeSubject,
     valkey: Connection,
     resp: int,

@@ -97,7 +97,7 @@ def test_so_does_what_comes_from_elsewhere(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(("name", "text"), [("dynomite.yml", RACK), ("redis.conf", REDIS + REDIS_TLS)])
-def test_what_is_converted_is_a_configuration_or_refused(tmp_path: Path, name: str, text: str) -> None:
+def test_conversion_gives_a_configuration_or_an_error(tmp_path: Path, name: str, text: str) -> None:
     source, target = tmp_path / name, tmp_path / "cluster.toml"
     (tmp_path / "cluster.secret").write_text("s" * 32)
 

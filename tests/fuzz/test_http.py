@@ -115,7 +115,7 @@ async def test_a_connection_gets_answers_or_its_end(monkeypatch: pytest.MonkeyPa
 
 
 @pytest.mark.parametrize("data", REQUESTS[1:4])
-async def test_what_hides_behind_a_second_length_is_no_request(data: bytes) -> None:
+async def test_data_behind_a_second_length_is_no_request(data: bytes) -> None:
     async with admin_port() as port:
         said = await answers(port, data)
     # The refusal may be lost: the connection ends with bytes that nobody has read.

@@ -65,7 +65,7 @@ def test_redis_py_manages_users_and_is_one(node: LocalNode, protocol: int) -> No
     assert "secret" not in node.log_text()
 
 
-def test_who_has_not_logged_in_cannot_make_the_node_keep_much(node: LocalNode) -> None:
+def test_client_before_login_can_use_little_memory(node: LocalNode) -> None:
     node.command("CONFIG", "SET", "requirepass", "secret")
     for sent, said in (
         (b"*11\r\n", b"-ERR Protocol error: unauthenticated multibulk length\r\n"),

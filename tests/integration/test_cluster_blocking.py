@@ -23,7 +23,7 @@ def blocked(nodes: list[LocalNode]) -> int:
     return sum(int(node.info("clients")["blocked_clients"]) for node in nodes)
 
 
-def test_who_waits_while_the_primary_dies_waits_on(make_cluster: MakeCluster) -> None:
+def test_blocked_client_outlasts_the_death_of_the_primary(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     victim, others = start(cluster)
     works = prepare(cluster, others[0])

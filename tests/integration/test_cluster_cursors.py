@@ -154,9 +154,7 @@ def scan(clients: Clients, kind: Kind, turns: dict[int, Callable[[], None]]) -> 
 
 
 @pytest.mark.parametrize("victim", ["node1", "node2", "node3"])
-def test_what_stays_is_found_while_others_come_and_go_and_a_node_dies(
-    cluster: LocalCluster, victim: str
-) -> None:
+def test_scan_finds_lasting_keys_despite_writes_and_a_crash(cluster: LocalCluster, victim: str) -> None:
     clients = Clients(cluster, Random(1))
     stable = {f"stable:{number}" for number in range(STABLE)}
     for kind in KINDS:

@@ -15,7 +15,7 @@ KEYS = 300
 
 
 @pytest.mark.parametrize("engine", ["memory", "rocksdb"])
-def test_what_is_deleted_while_one_is_away_is_remembered_until_it_has_heard(
+def test_tombstones_stay_until_the_down_replica_has_them(
     make_cluster: MakeCluster, tmp_path: Path, engine: str
 ) -> None:
     # A round of collection that lacks a node is repeated after `down_after`.

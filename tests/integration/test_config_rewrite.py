@@ -25,7 +25,7 @@ def config_file(cluster: LocalCluster, *lines: str) -> Path:
     return path
 
 
-def test_what_was_changed_is_there_after_a_restart(make_cluster: MakeCluster) -> None:
+def test_rewritten_settings_survive_a_restart(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, start=False)
     path = config_file(cluster, "[limits] # of all nodes", "clients = 900 # enough for the shop", "")
     path.chmod(0o640)
@@ -74,7 +74,7 @@ def test_user_that_was_written_and_then_removed_ends_with_a_rolling_restart(
     assert [node.command("ACL", "USERS") for node in cluster] == [[b"default"]] * 2
 
 
-def test_what_was_written_is_what_the_file_said_when_it_is_read_again(make_cluster: MakeCluster) -> None:
+def test_reload_reads_the_rewritten_file_as_unchanged(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     node.command("CONFIG", "SET", "timeout", 600)
     assert node.command("CONFIG", "REWRITE") == b"OK"

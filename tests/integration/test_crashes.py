@@ -130,7 +130,7 @@ def test_a_node_whose_data_is_gone_serves_only_what_it_has_learned(make_cluster:
         cluster.wait_stable()
 
 
-def test_a_delete_is_not_forgotten_by_a_node_that_was_away(make_cluster: MakeCluster) -> None:
+def test_delete_reaches_a_node_that_was_down(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections=SUSPICIOUS)
     keys = [f"d:{number}" for number in range(1000)]
     away = cluster["node1"]

@@ -267,7 +267,7 @@ def test_all_of_it_works_from_the_keyboard(dashboard: Dashboard) -> None:
     assert page.evaluate("document.activeElement.id") == "answer"
 
 
-def test_it_is_asked_less_often_when_nobody_looks(dashboard: Dashboard) -> None:
+def test_hidden_dashboard_polls_less_often(dashboard: Dashboard) -> None:
     page = dashboard.show(document())
     asked: list[str] = []
     page.on("request", lambda request: asked.append(request.url))

@@ -32,7 +32,7 @@ def nodes_of(cluster: LocalCluster, datacenter: str) -> list[LocalNode]:
     return [node for node in cluster if node.datacenter == datacenter]
 
 
-def test_what_one_datacenter_writes_the_other_reads(make_cluster: MakeCluster) -> None:
+def test_writes_are_readable_in_the_other_datacenter(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(LAYOUT)
     west, east = nodes_of(cluster, "dc1"), nodes_of(cluster, "dc2")
     with client(west[0], QUORUM) as writer:

@@ -58,7 +58,7 @@ def test_a_paused_node_refutes_the_suspicion(make_cluster: MakeCluster) -> None:
         assert "gossip.died" not in node.log_text()
 
 
-def test_garbage_at_the_port_of_gossip_harms_nobody(cluster: LocalCluster) -> None:
+def test_garbage_at_the_gossip_port_is_harmless(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     before = int(node.info("stats")["gossip_foreign"])
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as sock:

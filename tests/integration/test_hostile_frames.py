@@ -152,7 +152,7 @@ def test_a_pipeline_byte_by_byte_gets_the_same_bytes(redis_port: int, node_port:
     )
 
 
-def test_what_redis_would_wait_for_for_ever_is_refused(node_port: int) -> None:
+def test_requests_that_redis_never_finishes_are_refused(node_port: int) -> None:
     assert talk(node_port, b"*1000000000\r\n") == b"-ERR Protocol error: invalid multibulk length\r\n<closed>"
     said = talk(node_port, b"*1\r\n\0\r\n")
     assert said.startswith(b"-ERR Protocol error: expected '$', got")

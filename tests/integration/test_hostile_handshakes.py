@@ -241,7 +241,7 @@ def files_of(node: LocalNode) -> int:
     return len(os.listdir(f"/proc/{node.pid}/fd"))
 
 
-def test_thousands_who_never_agree_take_little_and_shut_nobody_out(subject: Subject) -> None:
+def test_unfinished_handshakes_cost_little_and_block_no_client(subject: Subject) -> None:
     node = subject.node
     files, size, dropped = files_of(node), resident(node), subject.fact("dropped")
     with subject.unharmed(), ExitStack() as stack:

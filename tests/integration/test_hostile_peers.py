@@ -207,7 +207,7 @@ def test_a_recorded_proof_proves_nothing(guarded: LocalCluster) -> None:
                 assert heard(wire).endswith(NO)
 
 
-def test_what_breaks_off_leaves_nothing_behind(guarded: LocalCluster) -> None:
+def test_broken_off_connections_leave_nothing_behind(guarded: LocalCluster) -> None:
     node = guarded["node1"]
     whole = MAGIC + os.urandom(NONCE_BYTES) + os.urandom(32)
     frame = question(member(guarded["node2"]))
@@ -261,7 +261,7 @@ def test_garbage_ends_soon_and_does_not_fill_the_log(guarded: LocalCluster, secu
         assert 1 <= len(refusals(node, seen)) <= 2 * ADDRESSES_MAX * REASONS_MAX
 
 
-def test_who_says_nothing_shuts_nobody_else_out(guarded: LocalCluster) -> None:
+def test_silent_connections_do_not_block_others(guarded: LocalCluster) -> None:
     node = guarded["node1"]
     closed = int(node.info("stats")["peer_connections_closed"])
     with unharmed(guarded), ExitStack() as stack:

@@ -169,7 +169,7 @@ def test_nothing_of_a_damaged_file_is_copied(cluster: LocalCluster, server: Any,
     assert cluster["node1"].command("DBSIZE") == 0
 
 
-def test_what_the_cluster_refuses_is_named(make_cluster: Any, server: Any) -> None:
+def test_refused_keys_are_named(make_cluster: Any, server: Any) -> None:
     cluster = make_cluster({"dc1": [1]}, {"limits": {"bulk": 2000}})
     server.set("long", random.Random(1).randbytes(3000))
     code, outcome, said = run(f"unix://{server.get_connection_kwargs()['path']}", address(cluster))
@@ -178,9 +178,7 @@ def test_what_the_cluster_refuses_is_named(make_cluster: Any, server: Any) -> No
     assert outcome["different"] == []
 
 
-def test_what_cannot_be_read_or_placed_is_named_and_the_rest_is_copied(
-    make_cluster: Any, tmp_path: Path
-) -> None:
+def test_unreadable_keys_are_named_and_the_rest_is_copied(make_cluster: Any, tmp_path: Path) -> None:
     cluster = make_cluster({"dc1": [1]}, {"cluster": {"databases": 2}})
     with started(KINDS[0], tmp_path) as path:
         connected(path).close()
@@ -246,7 +244,7 @@ def test_a_lost_source_is_not_reported_as_copied(cluster: LocalCluster, server: 
         (["ftp://a", "127.0.0.1:1"], "begins with none of"),
     ],
 )
-def test_what_cannot_work_is_said_in_a_line(words: list[str], reason: str) -> None:
+def test_impossible_import_gives_a_one_line_error(words: list[str], reason: str) -> None:
     code, _, said = run(*words)
     assert code == 2
     assert reason in said

@@ -179,7 +179,7 @@ def _is_listening(node: LocalNode) -> bool:
         return not wire.connect_ex((node.host, node.admin_port))
 
 
-def test_it_ends_with_its_node(node: LocalNode) -> None:
+def test_managed_server_ends_with_its_node(node: LocalNode) -> None:
     server = server_of(node)
     node.send_signal(signal.SIGTERM)
     assert node.process is not None

@@ -229,7 +229,7 @@ class Writing:
         self._ending.set()
 
 
-def test_what_a_quorum_acknowledged_survives_a_kill(make_cluster: MakeCluster) -> None:
+def test_quorum_writes_survive_a_kill(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
     victim, *others = cluster
     over = classic(victim)

@@ -63,7 +63,7 @@ def test_flushing_forgets_everything(cluster: LocalCluster) -> None:
     assert first.command("GET", "k:1") == b"again"
 
 
-def test_who_was_away_and_has_an_empty_memcached_hides_nothing(cluster: LocalCluster) -> None:
+def test_returning_node_with_empty_memcached_hides_no_keys(cluster: LocalCluster) -> None:
     first, second, third = cluster
     for number in range(100):
         assert first.command("SET", f"k:{number}", number) == b"OK"
@@ -104,7 +104,7 @@ def test_a_cache_that_lost_everything_is_filled_from_others_as_it_is_used(
     assert second.command("GET", "k:7") == b"8", "it keeps what it learned"
 
 
-def test_a_value_for_which_memcached_has_no_room_is_gone_and_no_life_ends(
+def test_value_without_room_is_dropped_and_the_node_continues(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
     path = tmp_path / "socket"

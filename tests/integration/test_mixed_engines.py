@@ -37,7 +37,7 @@ def test_every_type_is_the_same_in_every_engine(make_cluster: MakeCluster, tmp_p
         wait_until(lambda node=node: [node.command(*read) for read in READS] == wanted, f"{name} has it all")
 
 
-def test_who_was_away_learns_it_from_another_engine(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_returning_node_catches_up_from_another_engine(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = mixed(make_cluster, tmp_path)
     with Writers(list(cluster)) as writers:
         for away in (cluster["node2"], cluster["node3"]):

@@ -93,7 +93,7 @@ def refused(node: LocalNode, *request: str) -> str:
     return str(reply)
 
 
-def test_every_node_runs_it_wherever_the_key_lives(cluster: LocalCluster) -> None:
+def test_module_command_runs_through_any_node(cluster: LocalCluster) -> None:
     for number in range(12):
         assert cluster[f"node{number % 3 + 1}"].command("PROBE.ADD", f"key{number}", str(number)) == number
     for number in range(12):
@@ -150,7 +150,7 @@ def test_several_keys(cluster: LocalCluster) -> None:
     assert refused(cluster["node1"], "PROBE.MOVE", *keys).startswith("CROSSSLOT")
 
 
-def test_it_may_make_other_types_and_delete(cluster: LocalCluster) -> None:
+def test_module_command_may_make_other_types_and_delete(cluster: LocalCluster) -> None:
     with client(cluster["node2"], QUORUM) as one, client(cluster["node1"], QUORUM) as other:
         assert one.execute_command("PROBE.STRING", "text", "words") in (b"OK", "OK")
         assert other.get("text") == b"words"
@@ -171,7 +171,7 @@ def test_it_may_make_other_types_and_delete(cluster: LocalCluster) -> None:
         assert other.get("text") == b"again"
 
 
-def test_what_is_refused(cluster: LocalCluster) -> None:
+def test_unsupported_module_commands_are_refused(cluster: LocalCluster) -> None:
     node = cluster["node1"]
     assert "writes outside of keys" in refused(node, "PROBE.SCHEMA", "x")
     assert "wrong number of arguments" in refused(node, "PROBE.ADD")
@@ -186,7 +186,7 @@ def test_what_is_refused(cluster: LocalCluster) -> None:
             connected.execute_command("EXEC")
 
 
-def test_what_has_no_key_is_asked_of_the_own_server(cluster: LocalCluster) -> None:
+def test_keyless_command_goes_to_the_local_server(cluster: LocalCluster) -> None:
     for number in range(30):  # each node leads some of them
         cluster["node1"].command("PROBE.SET", "NUMBER", f"counted{number}", 1)
     counts = [node.command("PROBE.COUNT") for node in cluster]

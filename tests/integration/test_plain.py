@@ -119,7 +119,7 @@ def test_both_protocols_and_a_pipeline(whole: LocalCluster, path: Path) -> None:
             assert all(reply is True for reply in replies[::3])
 
 
-def test_what_is_refused_is_refused_in_words(whole: LocalCluster, path: Path) -> None:
+def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:
     node = whole["node1"]
     for request, refusal in {
         ("MULTI",): "MULTI is not for a cluster without timestamps",
@@ -201,7 +201,7 @@ def test_a_killed_server_is_a_killed_node(make_cluster: MakeCluster, tmp_path: P
     assert hit.command("GET", led) is None
 
 
-def test_who_only_lost_sight_forgets_what_it_missed(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_disconnected_replica_deletes_the_keys_it_missed(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = make_cluster(None, {**sections(tmp_path, "DC_ONE"), **SUSPICIOUS})
     first, away, _ = cluster
     led = key_led_by(cluster, first)
@@ -238,7 +238,7 @@ def test_a_server_with_keys_of_others_is_left_alone(make_cluster: MakeCluster, t
     assert theirs.get("theirs") == b"precious"
 
 
-def test_nodes_with_stamps_and_without_do_not_meet(make_cluster: MakeCluster, tmp_path: Path) -> None:
+def test_plain_cache_and_other_nodes_do_not_meet(make_cluster: MakeCluster, tmp_path: Path) -> None:
     cluster = plain(make_cluster, tmp_path, start=False)
     other = cluster["node3"]
     other.variables["TRIO_DYNOMITE__REDIS__STAMPS"] = "true"

@@ -121,7 +121,7 @@ def test_both_protocols(cluster: LocalCluster, protocol: int) -> None:
         assert connected.config_get("port") == {"port": str(cluster["node2"].port)}
 
 
-def test_what_one_node_took_the_others_give(cluster: LocalCluster) -> None:
+def test_write_through_one_node_is_read_through_the_others(cluster: LocalCluster) -> None:
     with client(cluster["node1"], QUORUM) as writer, client(cluster["node2"], QUORUM) as reader:
         for number in range(100):
             writer.set(f"q:{number}", number)

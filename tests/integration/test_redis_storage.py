@@ -174,7 +174,7 @@ def test_a_server_that_is_nearly_full_takes_deletes_and_no_more(node: LocalNode)
     wait_until(lambda: _told(node, "memory.full", "memory.healed") == [1, 1], "it is told")
 
 
-def test_what_a_full_server_refuses_ends_no_life(node: LocalNode) -> None:
+def test_refused_write_keeps_the_storage_connection(node: LocalNode) -> None:
     """Full of a sudden, before anybody looked: who was writing does not know what became of it."""
     server = ServerSide(node)
     with (

@@ -178,7 +178,7 @@ async def a_node_was_killed(kind: str, path: Path) -> int:
     return int(said)
 
 
-async def test_what_an_earlier_life_left_is_ended(kind: str, tmp_path: Path) -> None:
+async def test_server_of_an_earlier_run_is_killed(kind: str, tmp_path: Path) -> None:
     with left_running(tmp_path) as left:
         async with running(kind, tmp_path) as it:
             assert left.wait() == -signal.SIGKILL
@@ -261,7 +261,7 @@ async def test_passwords(tmp_path: Path) -> None:
         assert b" resp=2" in told
 
 
-async def test_nobody_is_there(tmp_path: Path) -> None:
+async def test_missing_server_is_reported(tmp_path: Path) -> None:
     events, hub = Events(), Hub(lambda: None, lambda: None)
     one = connection(hub, REDIS, Endpoint(path=str(tmp_path / "socket")), events)
     async with trio.open_nursery() as nursery:

@@ -74,7 +74,7 @@ def test_a_mistake_in_the_file_changes_nothing(alone: LocalNode) -> None:
     assert alone.command("PING") == b"PONG"
 
 
-def test_whoever_finds_the_ports_taken_says_by_whom_and_ends(make_cluster: MakeCluster) -> None:
+def test_start_on_taken_ports_names_their_owner_and_exits(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, {"timeouts": {"stop": 0}})
     node = cluster["node1"]
     second = [sys.executable, "-m", "trio_dynomite", str(node.directory / "cluster.toml")]
@@ -98,7 +98,7 @@ def test_a_node_waits_until_its_predecessor_has_ended(make_cluster: MakeCluster)
     node.wait_ready()
 
 
-def test_a_log_that_nobody_reads_holds_up_nothing(make_cluster: MakeCluster) -> None:
+def test_unread_log_does_not_block_the_node(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, start=False)
     node = cluster["node1"]
     reading, writing = os.pipe()

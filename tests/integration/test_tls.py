@@ -207,7 +207,7 @@ def test_a_cluster_changes_to_tls_node_by_node(make_cluster: MakeCluster) -> Non
         assert_kept(writers, node, QUORUM)
 
 
-def test_new_certificates_disturb_nobody(make_cluster: MakeCluster) -> None:
+def test_new_certificates_keep_connections_open(make_cluster: MakeCluster) -> None:
     cluster = make_cluster({"dc1": [1]}, {"tls": {}}, start=False)
     trusted, node = certify(cluster), cluster["node1"]
     before = ssl.create_default_context(cafile=trusted)

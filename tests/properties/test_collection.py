@@ -157,7 +157,7 @@ and so does one that finds something expired; where those were collected it adds
 TYPES: list[Any] = [HASH, COUNTS, LISTS, EVERYTHING]
 
 
-def test_nobody_sees_that_tombstones_were_collected(make_store: MakeStore) -> None:
+def test_tombstone_collection_is_invisible_to_clients(make_store: MakeStore) -> None:
     @examples(make_store, 300)
     @given(seeds, st.sampled_from(ALIKE))
     def check(seed: int, acts: list[Any]) -> None:
@@ -182,7 +182,7 @@ def test_replicas_that_collect_at_different_times_converge(make_store: MakeStore
     check()
 
 
-def test_what_is_dead_is_gone_in_the_end(make_store: MakeStore) -> None:
+def test_tombstones_are_eventually_collected(make_store: MakeStore) -> None:
     @examples(make_store, 100)
     @given(seeds)
     def check(seed: int) -> None:

@@ -69,7 +69,7 @@ def test_join_is_idempotent_and_absent_is_its_zero(a: Record) -> None:
 
 
 @given(records(), records())
-def test_a_stamp_is_never_lost(a: Record, b: Record) -> None:
+def test_merge_loses_no_timestamp(a: Record, b: Record) -> None:
     assert newest(merge_cells(a, b)) == max(newest(a), newest(b))
 
 

@@ -57,7 +57,7 @@ def test_all_types_converge_once_records_are_exchanged(make_store: MakeStore) ->
     check()
 
 
-def test_strings_with_marks_converge_once_records_are_exchanged(make_store: MakeStore) -> None:
+def test_strings_with_client_flags_converge(make_store: MakeStore) -> None:
     @examples(make_store, 200)
     @given(seeds)
     def check(seed: int) -> None:

@@ -72,7 +72,7 @@ def test_a_kept_tombstone_does_not_come_back_over_a_newer_value(away: str) -> No
 
 @pytest.mark.parametrize("skew_ms", [0, -60_000])
 @pytest.mark.parametrize("wiped", NODES)
-def test_what_a_wiped_node_writes_is_not_taken_for_old(wiped: str, skew_ms: int) -> None:
+def test_writes_of_a_wiped_node_are_not_taken_for_old(wiped: str, skew_ms: int) -> None:
     simulation = a_cluster()
     keys = [b"key:%d" % number for number in range(20)]
     for life in range(1, 4):

@@ -41,7 +41,7 @@ def fill(simulation: Simulation) -> None:
 
 
 @pytest.mark.parametrize("racks", [([1, 1, 1],), ([1, 1], [1, 1]), ([1, 2, 1],)])
-def test_what_was_lost_silently_comes_back_from_all_sides(racks: tuple[list[int], ...]) -> None:
+def test_silently_lost_records_are_repaired_everywhere(racks: tuple[list[int], ...]) -> None:
     simulation = a_cluster(*racks)
     fill(simulation)
     before = {name: holds(node) for name, node in simulation.nodes.items()}

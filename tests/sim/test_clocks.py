@@ -48,7 +48,7 @@ def true_ms(simulation: Simulation) -> int:
 
 
 @pytest.mark.parametrize("jump_ms", [HOUR_MS, -HOUR_MS, 3000])
-def test_a_node_whose_clock_jumps_neither_leads_nor_serves_until_it_is_right_again(jump_ms: int) -> None:
+def test_node_with_a_clock_jump_stops_serving_until_corrected(jump_ms: int) -> None:
     simulation = a_cluster(1, 1, 1)
     assert write(simulation, b"before") == [b"+OK\r\n"] * len(KEYS)
     victim = simulation.nodes[min(simulation.nodes)]
@@ -72,7 +72,7 @@ def test_a_node_whose_clock_jumps_neither_leads_nor_serves_until_it_is_right_aga
     assert all(store.get(store.slot_of(key), key)[1] == b"after" for store in stores for key in KEYS)
 
 
-def test_what_was_written_by_a_wrong_clock_can_be_overwritten() -> None:
+def test_write_by_a_wrong_clock_can_be_overwritten() -> None:
     """Of two nodes nobody knows which is wrong: both follow the one that is ahead."""
     simulation = a_cluster(1, 1)
     first, second = simulation.nodes.values()
@@ -103,7 +103,7 @@ def test_a_node_that_starts_with_a_wrong_clock_does_not_serve() -> None:
     assert newest_ms(simulation) < true_ms(simulation) + 1000
 
 
-def test_what_a_node_gives_once_its_clock_was_put_right_is_of_the_present() -> None:
+def test_corrected_clock_gives_present_timestamps() -> None:
     """It started with a wrong one, and had not served: no stamp of that time is left in it."""
     simulation = a_cluster(1, 1, 1)
     name = min(simulation.nodes)
@@ -185,7 +185,7 @@ def test_a_successor_wins_also_after_all_clocks_were_ahead() -> None:
         assert simulation.ask(name, Level.DC_QUORUM, b"GET", b"k") == b"$9\r\nsuccessor\r\n"
 
 
-def test_what_was_deleted_where_it_had_expired_is_there_by_nobodys_clock() -> None:
+def test_delete_of_an_expired_key_holds_on_every_clock() -> None:
     simulation = a_cluster(1, 1, 1)
     key = KEYS[0]
     primary = next(node for node in simulation.nodes.values() if node.engine.table.of_key(key).is_primary)

@@ -55,7 +55,7 @@ def all_dead(simulation: Simulation) -> list[int]:
 
 
 @pytest.mark.parametrize("racks", [([1],), ([1, 1, 1],), ([1, 1], [1, 1]), ([1, 2, 1],)])
-def test_what_is_deleted_or_has_expired_is_forgotten_by_all(racks: tuple[list[int], ...]) -> None:
+def test_tombstones_are_collected_on_all_replicas(racks: tuple[list[int], ...]) -> None:
     simulation = a_cluster(*racks)
     do(simulation, *[[b"SET", key, b"v"] for key in KEYS], [b"SADD", b"s", b"a", b"b"])
     do(
@@ -109,7 +109,7 @@ def test_ending_the_expiry_time_of_an_emptied_collection_aborts_no_transaction()
 
 
 @pytest.mark.parametrize("fault", ["isolate", "pause", "crash"])
-def test_nothing_is_forgotten_before_a_replica_that_is_away_has_heard_of_it(fault: str) -> None:
+def test_tombstones_wait_for_a_down_replica(fault: str) -> None:
     simulation = a_cluster([1, 1, 1])
     do(simulation, *[[b"SET", key, b"v"] for key in KEYS], [b"INCR", b"n"])
     away = simulation.nodes[AWAY]

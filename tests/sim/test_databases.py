@@ -94,7 +94,7 @@ def test_a_node_that_missed_a_flush_brings_nothing_back() -> None:
     assert verdict(simulation, Workload(simulation, Random(1))) == []
 
 
-def test_a_datacenter_that_is_away_loses_nothing_of_other_databases() -> None:
+def test_down_datacenter_loses_nothing_of_other_databases() -> None:
     simulation = filled([1, 1], [1, 1], seed=5)
     here, there = sorted(simulation.nodes)[:2], sorted(simulation.nodes)[2:]
     simulation.isolate(here)

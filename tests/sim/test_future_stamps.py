@@ -76,7 +76,7 @@ def check_all(simulation: Simulation) -> None:
         assert simulation.ask(name, Level.DC_ONE, b"GET", b"string") == b"$3\r\nnew\r\n"
 
 
-def test_whoever_has_heard_of_it_gives_newer_ones() -> None:
+def test_nodes_that_saw_a_future_timestamp_give_newer_ones() -> None:
     simulation = a_cluster()
     make_all(simulation)
 

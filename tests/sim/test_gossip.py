@@ -31,9 +31,7 @@ def held(made: GossipWorld, name: str) -> set[Status | None]:
 
 @pytest.mark.parametrize("loss", [0.0, 0.01, 0.05])
 @pytest.mark.parametrize(("count", "seeds"), [(3, 20), (10, 10), (100, 1)])
-def test_a_death_is_known_to_all_soon_and_nobody_else_is_accused_to_death(
-    count: int, seeds: int, loss: float
-) -> None:
+def test_death_spreads_soon_without_false_deaths(count: int, seeds: int, loss: float) -> None:
     took_s: list[float] = []
     for seed in range(seeds):
         made = world(count, seed=seed, loss=loss)
@@ -65,7 +63,7 @@ def test_with_every_fifth_datagram_lost_a_wrong_death_is_rare_and_put_right() ->
 
 
 @pytest.mark.parametrize("count", [3, 10])
-def test_a_pause_of_one_and_a_half_seconds_kills_nobody(count: int) -> None:
+def test_pause_of_one_and_a_half_seconds_causes_no_death(count: int) -> None:
     for seed in range(10):
         made = world(count, seed=seed, settle_s=2.0 + seed * 0.037)
         made.pause("node1", 1.5)
@@ -76,7 +74,7 @@ def test_a_pause_of_one_and_a_half_seconds_kills_nobody(count: int) -> None:
 
 @pytest.mark.parametrize("loss", [0.0, 0.05])
 @pytest.mark.parametrize("paused", [1, 4])
-def test_whoever_was_paused_holds_nobody_else_for_dead_and_comes_back(paused: int, loss: float) -> None:
+def test_paused_node_accuses_no_member_and_comes_back(paused: int, loss: float) -> None:
     for seed, pause_s in enumerate((2.0, 5.0, 10.0)):
         made = world(40, seed=seed, loss=loss)
         sleepers = [f"node{at}" for at in range(paused)]
@@ -87,7 +85,7 @@ def test_whoever_was_paused_holds_nobody_else_for_dead_and_comes_back(paused: in
         assert made.count(EventKind.DIED, but=sleepers) == 0
 
 
-def test_a_cut_between_two_harms_nobody() -> None:
+def test_cut_between_two_members_is_harmless() -> None:
     made = world(5)
     made.cut(["node0"], ["node1"])
     made.cut(["node2"], ["node3"], both_ways=False)
@@ -95,7 +93,7 @@ def test_a_cut_between_two_harms_nobody() -> None:
     assert made.count(EventKind.DIED) == 0
 
 
-def test_a_node_that_hears_nothing_is_dead_and_takes_nobody_with_it() -> None:
+def test_deaf_node_is_declared_dead_and_no_other_is() -> None:
     made = world(10)
     made.deaf = {"node3"}
     made.run_for(40.0)
@@ -110,7 +108,7 @@ def test_a_node_that_hears_nothing_is_dead_and_takes_nobody_with_it() -> None:
 
 
 @pytest.mark.parametrize("count", [6, 60])
-def test_a_healed_partition_merges_by_itself_and_kills_nobody_again(count: int) -> None:
+def test_healed_partition_merges_without_new_deaths(count: int) -> None:
     made = world(count)
     names = list(made.nodes)
     left, right = set(names[: count // 2]), set(names[count // 2 :])
@@ -153,7 +151,7 @@ def test_a_newcomer_during_a_cut_is_known_to_all_when_it_heals() -> None:
     assert made.until_agreed(10.0) < 10.0
 
 
-def test_who_left_stays_away_though_a_sleeper_remembers_it() -> None:
+def test_paused_node_does_not_revive_a_departed_member() -> None:
     made = world(10)
     made.pause("node7", 5.0)
     made.leave("node3")
@@ -169,7 +167,7 @@ def test_who_left_stays_away_though_a_sleeper_remembers_it() -> None:
     ]
 
 
-def test_who_was_removed_does_not_come_back_through_a_newcomer_or_a_partition() -> None:
+def test_removed_member_stays_out_despite_joins_and_partitions() -> None:
     made = world(10)
     names = list(made.nodes)
     made.cut(names[:5], names[5:])
@@ -189,7 +187,7 @@ def test_who_was_removed_does_not_come_back_through_a_newcomer_or_a_partition() 
     ]
 
 
-def test_a_restarted_node_supersedes_its_former_life() -> None:
+def test_restarted_node_supersedes_its_former_incarnation() -> None:
     made = world(5)
     made.kill("node3")
     made.run_for(0.5)

@@ -84,7 +84,7 @@ class Storm:
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_after_a_storm_all_views_are_equal_and_nobody_who_left_is_back(seed: int) -> None:
+def test_views_agree_after_a_storm_and_departed_members_stay_out(seed: int) -> None:
     storm = Storm(seed)
     storm.run()
     world = storm.world

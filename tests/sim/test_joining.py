@@ -102,7 +102,7 @@ def four_nodes() -> Simulation:
     return simulation
 
 
-def test_who_is_down_and_forgotten_leaves_its_part_to_its_rack() -> None:
+def test_forgotten_node_leaves_its_ranges_to_its_rack() -> None:
     simulation = four_nodes()
     writer = Writer(simulation, "c")
     writer.begin()
@@ -127,7 +127,7 @@ def test_who_is_down_and_forgotten_leaves_its_part_to_its_rack() -> None:
     assert not diverged(simulation)
 
 
-def test_who_is_up_is_not_forgotten_and_who_was_cut_off_contradicts() -> None:
+def test_live_node_is_not_forgotten_and_a_cut_off_one_refutes() -> None:
     simulation = four_nodes()
     node_a = simulation.nodes["a"]
     members = node_a.engine.roster.members
@@ -148,7 +148,7 @@ def test_who_is_up_is_not_forgotten_and_who_was_cut_off_contradicts() -> None:
     assert simulation.ask("d", Level.DC_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
 
 
-def test_an_old_rumour_does_not_bring_back_who_was_forgotten_and_a_new_life_does() -> None:
+def test_forgotten_member_returns_by_a_restart_and_not_by_rumour() -> None:
     simulation = four_nodes()
     node_a, node_d = simulation.nodes["a"], simulation.nodes["d"]
     rumour = node_a.engine.roster.members.known["d"]
@@ -255,7 +255,7 @@ def test_a_walk_over_all_keys_goes_on_while_the_ring_changes(command: bytes) -> 
     assert simulation.nodes["d"].engine.own.state is NodeState.NORMAL
 
 
-def test_who_waits_for_a_key_is_served_by_its_new_primary() -> None:
+def test_blocked_client_is_served_by_the_new_primary() -> None:
     simulation = three_racks()
     replies: dict[str, bytes] = {}
     for number in range(12):

@@ -43,7 +43,7 @@ def values(simulation: Simulation, name: str) -> list[bytes]:
     return [simulation.ask(name, Level.DC_ONE, *request) for both in asked for request in both]
 
 
-def test_who_keeps_hints_dies_and_who_was_away_gets_them() -> None:
+def test_hints_survive_a_crash_of_the_node_that_keeps_them() -> None:
     simulation = a_cluster()
     write(simulation, 1)
     simulation.crash(AWAY)
@@ -99,7 +99,7 @@ def test_a_storm_restores_hints_from_torn_logs(seed: int) -> None:
     assert any("'hints': 0" not in note for note in restored)
 
 
-def test_one_that_was_away_for_too_long_is_compared_with() -> None:
+def test_peer_down_for_too_long_is_compared() -> None:
     simulation = a_cluster()
     for node in simulation.nodes.values():
         node.engine.roster.hints.window_ms = 3000

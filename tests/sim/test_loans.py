@@ -384,7 +384,7 @@ def test_recalls_starve_no_transaction_in_a_slow_network() -> None:
     assert not [reply for reply in replies if isinstance(reply, str)]
 
 
-def test_hot_keys_starve_nobody() -> None:
+def test_hot_keys_starve_no_request() -> None:
     cluster = started()
     kinds: list[Any] = [BOTH, [TRANSFER], ["INCR $a"], ["GET $b"], ("MULTI", "INCR $b", "INCR $c", "EXEC")]
     replies: list[list[Any]] = [[] for _ in kinds]

@@ -136,7 +136,7 @@ def test_pending_entries_are_built_in_steps_on_every_node(monkeypatch: pytest.Mo
 
 
 @pytest.mark.parametrize("name", ["d1r1n1", "d1r2n1", "d1r3n1"])
-def test_it_keeps_its_place_and_outlasts_the_request_timeout(name: str, obstacle: list[bool]) -> None:
+def test_restore_keeps_its_place_and_outlasts_the_request_timeout(name: str, obstacle: list[bool]) -> None:
     simulation = started()
     obstacle.append(True)
     restoring = [b"RESTORE", b"k", b"0", LONG_LIST, b"REPLACE"]
@@ -165,7 +165,9 @@ def test_a_key_that_was_made_meanwhile_is_busy(obstacle: list[bool]) -> None:
     assert replies[1] == b"v"
 
 
-def test_it_does_not_happen_after_its_deadline(obstacle: list[bool], monkeypatch: pytest.MonkeyPatch) -> None:
+def test_restore_does_not_run_after_its_deadline(
+    obstacle: list[bool], monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.setattr(long_restores, "_BYTES_A_SECOND", 10_000_000)
     simulation = started()
     obstacle.append(True)

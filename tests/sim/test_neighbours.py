@@ -234,7 +234,7 @@ def test_the_replicas_of_a_released_node_follow_all_clocks_as_it_does() -> None:
     assert successor.engine.keyspace.clock.lead_ms > 480
 
 
-def test_the_clocks_of_removed_nodes_outvote_nobody() -> None:
+def test_clocks_of_removed_nodes_do_not_vote() -> None:
     simulation = idle([1] * 5, drift_s=1.0)
     staying = [simulation.nodes[name] for name in (HERE, BESIDE)]
     for name in simulation.nodes.keys() - {HERE, BESIDE}:

@@ -41,7 +41,7 @@ def read_all(simulation: Simulation, name: str) -> list[bytes]:
 
 
 @pytest.mark.parametrize("reader", ["d1r1n1", "d1r2n1", "d1r3n1"])
-def test_what_a_replica_lacks_comes_back_when_it_is_read_anywhere(reader: str) -> None:
+def test_read_through_any_node_repairs_a_lacking_replica(reader: str) -> None:
     simulation = a_cluster(chance=1.0)
     forget_all(simulation, "d1r2n1")
     replies = read_all(simulation, reader)
@@ -64,7 +64,7 @@ def test_of_so_many_reads_so_many_are_compared() -> None:
     assert lacking(simulation, "d1r2n1") == len(KEYS) - sampled.compared
 
 
-def test_it_ends_with_its_peer_and_there_are_never_too_many() -> None:
+def test_read_repairs_end_with_their_peer_and_are_limited() -> None:
     simulation = a_cluster(chance=1.0)
     simulation.isolate(["d1r3n1"])
     for _ in range(3):

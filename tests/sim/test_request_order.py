@@ -136,7 +136,7 @@ Fault = Callable[[Simulation, str, str], None]
         *[((2, 2, 2), fault) for fault in (stop_in_order, crash, pause, lose_connections)],
     ],
 )
-def test_what_is_pipelined_runs_in_its_order(racks: tuple[int, ...], fault: Fault, level: Level) -> None:
+def test_pipelined_requests_run_in_order(racks: tuple[int, ...], fault: Fault, level: Level) -> None:
     simulation, primary, other = start(1, *racks)
     home = next(name for name in reversed(simulation.nodes) if name != primary) if racks[0] > 1 else other
     client = Pipeline(simulation, home, level)

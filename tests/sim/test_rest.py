@@ -80,7 +80,7 @@ def test_a_blocked_command_ends_in_time_while_its_node_rests() -> None:
     assert [time - began_s for time in replies] == [pytest.approx(3.3, abs=0.051)]
 
 
-def test_a_primary_that_is_cut_off_stops_in_time_though_nobody_asks_it_anything() -> None:
+def test_idle_primary_that_is_cut_off_stops_in_time() -> None:
     simulation = rested(1, 1, 1)
     node = next(iter(simulation.nodes.values()))
     assert any(route.is_ready for route in node.engine.table.routes)

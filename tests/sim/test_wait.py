@@ -31,7 +31,7 @@ def write_all(cluster: Simulation, name: str) -> None:
 
 
 @pytest.mark.parametrize("need", [0, 1, 2])
-def test_it_waits_for_those_who_are_there(cluster: Simulation, need: int) -> None:
+def test_wait_counts_the_replicas_that_are_up(cluster: Simulation, need: int) -> None:
     write_all(cluster, "d1r1n1")
     found = wait(cluster, "d1r1n1", need, 1.0)
     cluster.run_for(2.0)
@@ -40,7 +40,7 @@ def test_it_waits_for_those_who_are_there(cluster: Simulation, need: int) -> Non
     assert waited_s < 0.2
 
 
-def test_whoever_is_cut_off_does_not_count(cluster: Simulation) -> None:
+def test_cut_off_replica_does_not_count(cluster: Simulation) -> None:
     cluster.isolate(["d1r3n1"])
     write_all(cluster, "d1r1n1")
     found = wait(cluster, "d1r1n1", 2, 0.5)
@@ -58,7 +58,7 @@ def test_without_replicas_there_are_none() -> None:
     assert found[0][0] == 0
 
 
-def test_it_ends_at_its_timeout_after_several_rounds(cluster: Simulation) -> None:
+def test_wait_ends_at_its_timeout_after_several_rounds(cluster: Simulation) -> None:
     found = wait(cluster, "d1r1n1", 3, 2.0)
     cluster.run_for(3.0)
     assert found == [(2, pytest.approx(2.0, abs=0.15))]

@@ -53,7 +53,7 @@ def states_until_normal(simulation: Simulation, name: str) -> Iterator[NodeState
         simulation.run_for(0.005)
 
 
-def test_it_copies_from_its_own_datacenter() -> None:
+def test_initial_sync_copies_from_its_own_datacenter() -> None:
     simulation = Simulation(layout([1, 1, 1], [1, 1, 1]), seed=5)
     simulation.start()
     fill(simulation)
@@ -92,7 +92,7 @@ def test_a_syncing_node_reports_its_state_and_serves_no_reads(is_restored: bool)
     assert engine.keyspace.store.key_count(0, 16383) == 6000
 
 
-def test_it_takes_writes_meanwhile_and_goes_on_where_it_was_when_a_peer_goes_away() -> None:
+def test_initial_sync_takes_writes_and_resumes_after_a_lost_peer() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=5)
     simulation.start()
     fill(simulation)

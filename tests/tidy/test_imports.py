@@ -124,7 +124,7 @@ def test_the_rule_itself(importer: str, imported: str, allowed: bool) -> None:
     assert may_import(importer, imported) is allowed
 
 
-def test_what_is_for_type_checking_only_is_no_import_at_run_time() -> None:
+def test_import_for_type_checking_is_no_import_at_run_time() -> None:
     link = next(module for module in modules() if module.name == "cluster.peers.link")
     assert "cluster.peers.roster" not in link.imports()
     assert "cluster.peers.roster" in link.imports(has_types=True)

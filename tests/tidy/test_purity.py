@@ -96,7 +96,7 @@ def test_only_the_configuration_and_what_ships_with_the_package_is_read_from_fil
     assert readers | openers == {"config.load", "config.secrets", "config.sources", "config.text", *shipped}
 
 
-def test_the_simulator_lives_in_virtual_time() -> None:
+def test_simulator_uses_only_virtual_time() -> None:
     outside = {"testing.__main__", "testing.local", "testing.processes"}
     simulated = [module for module in modules() if module.part == "testing" and module.name not in outside]
     assert simulated

@@ -39,7 +39,7 @@ def read(value: Any, began_s: float, ended_s: float, connection: int = 1) -> Ope
         [write(1, 0, 1, known=False), write(2, 0.5, 3, 2), read(2, 4, 5), read(2, 6, 7)],
     ],
 )
-def test_what_one_order_explains(history: list[Operation]) -> None:
+def test_linearizable_histories_are_accepted(history: list[Operation]) -> None:
     assert has_order(history)
 
 
@@ -56,5 +56,5 @@ def test_what_one_order_explains(history: list[Operation]) -> None:
         [write(1, 1, 9), read(None, 1.5, 9, connection=0)],
     ],
 )
-def test_what_no_order_explains(history: list[Operation]) -> None:
+def test_non_linearizable_histories_are_rejected(history: list[Operation]) -> None:
     assert not has_order(history)

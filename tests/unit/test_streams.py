@@ -24,7 +24,7 @@ def pipe() -> Iterator[tuple[int, int]]:
             pass
 
 
-def test_what_is_written_arrives_in_order(pipe: tuple[int, int]) -> None:
+def test_output_arrives_in_order(pipe: tuple[int, int]) -> None:
     stream = Background(pipe[1])
 
     print("one", "two", file=stream)
@@ -35,7 +35,7 @@ def test_what_is_written_arrives_in_order(pipe: tuple[int, int]) -> None:
     assert stream.dropped == 0
 
 
-def test_nobody_waits_for_a_reader_and_what_finds_no_room_is_counted(pipe: tuple[int, int]) -> None:
+def test_writer_never_waits_and_dropped_output_is_counted(pipe: tuple[int, int]) -> None:
     full = os.write(pipe[1], b"x" * PIPE_BYTES)
     stream = Background(pipe[1], waiting_max=1000)
 

@@ -33,7 +33,7 @@ def test_the_newest_comes_first_and_the_same_again_is_counted() -> None:
     assert shown(log)[0] == (b"c", 1, 2)
 
 
-def test_what_is_not_the_same_or_long_ago_is_another_entry() -> None:
+def test_different_or_old_denial_gets_a_new_entry() -> None:
     log = AccessLog()
     note(log, b"a", 0)
     note(log, b"a", MINUTE_MS)
@@ -52,7 +52,7 @@ def test_only_the_last_ten_are_looked_at() -> None:
     assert [count for _, count, _ in shown(log)[:2]] == [1, 2]
 
 
-def test_it_is_bounded_and_can_be_emptied() -> None:
+def test_log_is_bounded_and_can_be_emptied() -> None:
     log = AccessLog()
     for number in range(LENGTH_MAX + 1):
         note(log, b"%d" % number, 0)

@@ -41,7 +41,7 @@ def test_a_stranger_is_the_default_user_when_that_needs_no_password_any_more() -
     assert denial(users, stranger, lookup([b"PING"]), [b"PING"]) is None
 
 
-def test_who_has_logged_in_stays_so() -> None:
+def test_logged_in_client_stays_logged_in() -> None:
     users = Users()
     alice = users.change(b"alice", [b"on", b"nopass", b"+@all", b"~*"], 1)
     users.default.change([b">secret"])

@@ -133,7 +133,7 @@ def test_a_parenthesis_must_close() -> None:
         ("-@all (+get ~a) (+set ~b)", "SET a 1", "NOPERM No permissions to access a key"),
     ],
 )
-def test_what_may_be_done(rules: str, request_line: str, why: str | None) -> None:
+def test_rules_allow_or_refuse_a_request(rules: str, request_line: str, why: str | None) -> None:
     assert refusal(rules, request_line) == why
 
 
@@ -168,7 +168,7 @@ def test_somebody_who_may_do_everything_is_known_to() -> None:
         assert made.is_all
 
 
-def test_what_is_free_needs_no_look_at_the_arguments() -> None:
+def test_unrestricted_commands_need_no_check_of_arguments() -> None:
     made = user("+@all -get &*")
     assert {"ping", "config|get", "publish", "auth"} <= made.free
     assert not {"get", "set", "mget", "sort"} & made.free

@@ -14,7 +14,7 @@ def test_a_new_node_lets_everybody_do_everything() -> None:
     assert users.default.describe() == b"on nopass ~* &* +@all"
 
 
-def test_who_must_log_in_is_a_stranger() -> None:
+def test_client_that_must_log_in_is_a_stranger() -> None:
     users = Users()
     for rules in ([b">a"], [b"off", b"nopass"], [b"resetpass", b"on"]):
         users.default.change(rules)
@@ -38,7 +38,7 @@ def test_who_must_log_in_is_a_stranger() -> None:
         ("on #" + hashed(b"a").decode(), b"a", True),
     ],
 )
-def test_who_gets_in(rules: str, password: bytes, gets_in: bool) -> None:
+def test_login_accepts_only_valid_credentials(rules: str, password: bytes, gets_in: bool) -> None:
     users = Users()
     alice = users.change(b"alice", rules.encode().split(), 1)
     assert users.authenticate(b"alice", password) is (alice if gets_in else None)
@@ -98,7 +98,7 @@ def test_a_session_keeps_its_user_through_every_change() -> None:
     assert "get" not in alice.free
 
 
-def test_who_was_deleted_may_do_nothing_and_stays_deleted() -> None:
+def test_deleted_user_has_no_rights_and_stays_deleted() -> None:
     here, there = Users(), Users()
     alice = here.change(b"alice", [b"on", b"nopass", b"+@all"], 1)
     there.merge(here.changes())

@@ -40,7 +40,7 @@ def differences(sample: Any, value: Any, path: str = "") -> list[str]:
     return []
 
 
-def test_it_has_the_fields_of_the_sample() -> None:
+def test_document_has_the_fields_of_the_sample() -> None:
     document = document_of(make())
     assert not differences(SAMPLE, document)
     assert len(document["nodes"]) == 3

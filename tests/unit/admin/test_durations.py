@@ -37,7 +37,7 @@ def test_turns_that_answered_one_request_are_counted_later() -> None:
     assert durations.counts == expected
 
 
-def test_what_waited_for_others_counts_from_when_it_was_asked_for() -> None:
+def test_duration_of_a_waiting_request_includes_its_wait() -> None:
     durations = Durations()
     durations.late.append((0.5, 3))
     durations.ended(0.1)

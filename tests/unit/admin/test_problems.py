@@ -84,7 +84,7 @@ def test_no_level_helps_where_no_copy_serves() -> None:
     assert problem["command"] == ""
 
 
-def test_writes_that_wait_for_a_new_leader_do_not_fail() -> None:
+def test_writes_that_wait_for_a_new_primary_do_not_fail() -> None:
     nodes = [node("a1", "a"), node("b1", "b"), node("c1", "c", liveness="limbo")]
     problem = only(find_problems(document(nodes, is_writable=False), {}, SETTINGS), "keys_unavailable")
     assert problem["text"] == "Some writes wait"

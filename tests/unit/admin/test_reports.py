@@ -81,7 +81,7 @@ def test_an_older_node_answers_with_nothing_and_stays_unknown() -> None:
     assert document["status"] == "ok"
 
 
-def test_who_is_silent_is_waited_for_once_and_not_for_long() -> None:
+def test_silent_node_is_awaited_once_and_briefly() -> None:
     subject = make()
     times: list[float] = []
 

@@ -16,7 +16,7 @@ FOUND = [
 ]
 
 
-def test_a_warm_up_lasts_from_joining_to_normal() -> None:
+def test_initial_sync_lasts_from_joining_to_normal() -> None:
     assert _joining_s(LOG) == 2.5
 
 

@@ -79,7 +79,7 @@ def test_pauses_are_judged_and_unknown_ones_are_not() -> None:
     assert (unknown[2], unknown[-1]) == ("n/a", "-")
 
 
-def test_what_is_not_judged_has_no_targets() -> None:
+def test_unjudged_result_has_no_targets() -> None:
     free = evolve(heap(99.0), judged=False, what="hash")
     assert all(row[-2:] == [NONE, NONE] for row in report.heap_cells(free)[1:])
     assert report.heap_cells(free)[1][0] == "bytes per hash (10 of them)"
@@ -123,7 +123,7 @@ def test_the_page_names_the_machine_and_has_a_table_of_each_kind() -> None:
     assert page.endswith("|\n")
 
 
-def test_what_failed_is_named_with_the_first_line_of_its_reason() -> None:
+def test_failure_is_named_with_the_first_line_of_its_reason() -> None:
     found = results(quorum(20.0, 3.0, 4.0))
     assert "Not measured" not in report.markdown(found)
     found.failures.append("memory: node1 does not serve\nTraceback")

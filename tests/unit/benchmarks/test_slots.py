@@ -16,7 +16,7 @@ def test_slots_are_those_of_the_cluster_specification() -> None:
     assert slot_of("foo") == 12182
 
 
-def test_only_ranges_that_a_node_leads_are_its_own() -> None:
+def test_node_owns_only_ranges_of_which_it_is_primary() -> None:
     assert primary_ranges(REPLY, 7001) == [(0, 5460), (10923, 16383)]
     assert primary_ranges(REPLY, 7002) == [(5461, 10922)]
     assert primary_ranges(REPLY, 7003) == []
@@ -28,6 +28,6 @@ def test_the_tag_lies_in_a_slot_of_the_node(port: int) -> None:
     assert any(first <= slot_of(tag_within(ranges)) <= last for first, last in ranges)
 
 
-def test_a_node_that_leads_nothing_has_no_tag() -> None:
+def test_node_that_is_primary_for_nothing_has_no_tag() -> None:
     with pytest.raises(ValueError, match="not primary for any slot"):
         tag_within([])

@@ -65,7 +65,7 @@ async def is_silent(stream: trio.SocketStream) -> bool:
 
 
 @pytest.mark.parametrize("pair", [(1, 2), (2, 1)])
-def test_what_is_cut_one_way_waits_and_comes_when_it_is_mended(pair: tuple[int, int]) -> None:
+def test_data_cut_in_one_direction_arrives_after_healing(pair: tuple[int, int]) -> None:
     async def act(lab: RelayLab) -> None:
         async with await connected(lab) as stream:
             await lab.cut([pair])

@@ -151,7 +151,7 @@ def test_the_list_says_when_each_expires(typed: Typed, monkeypatch: pytest.Monke
         (["--file", "none.toml"], 2, "none.toml"),
     ],
 )
-def test_what_cannot_be_is_refused(typed: Typed, words: list[str], code: int, why: str) -> None:
+def test_impossible_certs_command_is_refused(typed: Typed, words: list[str], code: int, why: str) -> None:
     configured()
     answer = typed("certs", *words)
     assert answer[0] == code

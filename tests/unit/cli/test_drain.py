@@ -104,7 +104,7 @@ def test_refusals_are_said(typed: Typed) -> None:
 @pytest.mark.parametrize(
     "told", [document(), document(node("n1")), document(node("node1"), down("n2", rack="b"))]
 )
-def test_it_fits(told: Any) -> None:
+def test_output_of_drain_fits_the_terminal(told: Any) -> None:
     for said in (drain.served("a" * 90), drain.drained(told, "node1")):
         assert max(map(columns, drain.lines(said, 50, PLAIN))) <= 50
 

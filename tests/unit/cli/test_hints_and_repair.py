@@ -17,7 +17,7 @@ from trio_dynomite.cli._style import PLAIN
 DOWN = down("n2", rack="b", heard_seconds=848.3)
 
 
-def test_what_is_owed_to_whom() -> None:
+def test_hints_are_listed_by_node_and_peer() -> None:
     kept = [hint("n1", "n2"), hint("n3", "n2", hints=0, hints_refused=7), hint("n1", "n3", hints=1)]
     told = document(node("n1"), DOWN, node("n3", rack="c"), hints=[*kept, hint("n3", "n1", hints=0)])
     assert hints.lines(told, 80, PLAIN) == [
@@ -35,7 +35,7 @@ def test_what_is_owed_to_whom() -> None:
     assert hints.lines(document(), 80, PLAIN) == ["No hints are waiting."]
 
 
-def test_what_is_compared_and_copied() -> None:
+def test_repair_lists_comparisons_and_syncs() -> None:
     nodes = [node("n1"), DOWN, *(node(f"n{at}", rack=f"r{at}") for at in (3, 4, 5, 6))]
     nodes[-1]["agreed_seconds"] = None
     told = document(*nodes, work=[warm_up("n3", "n1"), job("comparison", "n4", "n1")])
@@ -125,7 +125,7 @@ def test_repair_now_ends_although_comparisons_go_on(typed: Typed, monkeypatch: p
     assert (code, errors.splitlines()[-1]) == (1, "not found equal in 3 rounds: n1 with n2")
 
 
-def test_what_the_node_refuses_is_said(typed: Typed) -> None:
+def test_refusal_of_the_node_is_printed(typed: Typed) -> None:
     answers = {"/api/cluster": document(), "/api/repair": (401, {"error": "that is not the token"})}
     with serving(answers) as admin:
         code, _, errors = typed("repair", "now", "--at", admin.at)
@@ -158,10 +158,10 @@ def repair_options(file: str) -> Any:
         ("now 0 99 other.toml", (True, (0, 99), "other.toml")),
     ],
 )
-def test_what_can_be_typed(typed_words: str, meant: tuple[bool, Any, str]) -> None:
+def test_repair_arguments_are_parsed(typed_words: str, meant: tuple[bool, Any, str]) -> None:
     assert repair.parse(typed_words.split()) == meant
 
 
-def test_what_cannot_be_typed() -> None:
+def test_invalid_repair_arguments_are_refused() -> None:
     with pytest.raises(RefusedError, match="must be repair"):
         repair.parse(["now", "1", "x"])

@@ -85,7 +85,7 @@ def test_a_file_that_exists_stays(typed: Typed, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("arguments", [["--port", "65530"], ["--nodes", "0"]])
-def test_what_cannot_start_is_not_written(typed: Typed, tmp_path: Path, arguments: list[str]) -> None:
+def test_init_writes_no_file_that_cannot_start(typed: Typed, tmp_path: Path, arguments: list[str]) -> None:
     assert typed("init", *arguments)[0] == 2
     assert not [*tmp_path.iterdir()]
 

@@ -16,7 +16,7 @@ def plan(version: int, *leavers: str) -> dict[str, Any]:
 
 
 @pytest.mark.parametrize("words", [["a", "b"], ["a,b"], ["a,", "b"]])
-def test_it_waits_for_all_nodes(typed: Typed, monkeypatch: pytest.MonkeyPatch, words: list[str]) -> None:
+def test_remove_waits_for_all_nodes(typed: Typed, monkeypatch: pytest.MonkeyPatch, words: list[str]) -> None:
     monkeypatch.setattr(_moves, "_POLL_S", 0.001)
     plans = [plan(0), plan(1, "a", "b"), plan(2, "a"), plan(3)]
     with serving({"/api/cluster": document(node("n1")), "/api/plan": lambda body: plans.pop(0)}) as admin:

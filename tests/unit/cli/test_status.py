@@ -143,7 +143,7 @@ def test_colours_where_they_are_wanted(typed: Typed) -> None:
     assert output.startswith("\x1b[1;97;44mshop: every key can be read and written.\x1b[0m\n")
 
 
-def test_it_starts_without_what_takes_long(tmp_path: Path) -> None:
+def test_status_starts_without_slow_imports(tmp_path: Path) -> None:
     """Each of these takes longer than all else that the command does."""
     heavy = {"attr", "cattrs", "trio", "asyncio", "trio_dynomite.config"}
     code = f"""
@@ -168,7 +168,7 @@ def test_the_next_node_of_the_file_is_asked(typed: Typed, tmp_path: Path) -> Non
         assert typed("status", str(file))[0] == 0
 
 
-def test_nobody_answers(typed: Typed, tmp_path: Path) -> None:
+def test_status_reports_that_no_node_answers(typed: Typed, tmp_path: Path) -> None:
     file = tmp_path / "cluster.toml"
     with serving({}) as one, serving({}) as two, serving({}) as three:
         ports = one.port, two.port, three.port

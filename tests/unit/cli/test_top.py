@@ -53,7 +53,7 @@ def test_blocks_are_as_high_as_the_highest() -> None:
 
 
 @pytest.mark.parametrize(("width", "height"), [(80, 24), (80, 60), (40, 12), (20, 5)])
-def test_whatever_there_is_fits(width: int, height: int) -> None:
+def test_top_fits_the_terminal(width: int, height: int) -> None:
     nodes = [node(f"{LONG}-{at}", LONG, "abc"[at % 3]) for at in range(60)]
     nodes[7] = down(nodes[7]["name"], LONG, "b")
     told = document(*nodes, work=[warm_up(LONG, LONG)], slow_commands=[{**SLOW, "client": LONG}] * 9)

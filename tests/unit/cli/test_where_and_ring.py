@@ -14,7 +14,7 @@ LONG = "a-name-that-is-as-long-as-those-which-machines-give-to-machines"
 NODES = [node("a1"), node("a2"), down("b1", rack="b"), catching_up("c1", rack="c"), node("d1", rack="d")]
 
 
-def test_who_has_a_key() -> None:
+def test_where_lists_the_replicas_of_a_key() -> None:
     told = document(*NODES, parts=4)
     assert where.lines(told, where.part(told, "user:42", 15880), 80, PLAIN) == [
         "user:42 is in slot 15880.",

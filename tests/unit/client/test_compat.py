@@ -99,7 +99,7 @@ def test_a_write_without_an_answer_is_never_sent_again(cluster: FakeCluster) -> 
     assert client.get("n") == b"1"
 
 
-def test_what_libraries_do_with_pools(cluster: FakeCluster) -> None:
+def test_pools_support_the_uses_of_libraries(cluster: FakeCluster) -> None:
     client = connect(cluster)
     pool = client.connection_pool
     again = compat.Redis(

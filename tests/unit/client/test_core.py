@@ -173,7 +173,7 @@ def test_no_read_fails_and_no_write_is_done_twice(seed: int) -> None:
             assert (call.outcome, value) == (1, b"1"), key
 
 
-def test_who_hangs_is_passed_over() -> None:
+def test_hung_node_is_skipped() -> None:
     cluster = SimulatedCluster(ADDRESSES)
     client = Virtual(cluster)
     keys = keys_of(client, "node2")

@@ -75,7 +75,7 @@ def test_a_watched_key_that_changes_stops_the_transaction(cluster: FakeCluster, 
 
 
 @every_driver
-def test_who_waits_for_a_list_keeps_nobody_waiting(cluster: FakeCluster, driver: str) -> None:
+def test_blocking_pop_does_not_delay_other_callers(cluster: FakeCluster, driver: str) -> None:
     found: list[Any] = []
 
     async def program(db: Any) -> None:
@@ -247,7 +247,7 @@ def threads_client(url: str) -> Any:
 
 
 @every_driver
-def test_who_listens_hears_of_the_end(cluster: FakeCluster, driver: str) -> None:
+def test_subscription_ends_with_its_client(cluster: FakeCluster, driver: str) -> None:
     heard: list[Any] = []
 
     async def program(db: Any) -> None:

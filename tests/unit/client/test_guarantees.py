@@ -322,7 +322,7 @@ def test_os_error_of_a_signal_handler_is_not_taken_for_the_sockets() -> None:
         signal.signal(signal.SIGUSR1, before)
 
 
-def test_client_that_nobody_has_closes_itself(cluster: FakeCluster) -> None:
+def test_dropped_client_closes_itself(cluster: FakeCluster) -> None:
     script = Dynomite.from_url(cluster.url, timeout=60).at(timeout=59).register_script("return 1")
     gc.collect()
     assert script() == 1

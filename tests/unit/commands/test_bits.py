@@ -20,7 +20,7 @@ def test_setbit_describes_one_byte(ks: StoreKeyspace, run: Run) -> None:
     assert ks.expires_ms(b"key") == ks.now_ms + 10_000
 
 
-def test_what_changes_nothing_writes_nothing(ks: StoreKeyspace, run: Run, events: Events) -> None:
+def test_command_without_a_change_writes_nothing(ks: StoreKeyspace, run: Run, events: Events) -> None:
     run("SET key ab")
     events.clear()
     run("SETBIT key 1 1")

@@ -63,7 +63,7 @@ def test_restore_gives_relative_and_absolute_deadlines(ks: StoreKeyspace, run: R
         "XADD key 5-1 f v",
     ],
 )
-def test_what_is_dumped_is_restored_in_place_of_anything(ks: StoreKeyspace, run: Run, line: str) -> None:
+def test_dump_is_restored_over_any_type(ks: StoreKeyspace, run: Run, line: str) -> None:
     run(line)
     kind, payload = run("TYPE key"), payload_in(run("DUMP key"))
     run("HSET other x y")

@@ -121,7 +121,7 @@ def test_where_the_keys_are(line: str, keys: str) -> None:
     assert lookup(args).keys(args) == keys.encode().split()
 
 
-def test_what_is_found_replaces_what_was_in_the_target(run: Run, events: Events) -> None:
+def test_search_result_replaces_the_target(run: Run, events: Events) -> None:
     run("SET to text EX 100")
     run("GEOADD k 0 0 here 1 0 there")
     assert run("GEORADIUS k 0 0 1 km STORE to") == b":1\r\n"

@@ -76,7 +76,7 @@ def test_an_emptied_list_takes_its_deadline_with_it(ks: StoreKeyspace, run: Run)
 
 
 @pytest.mark.parametrize("line", BLOCKING)
-def test_who_finds_nothing_waits_if_it_may(ks: StoreKeyspace, run: Run, line: str) -> None:
+def test_pop_of_an_empty_list_blocks_if_allowed(ks: StoreKeyspace, run: Run, line: str) -> None:
     assert run(line) == BLOCKED
     ks.may_block = False
     assert run(line) in (b"*-1\r\n", b"$-1\r\n")

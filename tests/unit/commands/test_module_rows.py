@@ -108,7 +108,7 @@ def test_an_index_of_search_is_no_key() -> None:
     assert suggest.keys([b"FT.SUGADD", b"k", b"word", b"1"]) == [b"k"]
 
 
-def test_what_only_reads_needs_no_more_than_that() -> None:
+def test_readonly_command_needs_only_read_access() -> None:
     learn(rows_of([entry(b"X.R", b"readonly module", 1, 1, 1, specs=[spec()])]))
     assert introspection.get_keys_and_flags([b"x.r", b"k"]) == [(b"k", ["RO", "access"])]
     told = introspection.command_info(ROWS[b"x.r"], 2)

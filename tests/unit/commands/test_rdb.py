@@ -38,7 +38,7 @@ def signed(body: bytes, version: int = 11) -> bytes:
 @pytest.mark.parametrize(
     ("kind", "payload", "expected"), [case[1:] for case in PAYLOADS], ids=[case[0] for case in PAYLOADS]
 )
-def test_what_real_servers_dump_is_read(kind: str, payload: str, expected: Any) -> None:
+def test_dumps_of_real_servers_are_read(kind: str, payload: str, expected: Any) -> None:
     found_kind, found = decode(bytes.fromhex(payload))
     assert found_kind == kind
     assert found == expected if kind == "list" else sorted(found) == sorted(expected)

@@ -17,7 +17,7 @@ def test_a_cursor_is_read_as_c_reads_it(text: bytes, cursor: int) -> None:
 @pytest.mark.parametrize(
     "text", [b"", b"x", b"-1", b"1 ", b"1_0", b"0x10", b"18446744073709551616", b"1" * 5000]
 )
-def test_what_is_no_cursor_is_refused(text: bytes) -> None:
+def test_invalid_cursor_is_refused(text: bytes) -> None:
     with pytest.raises(CommandError, match="ERR invalid cursor"):
         cursor_argument(text)
 

@@ -20,12 +20,12 @@ from trio_dynomite.errors import CommandError
         (b"00000000000000000012", 12.0),
     ],
 )
-def test_what_is_read(text: bytes, number: float) -> None:
+def test_valid_scores_are_parsed(text: bytes, number: float) -> None:
     assert score_argument(text) == bound(text) == number
 
 
 @pytest.mark.parametrize("text", [b"x", b"nan", b" 1", b"1 ", b"0x10", b"1_0", b".", b"1e", b"-", b"infin"])
-def test_what_is_no_number_is_refused(text: bytes) -> None:
+def test_invalid_score_is_refused(text: bytes) -> None:
     assert bound(text) is None
     with pytest.raises(CommandError, match="ERR value is not a valid float"):
         score_argument(text)

@@ -41,7 +41,7 @@ def test_without_a_star_they_stay_as_they_stand(
     assert run(f"SORT {key} BY nosort {words}") == bulks(*expected)
 
 
-def test_what_a_transaction_sees_of_a_set_is_in_order(ks: StoreKeyspace, run: Run) -> None:
+def test_transaction_sees_a_set_in_order(ks: StoreKeyspace, run: Run) -> None:
     ks.may_block = False
     assert run("SORT set BY nosort") == bulks(b"1", b"2", b"3")
 

@@ -90,7 +90,7 @@ def test_a_refused_command_leaves_everything_as_it_was(ks: StoreKeyspace, run: R
 
 
 @pytest.mark.parametrize("line", WAITING)
-def test_who_may_wait_says_so_and_who_may_not_gets_null(ks: StoreKeyspace, run: Run, line: str) -> None:
+def test_empty_pop_blocks_if_allowed_and_otherwise_gives_null(ks: StoreKeyspace, run: Run, line: str) -> None:
     assert run(line) == BLOCKED
     ks.may_block = False
     assert run(line) == b"*-1\r\n"
@@ -99,7 +99,7 @@ def test_who_may_wait_says_so_and_who_may_not_gets_null(ks: StoreKeyspace, run: 
 
 
 @pytest.mark.parametrize("line", WAITING)
-def test_what_is_there_is_taken_at_once(ks: StoreKeyspace, run: Run, line: str) -> None:
+def test_blocking_pop_takes_a_present_member_immediately(ks: StoreKeyspace, run: Run, line: str) -> None:
     run("ZADD k 1 a")
     assert run(line).startswith(b"*")
     assert ks.kind(b"k") is None

@@ -46,7 +46,7 @@ def test_bad_arguments_are_refused(run: Run, command: str, rest: str, text: str)
     assert run(f"{command} {rest}") == b"-" + text.encode()
 
 
-def test_what_is_absent(run: Run) -> None:
+def test_absent_entries_give_minus_one(run: Run) -> None:
     assert run("XACKDEL s g IDS 2 1-1 2-2") == run("XDELEX s IDS 2 1-1 2-2") == codes(-1, -1)
     run("XADD s 1-0 f v")
     assert run("XACKDEL s g IDS 2 1-0 2-2") == codes(-1, -1)

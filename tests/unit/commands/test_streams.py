@@ -51,7 +51,7 @@ def test_ids_are_read_as_redis_reads_them(text: bytes, shown: bytes) -> None:
 @pytest.mark.parametrize(
     "text", [b"", b"-", b"+", b"5-", b"-5", b"5--7", b"5-6-7", b"x", b"18446744073709551616", b"1" * 128]
 )
-def test_what_is_no_id(text: bytes) -> None:
+def test_invalid_id_is_refused(text: bytes) -> None:
     assert parse_id(text) is None
 
 
@@ -133,7 +133,7 @@ def test_a_read_that_finds_nothing_waits_only_where_it_may(ks: StoreKeyspace, ru
     assert run("XREAD BLOCK 5 STREAMS s $") == b"_\r\n"
 
 
-def test_what_dollar_means_is_resolved_before_the_wait(ks: StoreKeyspace, run: Run) -> None:
+def test_dollar_is_resolved_before_the_wait(ks: StoreKeyspace, run: Run) -> None:
     run("XADD s 1-1 f v")
     line = "XREAD COUNT 9 BLOCK 0 STREAMS s none t $ $ 5"
     resolved = resolve_ids(ks, words(line))

@@ -24,7 +24,7 @@ ABOUT_KEYS = {"watch", "move", "migrate", "ssubscribe", "sunsubscribe", "spublis
 
 
 @pytest.mark.parametrize("row", EVERY_ROW, ids=lambda row: row.name)
-def test_who_answers_a_row_follows_from_how_it_spreads(row) -> None:  # type: ignore[no-untyped-def]
+def test_table_finds_rows_by_any_case_and_by_subcommand(row) -> None:  # type: ignore[no-untyped-def]
     answered_elsewhere = row.spread in (Spread.SESSION, Spread.KEYSPACE)
     assert (
         answered_elsewhere == (row.handler is None) or row.name == "pfselftest" or row.name.endswith("|help")

@@ -149,7 +149,7 @@ def test_quotes_in_rules_must_close(file: File) -> None:
     assert file.problems(text) == [("access.users[0].rules", "has quotes that do not close")]
 
 
-def test_what_was_given_on_the_command_line_is_not_shown(file: File) -> None:
+def test_value_from_the_command_line_is_not_shown(file: File) -> None:
     assert file.problems("", "access.requirepass=sha256:secret") == [
         (
             "access.requirepass",

@@ -29,7 +29,7 @@ def test_nodes_without_ports_have_blocks_of_ten(tmp_path: Path) -> None:
     assert [member.shard_port for member in settings.members] == [17000, 17010, 17020]
 
 
-def test_what_a_node_gives_is_kept_and_what_another_one_has_is_skipped(tmp_path: Path) -> None:
+def test_given_ports_are_kept_and_taken_ones_skipped(tmp_path: Path) -> None:
     given = ("client_port = 7012", "", "client_port = 5\npeer_port = 17030\nadmin_port = 9", "", "")
 
     settings = load(write(tmp_path, 7000, *given), {})

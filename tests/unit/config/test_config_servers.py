@@ -52,7 +52,7 @@ def test_addresses(file: File, given: str, address: Endpoint, shown: str) -> Non
 
 
 @pytest.mark.parametrize("given", ["redis", "10.0.0.1", "unix:relative", "10.0.0.1:port"])
-def test_what_is_no_address(file: File, given: str) -> None:
+def test_invalid_address_is_refused(file: File, given: str) -> None:
     problems = file.problems(f'[redis]\naddress = "{given}"' + node())
 
     assert "unix:/" in problems["redis.address"]
@@ -153,7 +153,7 @@ def test_memcached_has_all_nodes_or_none(file: File) -> None:
     assert file.load('[storage]\nengine = "memcached"' + node("a") + node("b", base=2000))
 
 
-def test_without_stamps_all_nodes_are_on_a_redis_at_levels_that_need_none(file: File) -> None:
+def test_plain_cache_needs_redis_and_weak_levels(file: File) -> None:
     plain = '[storage]\nengine = "redis"\n[redis]\nstamps = false\n'
     settings = file.load(plain + '[consistency]\nwrite = "DC_QUORUM"\n' + node())
     assert settings.is_passthrough

@@ -24,7 +24,7 @@ def test_a_duration_is_in_seconds(given: object, expected: float) -> None:
 
 
 @pytest.mark.parametrize("given", ["", "s", "-1s", "1 week", "1s2", "٣s", True, None, -1, float("nan"), []])
-def test_what_is_not_a_duration_is_refused(given: object) -> None:
+def test_invalid_duration_is_refused(given: object) -> None:
     with pytest.raises(ValueError, match=r"must be a duration|unknown unit"):
         seconds(given)
 
@@ -50,6 +50,6 @@ def test_a_size_is_in_bytes_and_its_units_are_redis_conf_s(given: object, expect
 
 
 @pytest.mark.parametrize("given", ["", "mb", "-1kb", "1 tonne", "0.3b", True, None, 1.0])
-def test_what_is_not_a_size_is_refused(given: object) -> None:
+def test_invalid_size_is_refused(given: object) -> None:
     with pytest.raises(ValueError, match=r"must be|unknown unit"):
         size_bytes(given)

@@ -66,7 +66,7 @@ def test_however_the_file_is_written(text: str, edit: AnyEdit, after: str) -> No
     assert rewritten(text, [edit]) == after
 
 
-def test_what_only_looks_like_a_table_is_none() -> None:
+def test_header_inside_a_string_is_no_table() -> None:
     with pytest.raises(ValueError, match=r"there is no place for limits\.bulk"):
         rewritten('[cluster]\nname = """\n[limits]\n"""\n', [Edit("limits.bulk", 5)])
 

@@ -172,7 +172,7 @@ def test_a_lower_limit_is_reached_by_the_ticks_alone_without_going_far_below() -
         assert node.engine.eviction.evicted > 30
 
 
-def test_what_was_there_before_is_counted() -> None:
+def test_keys_from_before_the_limit_are_counted() -> None:
     lone = lone_node()
     for number in range(300):
         lone.ask(b"SET", b"%d" % number, VALUE)

@@ -24,7 +24,9 @@ def test_a_quorum_is_more_than_half(racks: int, most: int) -> None:
         (Level.DC_EACH_SAFE_QUORUM, "west", {"east": 2, "west": 3}),
     ],
 )
-def test_what_a_level_waits_for(level: Level, local: str, numbers: dict[str, int]) -> None:
+def test_level_waits_for_the_right_number_of_replicas(
+    level: Level, local: str, numbers: dict[str, int]
+) -> None:
     assert needed(level, RACKS, local) == numbers
 
 
@@ -47,5 +49,5 @@ def test_a_shortfall_says_where_and_how_many(level: Level, alive: dict[str, int]
 
 
 @pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
-def test_another_datacenter_that_is_away_matters_to_one_level_only(level: Level) -> None:
+def test_down_datacenter_matters_to_one_level_only(level: Level) -> None:
     assert shortfall(level, RACKS, "east", {"east": 2}) is None

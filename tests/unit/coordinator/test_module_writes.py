@@ -129,7 +129,7 @@ class Node:
         return self.store.get(self.store.slot_of(key), key)
 
 
-def test_what_it_made_is_a_record_like_any_other(node: Node) -> None:
+def test_module_write_makes_an_ordinary_record(node: Node) -> None:
     assert node.run(b"X.SET", KEY, b"v", b"PX", b"5000000000000") == b"OK"
     assert node.record()[VALUE] == b"v"
     assert node.record()[EXPIRES] > EPOCH_MS
@@ -141,7 +141,7 @@ def test_what_it_made_is_a_record_like_any_other(node: Node) -> None:
     assert not node.store.cache.locked  # type: ignore[attr-defined]
 
 
-def test_what_it_wrote_is_its_clients_own(node: Node) -> None:
+def test_module_write_is_attributed_to_its_client(node: Node) -> None:
     own: list[list[bytes]] = []
     node.engine.written_keys.listeners.add(lambda keys: None)
     node.engine.written_keys.on_own = lambda waiter, keys: own.append(keys)
@@ -194,7 +194,7 @@ def test_write_that_has_waited_for_the_server_does_not_start_late(node: Node, is
     assert node.run(b"GET", KEY) == b"older"
 
 
-def test_who_leads_no_more_does_not_know(node: Node) -> None:
+def test_former_primary_answers_unknown(node: Node) -> None:
     node.run(b"GET", KEY)
     said = node.submit(b"X.SET", KEY, b"v")
     node.engine.table.of_key(KEY).term += 1
@@ -203,7 +203,7 @@ def test_who_leads_no_more_does_not_know(node: Node) -> None:
     assert node.record()[VALUE] == b"v"
 
 
-def test_what_is_asked_of_the_key_meanwhile_waits_in_order(node: Node) -> None:
+def test_commands_wait_in_order_behind_a_module_write(node: Node) -> None:
     node.run(b"GET", KEY)
     asked = [
         (b"X.SET", KEY, b"1"),
@@ -224,7 +224,7 @@ def test_what_is_asked_of_the_key_meanwhile_waits_in_order(node: Node) -> None:
     assert node.wire.ask("GET", KEY) == b"z"
 
 
-def test_what_a_quorum_reads_is_asked_again_when_it_has_changed_meanwhile(node: Node) -> None:
+def test_quorum_read_runs_again_after_a_change(node: Node) -> None:
     assert node.run(b"SET", KEY, b"v") == b"OK"
     said = node.submit(b"X.GET", KEY)
     assert node.submit(b"SET", KEY, b"w") == [b"+OK\r\n"]

@@ -64,7 +64,7 @@ def test_while_something_is_under_way_a_tick_follows_the_other() -> None:
     assert node.turn(node.alarm_s) == ["tick"]
 
 
-def test_who_has_nothing_to_do_rests_as_long_as_anybody_may() -> None:
+def test_idle_node_takes_the_longest_rest() -> None:
     node = resting()
     assert node.alarm_s == 100.0 + REST_S
     assert node.turn(node.alarm_s) == ["tick"]
@@ -102,7 +102,7 @@ def test_between_two_ticks_there_are_only_beats() -> None:
     assert taken.count(["beat"]) == 38
 
 
-def test_whatever_is_due_an_alarm_is_followed_when_it_rings() -> None:
+def test_alarm_is_always_followed_when_it_rings() -> None:
     """Else it would ring again and again."""
     rng = random.Random(1)
     node = resting()
@@ -113,27 +113,27 @@ def test_whatever_is_due_an_alarm_is_followed_when_it_rings() -> None:
         assert node.alarm_s > now_s
 
 
-def test_who_has_many_turns_is_asked_no_more_what_is_due() -> None:
+def test_frequent_turns_keep_the_tick_alarm() -> None:
     node = resting()
     for number in range(20):
         node.turn(100.0 + number / 1000)
     assert node.alarm_s == 100.0 + TICK_S
 
 
-def test_who_has_a_turn_in_time_is_not_late() -> None:
+def test_timely_turn_is_not_late() -> None:
     node = resting(tick_due_s=0.0)
     for number in range(100):
         node.turn(100.0 + number * TICK_S)
     assert node.late_s == 0.0
 
 
-def test_who_has_a_turn_long_after_the_alarm_was_late() -> None:
+def test_turn_long_after_the_alarm_is_late() -> None:
     node = resting(beat_due_s=100.2)
     node.turn(103.2)
     assert round(node.late_s, 3) == 3.0
 
 
-def test_who_was_busy_with_one_turn_for_long_was_late_as_well() -> None:
+def test_long_turn_makes_the_node_late() -> None:
     node = resting(tick_due_s=0.0)
     node.pulse.go_on(100.1)
     node.pulse.go_on(102.15)

@@ -73,7 +73,7 @@ def cluster() -> Cluster:
     return Cluster()
 
 
-def test_every_rack_leads_its_share(cluster: Cluster) -> None:
+def test_every_rack_is_primary_for_its_share(cluster: Cluster) -> None:
     leaders = {route.placement.all[0] for route in cluster.engine.table.routes}
 
     assert leaders == {ME, SECOND, THIRD}
@@ -82,7 +82,7 @@ def test_every_rack_leads_its_share(cluster: Cluster) -> None:
         assert (route.is_primary, route.primary_name) == (first == ME, "" if first == ME else first)
 
 
-def test_nobody_takes_the_place_of_a_primary_in_limbo(cluster: Cluster) -> None:
+def test_primary_in_limbo_is_not_replaced(cluster: Cluster) -> None:
     route = next(route for route in cluster.engine.table.routes if route.placement.all[0] == SECOND)
     cluster.away(SECOND, Liveness.LIMBO)
 
@@ -103,7 +103,7 @@ def test_the_next_in_order_takes_the_place_of_a_primary_that_is_down(cluster: Cl
 
 
 @pytest.mark.parametrize("state", [NodeState.JOINING, NodeState.STANDBY, NodeState.UNKNOWN])
-def test_who_is_not_normal_neither_leads_nor_serves(cluster: Cluster, state: NodeState) -> None:
+def test_only_normal_nodes_are_primary_or_serve(cluster: Cluster, state: NodeState) -> None:
     cluster.up(SECOND, state)
 
     for route in cluster.engine.table.routes:
@@ -155,14 +155,16 @@ def test_a_node_left_alone_is_ready_for_what_one_copy_can_do(cluster: Cluster) -
 @pytest.mark.parametrize(
     ("lost", "acks"), [((), [0, 1, VERIFIED, VERIFIED]), ((THIRD,), [0, 1, VERIFIED, VERIFIED])]
 )
-def test_what_a_write_waits_for(cluster: Cluster, lost: tuple[str, ...], acks: list[int]) -> None:
+def test_write_waits_for_the_replicas_of_its_level(
+    cluster: Cluster, lost: tuple[str, ...], acks: list[int]
+) -> None:
     for name in lost:
         cluster.away(name, Liveness.DOWN)
 
     assert all(route.acks == [0, 1, VERIFIED, VERIFIED] for route in cluster.engine.table.routes)
 
 
-def test_a_replica_that_warms_up_counts_for_writes_and_not_for_reads(cluster: Cluster) -> None:
+def test_syncing_replica_counts_for_writes_and_not_for_reads(cluster: Cluster) -> None:
     cluster.away(SECOND, Liveness.DOWN)
     cluster.up(THIRD, NodeState.JOINING)
 
@@ -171,7 +173,7 @@ def test_a_replica_that_warms_up_counts_for_writes_and_not_for_reads(cluster: Cl
         assert route.read_shortfall[Level.DC_QUORUM] is not None
 
 
-def test_the_number_of_the_view_grows_with_every_change_of_a_leader_and_only_then(cluster: Cluster) -> None:
+def test_view_number_grows_only_with_a_change_of_primary(cluster: Cluster) -> None:
     before = cluster.engine.own.view_number
     cluster.engine.routes_changed()
     cluster.away(SECOND, Liveness.LIMBO)

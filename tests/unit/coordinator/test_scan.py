@@ -195,7 +195,7 @@ def test_deleted_and_expired_keys_are_not_shown() -> None:
 
 
 @pytest.mark.parametrize("cursor", [b"-1", b"x", b"", b"1.5", b" 1", b"99999999999999999999999"])
-def test_what_is_no_cursor(cursor: bytes) -> None:
+def test_invalid_cursor_is_refused(cursor: bytes) -> None:
     assert str(lone_node().ask(b"SCAN", cursor)) == "ERR invalid cursor"
 
 

@@ -63,7 +63,7 @@ def test_gathered_reads_are_repaired_at_a_quorum(cluster: Simulation) -> None:
         assert reply == b"*2\r\n$1\r\nm\r\n" + b"$%d\r\n%d\r\n" % (len(str(number)), number)
 
 
-def test_who_stored_what_was_gathered_elsewhere_finds_it(cluster: Simulation) -> None:
+def test_client_reads_the_result_that_it_has_stored(cluster: Simulation) -> None:
     """A forwarded write is answered once this node's own copy has it, also when it was gathered first."""
     first, second = apart(cluster, 2)
     names = sorted(cluster.nodes)
@@ -87,7 +87,7 @@ def test_who_stored_what_was_gathered_elsewhere_finds_it(cluster: Simulation) ->
     assert [pair for pair in found if pair[0] != pair[1]] == []
 
 
-def test_what_is_stored_knows_of_the_writes_before_it(cluster: Simulation) -> None:
+def test_stored_result_includes_earlier_writes(cluster: Simulation) -> None:
     """At DC_ONE, too: the copy where it is stored may be behind the one of the client's node."""
     first, second = apart(cluster, 2)
     names = sorted(cluster.nodes)
@@ -225,7 +225,7 @@ def test_a_key_that_came_and_went_has_changed(cluster: Simulation) -> None:
 
 
 @pytest.mark.parametrize("command", [[b"MGET"], [b"MSET"], [b"DEL"]])
-def test_what_another_node_asks_for_in_vain_goes_back_undone(command: list[bytes]) -> None:
+def test_misrouted_request_of_a_peer_goes_back_undone(command: list[bytes]) -> None:
     """It is asked for keys of two primaries, and leads neither."""
     simulation = Simulation(layout([3, 3, 3]), 1)
     simulation.start()

@@ -75,7 +75,7 @@ def test_a_walk_goes_around_a_node_that_dies_under_way() -> None:
         assert simulation.ask("d1r3n1", Level.DC_QUORUM, b"DBSIZE") == b":0\r\n"
 
 
-def test_what_cannot_be_reached_is_said_and_not_waited_for_for_ever() -> None:
+def test_unreachable_range_gives_an_error_in_time() -> None:
     simulation = Simulation(layout([2, 2]), 5)
     simulation.start()
     for name in ("d1r1n2", "d1r2n2"):

@@ -63,7 +63,7 @@ def test_a_tombstone_that_is_collected_is_no_change(lone: Lone) -> None:
     assert changes(lone, [b"SET", KEY, b"v"])
 
 
-def test_what_has_expired_has_changed_once(lone: Lone) -> None:
+def test_expiry_changes_the_version_once(lone: Lone) -> None:
     lone.ask(b"SET", KEY, b"v", b"PX", b"2")
     assert changes(lone, *[[b"GET", b"other"]] * 4)
     assert not changes(lone, [b"GET", b"other"])

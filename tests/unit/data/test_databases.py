@@ -31,7 +31,7 @@ def test_a_key_has_one_place_in_all_databases(database: int, key: bytes) -> None
 @pytest.mark.parametrize(
     "key", [b"\xff", b"\xff{db", b"\xff{dbx}a", b"\xff{db1", b"\xff{db01}a", b"\xff{db}a"]
 )
-def test_what_only_begins_like_a_name_is_kept_as_it_is(key: bytes) -> None:
+def test_key_that_only_begins_like_a_name_is_unchanged(key: bytes) -> None:
     assert name_of(0, key) == key
     assert split(key) == (0, key)
 

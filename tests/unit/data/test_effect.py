@@ -25,7 +25,7 @@ def test_a_newer_put_replaces_everything(record: Record) -> None:
 
 @pytest.mark.parametrize("record", [LIVE, DELETED, EXPIRED, SHELL])
 @pytest.mark.parametrize(("kind", "payload"), [(PUT, b"old"), (PUT, None), (EXPIRE, None)])
-def test_what_is_older_changes_nothing(record: Record, kind: int, payload: bytes | None) -> None:
+def test_older_effect_changes_nothing(record: Record, kind: int, payload: bytes | None) -> None:
     assert apply(record, kind, S1, payload, 0) is record
 
 
@@ -36,7 +36,7 @@ def test_a_deadline_moves_and_goes() -> None:
     assert apply(moved, EXPIRE, S3 + 1, None, 0) == (S2, b"ab", S3 + 1, 0, None)
 
 
-def test_what_builds_on_a_value_that_has_expired_here_is_a_gap() -> None:
+def test_effect_on_an_expired_value_is_a_gap() -> None:
     assert apply(SHELL, EXPIRE, S3, None, NOW + 7) is None
     assert apply(SHELL, COUNT, S3, [pack(S2), pack(77), 1, 5], 0) is None
 

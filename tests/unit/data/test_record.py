@@ -35,7 +35,7 @@ NOW = 10_000
     ],
     ids=["absent", "empty string", "deleted", "expires next", "expires now", "persisted"],
 )
-def test_who_sees_it(record: Record, live: bool) -> None:
+def test_record_is_live_only_with_an_unexpired_value(record: Record, live: bool) -> None:
     assert is_live(record, NOW) is live
 
 
@@ -91,7 +91,7 @@ def test_counts_on_either_side_are_kept() -> None:
     assert text(merge_cells(here, there)) == b"4"
 
 
-def test_the_newest_stamp_may_be_the_deadlines() -> None:
+def test_newest_timestamp_may_be_that_of_the_expiry() -> None:
     assert newest((OLD, b"v", NEW, 0, None)) == NEW
     assert newest((NEW, b"v", 0, 0, None)) == NEW
 

@@ -7,7 +7,7 @@ from hypothesis import strategies as st
 from trio_dynomite.data.stamp import NODE_MASK, HybridClock, cutoff_at, milliseconds, pack, unpack
 
 
-def test_a_stamp_holds_its_time_and_its_node() -> None:
+def test_timestamp_holds_its_time_and_its_node() -> None:
     clock = HybridClock(0xABCD)
     clock.advance(1_700_000_000_123)
 
@@ -45,7 +45,7 @@ def test_a_full_counter_carries_into_the_milliseconds() -> None:
 
 
 @pytest.mark.parametrize("stamp", [(1 << 96) - 1, 1 << 95, 1 << 200, -1])
-def test_no_peer_brings_a_clock_to_the_last_stamps(stamp: int) -> None:
+def test_no_peer_brings_a_clock_to_the_last_timestamps(stamp: int) -> None:
     clock = HybridClock(1)
     with pytest.raises(ValueError, match="impossible timestamp"):
         clock.hear(stamp)
@@ -53,7 +53,7 @@ def test_no_peer_brings_a_clock_to_the_last_stamps(stamp: int) -> None:
 
 
 @pytest.mark.parametrize(("ours", "theirs"), [(1, 2), (2, 1), (1, 0xFFFF_FFFF), (0xFFFF_FFFF, 0)])
-def test_what_follows_an_observed_stamp_is_newer(ours: int, theirs: int) -> None:
+def test_timestamp_is_newer_than_an_observed_one(ours: int, theirs: int) -> None:
     other, clock = HybridClock(theirs), HybridClock(ours)
     other.advance(5000)
     clock.advance(1000)
@@ -63,7 +63,7 @@ def test_what_follows_an_observed_stamp_is_newer(ours: int, theirs: int) -> None
     assert clock.next() > seen
 
 
-def test_an_old_stamp_teaches_nothing() -> None:
+def test_old_timestamp_does_not_move_the_clock() -> None:
     clock = HybridClock(1)
     clock.advance(5000)
     last = clock.last
@@ -73,7 +73,7 @@ def test_an_old_stamp_teaches_nothing() -> None:
 
 
 @given(st.integers(0, 2**96 - 1), st.integers(0, 2**96 - 1))
-def test_packed_stamps_have_the_order_of_stamps(a: int, b: int) -> None:
+def test_packed_timestamps_keep_their_order(a: int, b: int) -> None:
     assert (pack(a) < pack(b)) == (a < b)
     assert unpack(pack(a)) == a
 

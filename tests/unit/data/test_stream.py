@@ -40,7 +40,7 @@ def test_ids_sort_as_their_bytes_do() -> None:
     assert [decode(encode(number)) for number in ids] == ids
 
 
-def test_a_copy_lives_on_its_own() -> None:
+def test_copy_is_independent() -> None:
     body = body_with_group()
     copy = body.on(MEMORY)
     assert copy == body

@@ -80,5 +80,5 @@ def test_a_supervised_process_of_another_service_is_not_watched() -> None:
     assert Service.of({"WATCHDOG_USEC": "1000", "WATCHDOG_PID": "1"}) == Service()
 
 
-def test_a_manager_that_is_gone_harms_nobody(tmp_path: Path) -> None:
+def test_missing_manager_is_harmless(tmp_path: Path) -> None:
     Service(str(tmp_path / "nobody")).ready()

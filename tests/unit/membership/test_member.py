@@ -40,7 +40,7 @@ def test_a_newer_version_may_add_fields() -> None:
     assert decode_member(msgspec.msgpack.encode([*FIELDS, [], "new"])) == MEMBER
 
 
-def test_a_later_life_stands_over_a_death_and_a_death_over_a_suspicion() -> None:
+def test_incarnation_beats_death_and_death_beats_suspicion() -> None:
     told = [
         evolve(MEMBER, incarnation=2, status=Status.ALIVE),
         evolve(MEMBER, incarnation=1, status=Status.LEFT),
@@ -80,6 +80,6 @@ def test_a_node_of_an_older_version_does_not_speak_memcached() -> None:
     ],
     ids=lambda data: data[:12].hex(),
 )
-def test_what_is_no_member_is_refused(data: bytes) -> None:
+def test_invalid_member_is_refused(data: bytes) -> None:
     with pytest.raises(ProtocolError):
         decode_member(data)

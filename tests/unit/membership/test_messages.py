@@ -23,7 +23,7 @@ WHOLE = datagram(
 @pytest.mark.parametrize(
     "data", [b"", b"\xd7", b"GET / HTTP/1.1\r\n\r\n", cluster_head("other", "slots") + WHOLE[10:]], ids=len
 )
-def test_what_is_not_of_this_cluster_is_counted(data: bytes) -> None:
+def test_datagrams_of_other_clusters_are_counted(data: bytes) -> None:
     machine = gossip("a", "b")
     machine.receive(data, HERE, 0.0)
     assert machine.counters.foreign == 1
@@ -48,7 +48,7 @@ def test_what_is_not_of_this_cluster_is_counted(data: bytes) -> None:
     ],
     ids=range(12),
 )
-def test_what_cannot_be_read_is_counted(rest: bytes) -> None:
+def test_unreadable_datagrams_are_counted(rest: bytes) -> None:
     machine = gossip("a", "b")
     before = machine.membership
     machine.receive(HEAD + rest, HERE, 0.0)
@@ -57,7 +57,7 @@ def test_what_cannot_be_read_is_counted(rest: bytes) -> None:
     assert not sent(machine)
 
 
-def test_damaged_datagrams_harm_nobody() -> None:
+def test_damaged_datagrams_are_harmless() -> None:
     rng = random.Random(5)
     machine = gossip("a", "b")
     originals = [

@@ -24,13 +24,13 @@ def run(machine: Gossip, from_s: float, until_s: float) -> list[tuple[float, str
     return probed
 
 
-def test_who_is_alone_has_hardly_anything_to_do() -> None:
+def test_lone_member_has_little_to_do() -> None:
     machine = gossip()
     machine.tick(1.0)
     assert machine.due_s > 60.0
 
 
-def test_who_was_refused_its_name_has_nothing_to_do() -> None:
+def test_member_with_a_refused_name_is_idle() -> None:
     machine = gossip("a")
     machine.names.is_refused = True
     assert machine.due_s == inf
@@ -62,7 +62,7 @@ def test_a_probe_without_an_answer_is_due_when_others_are_asked_and_when_it_ends
     assert "a" in machine.table.suspicions or "b" in machine.table.suspicions
 
 
-def test_who_was_just_heard_elsewhere_is_rarely_probed() -> None:
+def test_member_heard_on_a_link_is_rarely_probed() -> None:
     machine = gossip("a", "b")
     machine.prober.is_heard = lambda name: True
     probed = run(machine, 1.0, 61.0)
@@ -70,7 +70,7 @@ def test_who_was_just_heard_elsewhere_is_rarely_probed() -> None:
     assert {name for _, name in probed} == {"a", "b"}
 
 
-def test_who_is_heard_no_more_is_probed_at_once() -> None:
+def test_member_that_falls_silent_is_probed_immediately() -> None:
     machine = gossip("a", "b")
     machine.prober.is_heard = lambda name: True
     run(machine, 1.0, 11.0)

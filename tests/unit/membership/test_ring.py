@@ -45,7 +45,7 @@ def test_of_two_nodes_with_one_token_the_first_by_name_keeps_it() -> None:
     assert nodes == {"a": (100,), "b": (200,)}
 
 
-def test_what_a_forgotten_node_had_is_free() -> None:
+def test_tokens_of_a_forgotten_node_are_free() -> None:
     gone = member("a", status=Status.FORGOTTEN)
 
     assert [node.tokens for node in nodes_of([gone, member("b")])] == [(100,)]

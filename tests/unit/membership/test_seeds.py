@@ -52,7 +52,7 @@ def test_a_seed_in_each_of_its_forms(text: str, seed: Seed) -> None:
         *("10.0.0.1:8101:rack1", "10.0.0.1:8101:rack1:dc1", "host:٣"),
     ],
 )
-def test_what_is_no_seed_is_refused(text: str) -> None:
+def test_invalid_seed_is_refused(text: str) -> None:
     with pytest.raises(ValueError, match="must"):
         parse_seed(text)
 

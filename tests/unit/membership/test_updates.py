@@ -56,7 +56,7 @@ def test_a_suspicion_is_contradicted_with_a_higher_incarnation() -> None:
     assert any(wire.name == "me" and wire.incarnation == 11 for message in spoken for wire in message.members)
 
 
-def test_nobody_is_forgotten_by_gossip() -> None:
+def test_gossip_forgets_no_member() -> None:
     machine = gossip("a", "b")
     report(machine, told=told("b", 10, Status.FORGOTTEN))
     line = (_raw(evolve(member("b", 11), status=Status.FORGOTTEN)), 5.0)
@@ -64,7 +64,7 @@ def test_nobody_is_forgotten_by_gossip() -> None:
     assert status(machine, "b") is Status.ALIVE
 
 
-def test_whoever_contradicts_the_last_incarnation_can_still_be_read() -> None:
+def test_refutation_of_the_highest_incarnation_is_readable() -> None:
     machine = gossip("a", "b")
     report(machine, told=told("me", INCARNATION_MAX, Status.SUSPECT, "b"))
     assert machine.table.my.incarnation == INCARNATION_MAX
@@ -92,14 +92,14 @@ def test_an_old_rumour_does_not_bring_back_who_is_gone(end: Status) -> None:
     assert happenings(machine) == [(EventKind.RETURNED, "b")]
 
 
-def test_who_left_is_not_dead_afterwards() -> None:
+def test_departed_member_is_not_declared_dead() -> None:
     machine = gossip("a", "b")
     report(machine, told=told("b", 10, Status.LEFT))
     report(machine, told=told("b", 10, Status.DEAD))
     assert status(machine, "b") is Status.LEFT
 
 
-def test_the_dead_speak_ill_of_nobody() -> None:
+def test_reports_from_dead_members_are_ignored() -> None:
     machine = gossip("a", "b", "c")
     report(machine, told=told("b", 10, Status.DEAD))
     report(machine, sender="b", told=told("c", 10, Status.DEAD))
@@ -113,7 +113,7 @@ def test_the_dead_are_heard_when_they_speak_of_us() -> None:
     assert machine.table.my.incarnation == 11
 
 
-def test_who_is_held_for_dead_hears_it_with_every_answer() -> None:
+def test_dead_member_is_notified_in_every_answer() -> None:
     machine = gossip("a", "b")
     report(machine, told=told("a", 10, Status.DEAD))
     machine.receive(datagram(Kind.PING, 1, "me"), HERE, 0.0)
@@ -222,7 +222,7 @@ def test_a_node_that_has_run_for_long_defends_its_name() -> None:
     assert not machine.names.is_refused
 
 
-def test_what_a_node_says_of_itself_is_an_event() -> None:
+def test_change_announced_by_a_member_is_an_event() -> None:
     machine = gossip("a", "b")
     report(machine, members=(evolve(member("b", 11), state=NodeState.STANDBY),))
     assert happenings(machine) == [(EventKind.CHANGED, "b")]
@@ -237,7 +237,7 @@ def test_announcing_raises_the_incarnation_once() -> None:
     assert (machine.table.my.incarnation, machine.table.my.state) == (11, NodeState.STANDBY)
 
 
-def test_who_leaves_says_so_and_contradicts_nobody_afterwards() -> None:
+def test_leaving_member_announces_it_and_stops_refuting() -> None:
     machine = gossip("a", "b")
     machine.leave(0.0)
     assert {host for host, _ in sent(machine)} == {"host-of-a", "host-of-b"}
@@ -275,7 +275,7 @@ def test_a_table_of_many_goes_in_pages_that_fit() -> None:
     assert max(len(data) for _, data in datagrams) <= machine.settings.datagram_bytes
 
 
-def test_what_others_do_not_know_is_answered() -> None:
+def test_page_is_answered_with_members_that_it_lacks() -> None:
     machine = gossip("a", "b")
     lines = [(_raw(member("a")), 0.0), (_raw(member("c")), 0.0)]
     machine.receive(datagram(Kind.PAGE, bytes(8), b"\xff" * 8, lines, False), HERE, 0.0)

@@ -121,7 +121,7 @@ async def test_two_nodes_learn_of_each_other(ports: list[int], host: str, listen
         nursery.cancel_scope.cancel()
 
 
-async def test_who_leaves_is_heard(ports: list[int]) -> None:
+async def test_leaving_member_is_heard(ports: list[int]) -> None:
     couple = Couple(ports)
     async with trio.open_nursery() as nursery:
         for node in couple.nodes:
@@ -135,7 +135,7 @@ async def test_who_leaves_is_heard(ports: list[int]) -> None:
     assert [(event.kind, event.member.name) for event in couple.events] == [(EventKind.LEFT, "a")]
 
 
-async def test_garbage_is_counted_and_harms_nobody(ports: list[int]) -> None:
+async def test_garbage_is_counted_and_harmless(ports: list[int]) -> None:
     couple = Couple(ports)
     rng = random.Random(1)
     async with trio.open_nursery() as nursery:
@@ -159,7 +159,7 @@ async def test_a_port_that_is_taken_is_said(ports: list[int]) -> None:
             await task.run()
 
 
-async def test_a_host_that_nobody_knows_costs_only_its_datagrams(ports: list[int]) -> None:
+async def test_unknown_host_costs_only_its_datagrams(ports: list[int]) -> None:
     couple = Couple(ports)
     task = couple.tasks[0]
     async with trio.open_nursery() as nursery:

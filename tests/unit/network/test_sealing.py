@@ -29,7 +29,7 @@ def test_a_changed_datagram_is_not_read(encrypts: bool) -> None:
         assert seal.open(sealed[:at]) is None
 
 
-def test_who_encrypts_reads_what_is_only_signed() -> None:
+def test_encrypting_node_reads_signed_datagrams() -> None:
     assert Seal(SECRET, True, True).open(Seal(SECRET, False, True).close(DATA)[0]) == DATA
 
 

@@ -34,7 +34,7 @@ def test_all_in_one_piece() -> None:
 
 
 @pytest.mark.parametrize("at", range(1, len(STREAM)))
-def test_it_does_not_matter_where_the_bytes_are_cut(at: int) -> None:
+def test_frames_may_be_cut_anywhere(at: int) -> None:
     reader = FrameReader()
 
     assert reader.feed(STREAM[:at]) + reader.feed(STREAM[at:]) == REQUEST
@@ -122,7 +122,7 @@ def test_a_long_frame_is_joined_once(monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 @given(st.integers(0, 255), st.lists(st.one_of(st.integers(-(2**63), 2**64 - 1), st.binary(), st.none())))
-def test_what_is_said_is_what_is_heard(kind: int, fields: list[object]) -> None:
+def test_frames_are_read_as_written(kind: int, fields: list[object]) -> None:
     if kind in (Kind.GROUPS, Kind.ANSWERS):
         return  # they hold one list, whose entries are lists
     if kind in (Kind.EFFECTS, Kind.RELAY):

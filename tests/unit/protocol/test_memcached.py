@@ -77,13 +77,13 @@ def test_byte_by_byte_it_reads_the_same() -> None:
     )
 
 
-def test_what_is_announced_takes_no_memory_before_it_comes() -> None:
+def test_announced_value_takes_no_memory_before_it_arrives() -> None:
     big = reader(item_max=1 << 30, unfinished_max=1 << 30)
     assert big.feed(b"set a 0 0 500000000\r\nx") == []
     assert len(big._rest) == 1
 
 
-def test_what_is_too_large_is_passed_over_and_not_kept() -> None:
+def test_oversized_value_is_skipped_and_not_kept() -> None:
     small = reader()
     (request,) = small.feed(b"set a 0 0 1000000\r\n")
     assert request.reply == b"SERVER_ERROR object too large for cache\r\n"
@@ -111,7 +111,7 @@ def test_a_long_get_is_read_up_to_a_limit() -> None:
         feed_all(one, [b"a " * 500] * 100)
 
 
-def test_what_came_before_a_mistake_is_not_lost() -> None:
+def test_requests_before_a_mistake_are_kept() -> None:
     with pytest.raises(ProtocolError) as caught:
         reader().feed(b"get a\r\nGET / HTTP/1.1\r\n")
     assert told(caught.value.commands_before) == [(b"get", [b"a"], b"0", None, b"", False)]  # type: ignore[attr-defined]
@@ -159,7 +159,7 @@ class TestLoggingIn:
     def make(self) -> RequestReader:
         return reader(log_in=lambda name, password: (name, password) == (b"me", b"secret"))
 
-    def test_who_knows_the_password_is_let_in(self) -> None:
+    def test_right_password_logs_in(self) -> None:
         data = b"set x 0 0 9\r\nme secret\r\nget a\r\n"
         wanted = [(b"", [], b"0", None, b"STORED\r\n", False), (b"get", [b"a"], b"0", None, b"", False)]
         assert told(self.make().feed(data)) == wanted
@@ -178,7 +178,7 @@ class TestLoggingIn:
             (b"set a 0 0 9\r\nme secretxx", b"bad command line termination"),
         ],
     )
-    def test_nobody_else_is(self, said: bytes, reply: bytes) -> None:
+    def test_other_logins_are_refused(self, said: bytes, reply: bytes) -> None:
         stranger = self.make()
         assert [one.reply for one in stranger.feed(said)] == [b"CLIENT_ERROR " + reply + b"\r\n"]
         assert stranger.log_in is not None

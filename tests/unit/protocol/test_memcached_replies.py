@@ -61,13 +61,13 @@ def test_a_reply_is_whole_wherever_it_is_split(reply: bytes) -> None:
     ),
     st.lists(st.integers(0, 3000), max_size=4),
 )
-def test_whatever_comes_is_cut_where_it_ends(replies: list[bytes], places: list[int]) -> None:
+def test_replies_are_split_at_their_ends(replies: list[bytes], places: list[int]) -> None:
     data = b"".join(replies)
     assert cut(data, *sorted(min(place, len(data)) for place in places)) == replies
 
 
 @pytest.mark.parametrize("data", [b"hello\r\n", b"\r\n", b"VA\r\n", b"VA x\r\n", b"VA -1\r\n", b"HDX\r\n"])
-def test_what_is_no_reply_is_refused(data: bytes) -> None:
+def test_invalid_reply_is_refused(data: bytes) -> None:
     with pytest.raises(ProtocolError):
         MetaReplyScanner().feed(data)
 

@@ -30,7 +30,7 @@ def test_whole_commands_inline_ones_and_empty_ones_in_one_piece() -> None:
 
 
 @pytest.mark.parametrize("at", range(1, len(MIXED)))
-def test_it_does_not_matter_where_the_bytes_are_cut(at: int) -> None:
+def test_requests_may_be_cut_anywhere(at: int) -> None:
     assert outcome([MIXED[:at], MIXED[at:]]) == (UNDERSTOOD, None)
 
 
@@ -49,7 +49,7 @@ def test_a_command_is_given_with_its_last_byte_and_not_before(at: int) -> None:
 @given(
     st.lists(st.lists(st.binary(max_size=40), min_size=1, max_size=6), max_size=8), st.lists(st.integers(0))
 )
-def test_what_a_client_library_packs_is_what_is_read(commands: list[list[bytes]], at: list[int]) -> None:
+def test_requests_of_a_client_library_are_parsed(commands: list[list[bytes]], at: list[int]) -> None:
     data = b"".join([packed(*command) for command in commands])
 
     assert outcome(cut(data, at)) == (commands, None)

@@ -16,7 +16,7 @@ from trio_dynomite.protocol.requests import Limits, RequestReader
     ("data", "argument"),
     [(b"*1\r\n$4\rXPINGxx", b"PING"), (b"*1\r\n$4\rXPI\nG\r\n", b"PI\nG"), (b"*1\rX$1\r\nkyy", b"k")],
 )
-def test_whatever_stands_after_a_carriage_return_is_skipped(data: bytes, argument: bytes) -> None:
+def test_byte_after_a_carriage_return_is_skipped(data: bytes, argument: bytes) -> None:
     """As Redis does: it looks for the carriage return, and only counts what follows."""
     assert outcome([data]) == ([[argument]], None)
 

@@ -92,7 +92,7 @@ ELEMENTS = st.recursive(
 
 
 @given(st.lists(ELEMENTS, max_size=12), st.lists(st.integers(0, 3000), max_size=4))
-def test_whatever_comes_is_cut_where_it_ends(replies: list[bytes], places: list[int]) -> None:
+def test_replies_are_split_at_their_ends(replies: list[bytes], places: list[int]) -> None:
     data = b"".join(replies)
     assert cut(data, *sorted(min(place, len(data)) for place in places)) == replies
 
@@ -114,7 +114,7 @@ def test_whatever_comes_is_cut_where_it_ends(replies: list[bytes], places: list[
         b"+OK\r\n@\r\n",
     ],
 )
-def test_what_is_no_reply_is_refused(data: bytes) -> None:
+def test_invalid_reply_is_refused(data: bytes) -> None:
     with pytest.raises(ProtocolError):
         ReplyScanner().feed(data)
 

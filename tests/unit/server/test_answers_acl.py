@@ -39,7 +39,7 @@ def test_every_row_has_an_answer() -> None:
     assert {row.name for row in ACL_ROWS} - {"acl"} == set(acl.ANSWERS)
 
 
-def test_nobody_is_asked_for_a_password_unless_there_is_one(subject: Subject) -> None:
+def test_login_is_needed_only_with_a_password(subject: Subject) -> None:
     client = subject.client()
     assert not client.session.modes & GATED
     assert client.error("AUTH", "x").startswith("ERR AUTH <password> called without any password configured")
@@ -113,7 +113,7 @@ def test_deleting_a_user_ends_its_sessions(subject: Subject, root: Client) -> No
     assert root.wire.closed_for == "all was sent"
 
 
-def test_who_may_not_listen_any_more_is_disconnected(subject: Subject, root: Client) -> None:
+def test_subscriber_that_loses_permission_is_disconnected(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +@all ~* &news &w*")
     one, two, three = (subject.client() for _ in range(3))
     for client, words in (
@@ -219,7 +219,7 @@ def test_in_transactions_the_log_says_so(subject: Subject, root: Client) -> None
     assert contexts == [b"multi"]
 
 
-def test_what_was_allowed_when_it_was_queued_may_not_be_at_exec(subject: Subject, root: Client) -> None:
+def test_permissions_are_checked_again_at_exec(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +@all ~*")
     client = subject.client()
     client("AUTH", "alice", "x")
@@ -258,7 +258,7 @@ TOO_LONG = b"-ERR Protocol error: unauthenticated bulk length\r\n"
         (AUTH_SECRET + b"*11\r\n$3\r\nDEL\r\n", b"+OK\r\n"),
     ],
 )
-def test_who_has_not_logged_in_may_send_little(
+def test_client_before_login_may_send_little(
     subject: Subject, root: Client, sent: bytes, said: bytes
 ) -> None:
     make(root, "default", ">secret")
@@ -273,14 +273,14 @@ def test_who_has_not_logged_in_may_send_little(
         assert client.session.user is subject.server.users.default
 
 
-def test_everybody_may_send_much_where_no_password_is_needed(subject: Subject) -> None:
+def test_any_client_may_send_much_without_a_password(subject: Subject) -> None:
     client = subject.client()
     client.session.received(b"*11\r\n$4\r\nMGET\r\n$16385\r\n")
     assert client.wire.sent == []
     assert client.wire.closed_for is None
 
 
-def test_who_has_not_logged_in_must_read_what_is_said(subject: Subject, root: Client) -> None:
+def test_client_before_login_must_read_its_replies(subject: Subject, root: Client) -> None:
     make(root, "default", ">secret")
     client = subject.client()
     client.wire.unsent = STRANGERS_OUTPUT

@@ -155,7 +155,7 @@ def test_unblock_ends_the_wait_of_another(alone: Subject) -> None:
     assert ends == [b"*-1\r\n"] * 2 + [b"-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n"]
 
 
-def test_who_leaves_while_blocked_takes_nothing(alone: Subject) -> None:
+def test_client_that_leaves_while_blocked_takes_nothing(alone: Subject) -> None:
     client, other = alone.client(), alone.client()
     other.raw("BLPOP", "list", "0")
     other.wire.close()

@@ -62,7 +62,7 @@ def test_slots_follow_a_fail_over_and_leave_the_dead_out(subject: Subject, clien
     assert all(after[slot] == port for slot, port in before.items() if port != 7002)
 
 
-def test_a_peer_whose_link_just_broke_still_leads(subject: Subject, client: Client) -> None:
+def test_peer_in_limbo_is_still_primary(subject: Subject, client: Client) -> None:
     before = primaries(client)
     subject.peer("n2").liveness, subject.peer("n2").link = Liveness.LIMBO, None
     subject.engine.routes_changed()
@@ -96,7 +96,7 @@ def test_nodes_are_all_masters_of_the_slots_that_they_lead(client: Client) -> No
     assert all(one[1] + 1 == next_[0] for one, next_ in pairwise(runs))
 
 
-def test_a_dead_node_is_flagged_and_leads_nothing(subject: Subject, client: Client) -> None:
+def test_dead_node_is_flagged_and_is_no_primary(subject: Subject, client: Client) -> None:
     subject.down("n2")
     subject.peer("n3").liveness, subject.peer("n3").link = Liveness.LIMBO, None
     lines = node_lines(client)
@@ -136,7 +136,7 @@ def test_the_cluster_is_ok_while_every_slot_has_a_live_replica(subject: Subject,
     assert "cluster_nodes_fail:1\r\n" in told
 
 
-def test_the_cluster_fails_when_slots_have_nobody() -> None:
+def test_cluster_state_fails_when_slots_have_no_node() -> None:
     subject = one_rack()
     subject.down("n2")
     client = subject.client()

@@ -133,7 +133,7 @@ def test_a_wrong_level_is_refused_with_the_four_that_exist(client: Client) -> No
 
 
 @pytest.mark.parametrize("word", ["READONLY", "READWRITE", "ASKING"])
-def test_what_switches_nodes_of_a_cluster_is_accepted(client: Client, word: str) -> None:
+def test_cluster_connection_commands_are_accepted(client: Client, word: str) -> None:
     assert client(word) == b"OK"
 
 
@@ -141,7 +141,7 @@ def test_time_is_the_time_of_the_turn(client: Client) -> None:
     assert client("TIME") == [b"%d" % (NOW_MS // 1000), b"123000"]
 
 
-def test_role_is_a_master_that_nobody_follows(client: Client) -> None:
+def test_role_is_a_master_without_replicas(client: Client) -> None:
     assert client("ROLE") == [b"master", 0, []]
 
 
@@ -158,7 +158,7 @@ def test_command_is_answered_in_the_protocol_of_the_client(client: Client) -> No
     assert list(client("COMMAND", "DOCS", "get")) == [b"get"]
 
 
-def test_lolwut_draws_a_letter_for_each_leader(subject: Subject, client: Client) -> None:
+def test_lolwut_draws_a_letter_for_each_primary(subject: Subject, client: Client) -> None:
     assert {"a n1", "b n2", "c n3"} <= set(client.text("LOLWUT").splitlines())
     subject.down("n2")
     assert "n2" not in client.text("LOLWUT")

@@ -130,7 +130,7 @@ def test_names_without_effect_here_are_remembered(client: Client) -> None:
     assert settings(client, "hash-max-listpack-entries") == {b"hash-max-listpack-entries": b"7"}
 
 
-def test_what_cannot_change_may_be_set_to_what_it_is(client: Client) -> None:
+def test_fixed_setting_may_be_set_to_its_value(client: Client) -> None:
     assert client("CONFIG", "SET", "appendonly", "NO", "save", "") == b"OK"
 
 

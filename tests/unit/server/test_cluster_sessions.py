@@ -71,7 +71,7 @@ def test_notifications_are_enabled_and_published_on_all_nodes(cluster: Cluster) 
     listener.wire.close()
 
 
-def test_what_all_nodes_have_in_common_reaches_one_that_was_down() -> None:
+def test_shared_settings_reach_a_node_that_was_down() -> None:
     cluster = Cluster()
     one, three = cluster.client(ONE), cluster.client(THREE)
     one("CONFIG", "SET", "notify-keyspace-events", "Eg")
@@ -165,7 +165,7 @@ def test_a_transaction_over_several_primaries_runs_whole(cluster: Cluster) -> No
     assert [client("GET", key) for key in keys] == [b"v", b"v"]
 
 
-def test_who_publishes_while_a_node_dies_is_answered(cluster: Cluster) -> None:
+def test_publish_is_answered_while_a_node_dies(cluster: Cluster) -> None:
     others = Cluster(seed=2)
     listener = others.client(TWO)
     listener.raw("SUBSCRIBE", "c")

@@ -50,7 +50,7 @@ def test_a_change_is_published_by_key_and_by_event(subject: Subject, client: Cli
     assert heard(listener) == b"", "generic events are not wanted"
 
 
-def test_who_changes_a_key_and_listens_hears_of_it_after_the_reply(subject: Subject) -> None:
+def test_writer_gets_its_own_event_after_the_reply(subject: Subject) -> None:
     client = resp3(subject)
     client("CONFIG", "SET", "notify-keyspace-events", "EA")
     client.raw("SUBSCRIBE", "__keyevent@0__:del")

@@ -88,7 +88,7 @@ def test_expired_keys_are_counted(subject: Subject, client: Client) -> None:
     assert told(client, "stats")["expired_keys"] == "0"
 
 
-def test_who_needs_memory_is_refused_and_nobody_else(client: Client) -> None:
+def test_only_commands_that_need_memory_are_refused(client: Client) -> None:
     key = "key"
     client.raw("SET", key, "v")
     client("CONFIG", "SET", "maxmemory", "1")

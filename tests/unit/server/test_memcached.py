@@ -60,7 +60,7 @@ class TestOneKeySpace:
         redis(alone, "EXPIRE", "k", "50")
         assert alone.say(b"mg k t\r\n") == b"HD t50\r\n"
 
-    def test_what_is_no_string(self, alone: Alone) -> None:
+    def test_keys_of_other_types_are_absent_or_refused(self, alone: Alone) -> None:
         redis(alone, "SADD", "s", "a")
         wrong = b"SERVER_ERROR the key holds another type than a string\r\n"
 
@@ -120,7 +120,7 @@ class TestItems:
             b"18446744073709551615\r\n0\r\n0\r\nVALUE n 3 20\r\n%b\r\nEND\r\n" % b"0".ljust(20)
         )
 
-    def test_what_is_counted_in_two_datacenters_adds_up(self, alone: Alone) -> None:
+    def test_counters_of_two_datacenters_add_up(self, alone: Alone) -> None:
         alone.say(b"set n 3 0 2\r\n10\r\nincr n 5\r\n")
         keyspace = alone.subject.engine.keyspace
         record = keyspace.store.get(keyspace.store.slot_of(b"n"), b"n")
@@ -216,7 +216,7 @@ class TestOrder:
         said = b"ms %b 1 q\r\nx\r\ntouch %b 0\r\ndelete %b\r\n" % (key, key, key)
         assert stage.raw(said) + stage.acknowledge("n2") == b"TOUCHED\r\nDELETED\r\n"
 
-    def test_who_wants_no_reply_gets_none(self, stage: MemcachedStage) -> None:
+    def test_noreply_gives_no_reply(self, stage: MemcachedStage) -> None:
         stage.choose(Level.DC_QUORUM)
         mine, theirs = stage.key_led_by("n1"), stage.key_led_by("n2")
         assert stage.raw(b"set %b 0 0 1 noreply\r\nx\r\nms %b 1 q\r\nx\r\nmn\r\n" % (theirs, mine)) == b""
@@ -295,7 +295,7 @@ class TestPermission:
         alone.connect()
         return alone
 
-    def test_who_has_not_logged_in_hears_that(self) -> None:
+    def test_client_before_login_gets_unauthenticated(self) -> None:
         alone = self.protected("~*", "+@all")
         assert alone.say(b"get k\r\n") == b"CLIENT_ERROR unauthenticated\r\n"
         assert alone.say(b"set x 0 0 8\r\nme wrong\r\n") == b"CLIENT_ERROR authentication failure\r\n"
@@ -334,7 +334,7 @@ class TestPermission:
         assert redis(alone, "ACL", "WHOAMI") is not None
 
 
-def test_hidden_rows_are_nobody_elses(alone: Alone) -> None:
+def test_hidden_rows_are_unknown_to_redis_clients(alone: Alone) -> None:
     for name in (b"\0get", b"\0set", b"\0MG"):
         said = redis(alone, name, "k", "")
         assert isinstance(said, hiredis.ReplyError)
@@ -397,7 +397,7 @@ class TestPace:
         assert rest.endswith(b"VERSION 1.6.18\r\n")
         assert not alone.pipe.is_held
 
-    def test_who_does_not_read_is_not_served(self, alone: Alone) -> None:
+    def test_client_that_does_not_read_is_not_served(self, alone: Alone) -> None:
         alone.say(b"set k 0 0 400000\r\n" + b"x" * 400_000 + b"\r\n")
         alone.pipe.unsent = alone.subject.server.settings.limits.client_output + 1
         alone.session.received(b"get k\r\n" * 10)

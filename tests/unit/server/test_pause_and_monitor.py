@@ -75,7 +75,7 @@ class TestPause:
         client("CLIENT", "PAUSE", "1", "ALL")
         assert subject.client().raw("PING") == b""
 
-    def test_who_leaves_in_a_pause_is_forgotten(self, subject: Subject, client: Client) -> None:
+    def test_client_that_leaves_in_a_pause_is_forgotten(self, subject: Subject, client: Client) -> None:
         client("CLIENT", "PAUSE", "1000", "WRITE")
         writer = subject.client()
         writer.raw("SET", "k", "v")
@@ -197,5 +197,5 @@ def test_secrets_are_redacted(name: str, words: str, shown: str) -> None:
     assert b" ".join(redacted(name, words.encode().split())).decode() == shown
 
 
-def test_what_cannot_be_printed_is_escaped() -> None:
+def test_unprintable_bytes_are_escaped() -> None:
     assert quoted_bytes(bytes([7, 8, 9, 10, 13, 34, 92, 65, 127, 255])) == r'"\a\b\t\n\r\"\\A\x7f\xff"'

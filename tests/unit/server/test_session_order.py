@@ -21,7 +21,7 @@ def test_replies_that_are_there_leave_together(stage: Stage) -> None:
     assert stage.say(("SET", key, "v"), ("GET", key), PING) == b"+OK\r\n$1\r\nv\r\n+PONG\r\n"
 
 
-def test_what_follows_a_reply_that_must_wait_waits_for_its_turn(stage: Stage) -> None:
+def test_replies_wait_behind_a_delayed_one(stage: Stage) -> None:
     ours, theirs = stage.key_led_by("n1"), stage.key_led_by("n2")
 
     assert stage.say(PING, ("SET", theirs, "v"), ("SET", ours, "w"), PING) == PONG

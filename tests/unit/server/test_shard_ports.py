@@ -63,7 +63,7 @@ def key_facts(client: ClusterClient) -> list[int]:
     return [] if found is None else [*map(int, found.groups())]
 
 
-def test_what_all_primaries_say_adds_up(cluster: Cluster) -> None:
+def test_replies_of_all_primaries_add_up(cluster: Cluster) -> None:
     asked = primaries(cluster)
 
     assert sum(ask(client, "DBSIZE") for client in asked) == len(KEYS)

@@ -44,7 +44,7 @@ class TestSlowLog:
         assert client("SLOWLOG", "LEN") == 0
         assert client.session.server.modes == 0
 
-    def test_it_keeps_the_newest_and_its_numbers_go_on(self, client: Client) -> None:
+    def test_slowlog_keeps_the_newest_and_its_ids_go_on(self, client: Client) -> None:
         client("CONFIG", "SET", "slowlog-log-slower-than", "0", "slowlog-max-len", "2")
         for _ in range(5):
             client("PING")
@@ -364,11 +364,11 @@ class TestDebug:
         ("MODULE LOAD x", "ERR MODULE command not allowed"),
     ],
 )
-def test_what_does_not_exist_here_is_refused(client: Client, words: str, beginning: str) -> None:
+def test_unsupported_commands_are_refused(client: Client, words: str, beginning: str) -> None:
     assert client.error(*words.split()).startswith(beginning)
 
 
-def test_what_can_be_answered_honestly_is(subject: Subject, client: Client) -> None:
+def test_commands_without_a_counterpart_answer_truthfully(subject: Subject, client: Client) -> None:
     assert client("REPLICAOF", "NO", "ONE") == client("SLAVEOF", "no", "one") == b"OK"
     assert client("LASTSAVE") == subject.server.started_ms // 1000
     assert client("WAITAOF", "0", "0", "0") == [0, 0]

@@ -72,7 +72,7 @@ def test_an_own_write_is_invalidated_after_the_reply(subject: Subject, client: C
     assert told(subject, client) == invalid("k")
 
 
-def test_no_loop_spares_the_writer_and_nobody_else(subject: Subject, client: Client, writer: Client) -> None:
+def test_noloop_spares_only_the_writer(subject: Subject, client: Client, writer: Client) -> None:
     other = resp3(subject)
     client("CLIENT", "TRACKING", "ON", "NOLOOP")
     other("CLIENT", "TRACKING", "ON")
@@ -118,7 +118,7 @@ def test_broadcast_without_a_prefix_invalidates_every_key(
     assert told(subject, client) == invalid("k")
 
 
-def test_who_changes_to_broadcast_hears_once_of_what_it_read_before(
+def test_switch_to_broadcast_invalidates_a_read_key_once(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CLIENT", "TRACKING", "ON")
@@ -129,7 +129,7 @@ def test_who_changes_to_broadcast_hears_once_of_what_it_read_before(
     assert told(subject, client) == invalid("k")
 
 
-def test_who_was_blocked_hears_the_reply_before_what_it_changed(
+def test_blocked_client_gets_its_reply_before_invalidation(
     subject: Subject, client: Client, writer: Client
 ) -> None:
     client("CLIENT", "TRACKING", "ON")
@@ -269,7 +269,7 @@ def test_a_table_that_is_to_be_smaller_forgets_at_once(subject: Subject, client:
     assert list(subject.server.tracking.readers) == [b"c"]
 
 
-def test_who_leaves_is_forgotten(subject: Subject, client: Client, writer: Client) -> None:
+def test_client_that_leaves_is_forgotten(subject: Subject, client: Client, writer: Client) -> None:
     client("CLIENT", "TRACKING", "ON", "BCAST")
     client.wire.close()
     writer("SET", "k", "1")
@@ -295,7 +295,7 @@ def test_who_leaves_is_forgotten(subject: Subject, client: Client, writer: Clien
         ),
     ],
 )
-def test_what_does_not_go_together_is_refused(client: Client, words: str, error: str) -> None:
+def test_conflicting_options_are_refused(client: Client, words: str, error: str) -> None:
     assert client.error("CLIENT", "TRACKING", *words.split()) == error
     assert client.session.tracking is None
 

@@ -109,7 +109,7 @@ def test_discard_forgets_what_was_queued_and_watched(client: Client, book: Book)
         (("CLIENT", "REPLY", "OFF"), "ERR Command 'client|reply' not allowed inside a transaction"),
     ],
 )
-def test_what_is_refused_when_it_is_queued_makes_exec_refuse_all(
+def test_error_while_queueing_makes_exec_refuse_all(
     client: Client, book: Book, words: tuple[str, ...], refusal: str
 ) -> None:
     queue(client, "SET k 1")
@@ -155,7 +155,7 @@ def test_unwatch_forgets(client: Client, book: Book) -> None:
     assert client.raw("EXEC") == b"*1\r\n+OK\r\n"
 
 
-def test_what_the_node_answers_itself_is_woven_in_and_parts_no_whole(client: Client, book: Book) -> None:
+def test_node_commands_keep_their_place_and_split_nothing(client: Client, book: Book) -> None:
     queue(client, "PING", "SET k 1", "ECHO hi", "SELECT 16", "GET k", "CLIENT ID")
     assert client.raw("EXEC") == (
         b"*6\r\n+PONG\r\n+OK\r\n$2\r\nhi\r\n-ERR DB index is out of range\r\n$1\r\n1\r\n:1\r\n"
@@ -194,7 +194,9 @@ def test_commands_on_all_keys_run_when_their_turn_comes(subject: Subject, client
     assert book.wholes == [[b"SET"], [b"SET"]]
 
 
-def test_what_follows_a_transaction_waits_for_its_reply(subject: Subject, client: Client, book: Book) -> None:
+def test_commands_after_a_transaction_wait_for_its_reply(
+    subject: Subject, client: Client, book: Book
+) -> None:
     queue(client, "SET k 1", "PING")
     book.is_slow = True
     assert client.raw("EXEC") == b""

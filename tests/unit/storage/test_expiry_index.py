@@ -32,7 +32,7 @@ def test_a_key_that_is_due_earlier_moves_and_one_that_is_due_later_does_not() ->
     assert deadlines.next_ms == inf
 
 
-def test_what_is_left_of_a_moment_is_still_due() -> None:
+def test_keys_left_of_one_moment_are_still_due() -> None:
     deadlines = ExpiryIndex()
     for number in range(5):
         deadlines.plan(b"%d" % number, 1_000)
@@ -42,7 +42,7 @@ def test_what_is_left_of_a_moment_is_still_due() -> None:
     assert len(deadlines) == 0
 
 
-def test_what_is_planned_while_somebody_looks_is_for_the_next_time() -> None:
+def test_key_planned_during_a_pass_waits_for_the_next() -> None:
     deadlines = ExpiryIndex()
     deadlines.plan(b"k", 1_000)
     looked = 0

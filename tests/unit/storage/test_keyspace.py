@@ -27,7 +27,7 @@ def test_a_put_is_read_back(ks: StoreKeyspace) -> None:
     assert told(ks) == [(PUT, SLOT, b"k", b"v", 0)]
 
 
-def test_what_is_absent(ks: StoreKeyspace) -> None:
+def test_absent_key_has_no_value_and_no_effects(ks: StoreKeyspace) -> None:
     assert (ks.get(b"k"), ks.kind(b"k"), ks.expires_ms(b"k")) == (None, None, 0)
     assert not ks.delete(b"k")
     assert not ks.touch(b"k")
@@ -144,7 +144,7 @@ def test_counting_starts_anew_after_a_delete_or_a_flush(ks: StoreKeyspace, forge
 @pytest.mark.parametrize(
     "value", [b"a", b"1.0", b" 1", b"1 ", b"+1", b"01", b"-0", b"9223372036854775808", b"-"]
 )
-def test_what_is_no_integer_is_not_counted(ks: StoreKeyspace, value: bytes) -> None:
+def test_increment_of_a_non_integer_is_refused(ks: StoreKeyspace, value: bytes) -> None:
     ks.put(b"k", value)
     told(ks)
 
@@ -209,7 +209,7 @@ def test_idle_time_counts_from_the_last_write_or_touch(ks: StoreKeyspace) -> Non
     assert ks.get(b"k") == b"v"
 
 
-def test_touching_is_nobody_elses_business_and_is_remembered_for_a_bounded_number(ks: StoreKeyspace) -> None:
+def test_touch_has_no_effect_and_is_remembered_within_a_bound(ks: StoreKeyspace) -> None:
     for number in range(5000):
         ks.put(b"%d" % number, b"v")
     told(ks)

@@ -18,7 +18,7 @@ def ks(make_store: MakeStore) -> StoreKeyspace:
     return make_keyspace(make_store)
 
 
-def test_a_string_with_marks_is_a_string(ks: StoreKeyspace) -> None:
+def test_string_with_client_flags_is_a_string(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", 0, 5)
 
     assert (ks.get(b"k"), ks.kind(b"k")) == (b"v", "string")
@@ -33,7 +33,7 @@ def test_marks_are_replicated_with_the_value_in_one_record(ks: StoreKeyspace) ->
     assert told(ks) == [(RECORD, SLOT, b"k", pack_record(record), 0)]
 
 
-def test_without_marks_it_is_a_put(ks: StoreKeyspace) -> None:
+def test_item_without_client_flags_is_a_put(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", 0, 0)
 
     assert told(ks) == [(PUT, SLOT, b"k", b"v", 0)]
@@ -57,7 +57,7 @@ def test_a_mark_that_is_added_changes_neither_value_nor_version(ks: StoreKeyspac
     assert told(ks) == [(COUNT, SLOT, b"k", [pack(stamp_of(ks)), pack(0), 2, 5 | SENT], 0)]
 
 
-def test_a_plain_put_takes_marks_away_and_a_patch_does_not(ks: StoreKeyspace) -> None:
+def test_put_clears_client_flags_and_a_patch_keeps_them(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", NOW + 9, 5)
     ks.patch(b"k", b"append", b"w")
     patched = ks.item(b"k")
@@ -70,7 +70,7 @@ def test_a_plain_put_takes_marks_away_and_a_patch_does_not(ks: StoreKeyspace) ->
     assert put[1] == 0
 
 
-def test_who_counts_keeps_the_marks(ks: StoreKeyspace) -> None:
+def test_increment_keeps_the_client_flags(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"10", 0, 5)
     ks.count(b"k", -1)
 
@@ -90,14 +90,14 @@ def test_a_number_too_large_to_be_counted_on_keeps_them_too(ks: StoreKeyspace) -
 
 
 @pytest.mark.parametrize("value", [b"", b"v"])
-def test_what_is_no_number_is_none_for_its_marks(ks: StoreKeyspace, value: bytes) -> None:
+def test_client_flags_do_not_make_a_value_a_number(ks: StoreKeyspace, value: bytes) -> None:
     ks.put_item(b"k", value, 0, 5)
 
     with pytest.raises(CommandError, match="not an integer"):
         ks.count(b"k", 1)
 
 
-def test_a_copy_has_the_marks(ks: StoreKeyspace) -> None:
+def test_copy_has_the_client_flags(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"v", 0, 5)
     ks.copy(b"k", b"other")
 
@@ -106,7 +106,7 @@ def test_a_copy_has_the_marks(ks: StoreKeyspace) -> None:
     assert item[:2] == (b"v", 5)
 
 
-def test_an_expired_item_is_absent_and_what_is_counted_then_has_no_marks(ks: StoreKeyspace) -> None:
+def test_counter_on_an_expired_item_has_no_client_flags(ks: StoreKeyspace) -> None:
     ks.put_item(b"k", b"7", NOW + 5, 5)
     at(ks, 5)
 

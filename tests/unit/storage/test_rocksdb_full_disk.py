@@ -89,7 +89,7 @@ def test_too_little_room_is_reported_and_nothing_else(subject: Subject) -> None:
     assert subject.store.failure is None
 
 
-def test_what_could_not_be_written_can_be_read_and_is_written_later(subject: Subject) -> None:
+def test_unwritten_record_is_readable_and_is_written_later(subject: Subject) -> None:
     subject.put(b"a", b"1")
     subject.put(b"b", b"1")
     subject.store.commit()

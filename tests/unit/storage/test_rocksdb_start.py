@@ -167,7 +167,7 @@ def test_a_flush_of_all_that_has_deadlines_leaves_nothing_in_the_calendar(path: 
     store.close()
 
 
-def test_what_a_flush_left_in_the_calendar_is_dropped_when_its_time_comes(path: str) -> None:
+def test_calendar_entries_of_flushed_keys_are_dropped_when_due(path: str) -> None:
     store = opened(path)
     ks = keyspace(store)
     for number in range(100):

@@ -49,7 +49,7 @@ def test_everything_is_there_again(seed: int) -> None:
             store.close()
 
 
-def test_a_stamp_on_disk_is_older_than_all_that_comes(path: str) -> None:
+def test_new_timestamps_are_newer_than_those_on_disk(path: str) -> None:
     store = opened(path)
     ks = keyspace(store)
     ks.clock.advance(NOW + 10**6)
@@ -86,7 +86,7 @@ def store(path: str) -> Iterator[RocksStore]:
     store.close()
 
 
-def test_what_is_lent_is_seen_and_nothing_of_it_is_kept(store: RocksStore) -> None:
+def test_lent_record_is_visible_and_not_stored(store: RocksStore) -> None:
     ks, other = keyspace(store), keyspace(store)
     ks.set_at(b"k").add([b"own"])
     other.list_at(b"other").push([b"a", b"b"], left=False)
@@ -127,7 +127,7 @@ def test_a_body_is_the_same_for_all_who_hold_it_and_is_read_again_when_none_does
 
 
 @pytest.mark.parametrize("has_core", [False, True])
-def test_what_is_in_memory_is_weighed_once_each(path: str, has_core: bool) -> None:
+def test_cached_records_are_weighed_once_each(path: str, has_core: bool) -> None:
     store = open_store(path, redis_slot, "slots", has_core=has_core)
     ks, cache = keyspace(store), store._book.cache
     for _ in range(3):

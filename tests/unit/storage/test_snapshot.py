@@ -57,7 +57,7 @@ def test_everything_that_chaos_made_comes_back() -> None:
     assert any(store.floors)
 
 
-def test_it_holds_one_moment_of_a_node_in_a_storm() -> None:
+def test_snapshot_holds_one_moment_of_a_node_in_a_storm() -> None:
     storm = FlushedStorm(3)
     storm.simulation.start()
     storm._begin()
@@ -74,11 +74,11 @@ def test_it_holds_one_moment_of_a_node_in_a_storm() -> None:
     assert again.slot_digests([*range(16384)]) == store.slot_digests([*range(16384)])
 
 
-def test_the_newest_stamp_is_known() -> None:
+def test_newest_timestamp_is_known() -> None:
     assert loaded(saved(small()))[0].newest == 60 << NODE_BITS
 
 
-def test_what_was_forgotten_is_known_to_be() -> None:
+def test_cutoff_survives_a_snapshot() -> None:
     slot = PARTITIONER.slot(b"21")
     store = loaded(saved(small()))[0]
     assert (store.cutoffs[slot], store.absent_at[slot]) == (30 << NODE_BITS, 30 << NODE_BITS)
@@ -106,7 +106,7 @@ def test_one_of_another_kind_is_refused(facts: dict[str, Any]) -> None:
         loaded(data)
 
 
-def test_what_a_later_version_adds_is_skipped() -> None:
+def test_fields_of_later_versions_are_skipped() -> None:
     numbers = {"floor": (9 << NODE_BITS).to_bytes(12), "tide": b"\1" * 12}
     data = MARK + _frame({"format": 1, "later": [1], **FACTS}) + _frame([7, numbers, []])
     store, facts = loaded(data + _frame({"records": 0}))
@@ -151,7 +151,7 @@ def test_flushes_collections_and_functions_meanwhile_are_in_it() -> None:
 
 
 @pytest.mark.parametrize("make", [MemoryStore, memory_store])
-def test_it_ends_although_keys_are_written_faster_than_it_goes(make: Any) -> None:
+def test_snapshot_ends_although_writes_are_faster(make: Any) -> None:
     store, numbers = make(lambda key: 5), cycle(range(3000))
     run = commands_on(store)
 

@@ -51,7 +51,7 @@ def again(folder: Path) -> tuple[Store, list[str]]:
     return store, events
 
 
-async def test_what_was_saved_is_found_again(tmp_path: Path) -> None:
+async def test_saved_data_is_loaded_again(tmp_path: Path) -> None:
     made, notes = snapshotter(tmp_path / "new")
     made.store.keep_libraries(b"functions")
     made.store.unsettled = lambda: b"keys"
@@ -129,7 +129,7 @@ async def test_one_that_is_cancelled_leaves_the_last(tmp_path: Path) -> None:
     assert not made.is_running
 
 
-async def test_it_is_made_whenever_it_is_time(tmp_path: Path) -> None:
+async def test_snapshot_is_made_at_its_interval(tmp_path: Path) -> None:
     made, _ = snapshotter(tmp_path, every_s=0.01)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(made.run)
@@ -139,7 +139,7 @@ async def test_it_is_made_whenever_it_is_time(tmp_path: Path) -> None:
         nursery.cancel_scope.cancel()
 
 
-async def test_it_is_made_when_it_is_wanted(tmp_path: Path) -> None:
+async def test_snapshot_is_made_on_request(tmp_path: Path) -> None:
     made, _ = snapshotter(tmp_path)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(made.run)

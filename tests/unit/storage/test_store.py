@@ -42,7 +42,7 @@ def test_a_deleted_key_is_remembered_and_not_counted(store: Store) -> None:
     ("kind", "payload"),
     [(COUNT, [pack(stamp(5)), pack(77), 1, 1]), (PATCH, [pack(stamp(5)), b"append", b"x"])],
 )
-def test_what_builds_on_something_unknown_is_a_gap_and_the_rest_is_joined(
+def test_effect_on_an_unknown_base_is_a_gap_and_the_rest_merges(
     store: Store, kind: int, payload: list[Any]
 ) -> None:
     gaps = told(store, put(1, b"a", b"a"), [kind, 3, b"k", 6, payload, 0], put(2, b"z", b"z"))
@@ -78,7 +78,7 @@ def test_a_flush_kills_what_is_older_and_spares_what_is_newer(store: Store) -> N
 
 
 @pytest.mark.parametrize("late", [put(4, b"v"), put(4, None), [EXPIRE, 3, b"k", 4, None, T0 + 9]])
-def test_what_comes_late_and_is_older_than_the_flush_stays_dead(store: Store, late: list[Any]) -> None:
+def test_late_write_older_than_a_flush_stays_deleted(store: Store, late: list[Any]) -> None:
     told(store, flush(5))
 
     assert told(store, late) == []
@@ -107,7 +107,7 @@ def test_replicas_agree_on_a_slot_in_whatever_order_a_flush_comes(make_store: Ma
     assert here.slot_digests([3])[0] == there.slot_digests([3])[0] != empty.slot_digests([3])[0]
 
 
-def test_what_goes_out_of_sight_of_the_collector_is_still_there() -> None:
+def test_frozen_records_stay_readable() -> None:
     store = MemoryStore(lambda key: 3)
     told(store, put(1, b"v"))
     store.freeze()

@@ -22,7 +22,7 @@ def test_a_flush_kills_what_is_older_though_its_deadline_moved_since(make_store:
 
 
 @pytest.mark.parametrize("now_ms", [T0 + 1000, T0 + 5000])
-def test_what_was_stripped_leaves_the_schedule(make_store: MakeStore, now_ms: int) -> None:
+def test_expired_keys_leave_the_schedule(make_store: MakeStore, now_ms: int) -> None:
     store = make_store(lambda key: 3)
     for number in range(10):
         store.put(3, b"%d" % number, stamp(1), b"v", T0 + 500)

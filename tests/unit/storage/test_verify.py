@@ -17,7 +17,7 @@ SLOT = redis_slot(b"k")
 
 
 @pytest.mark.parametrize("what", ["sum", "dead", "body"])
-def test_what_has_drifted_is_found_once(make_store: MakeStore, what: str) -> None:
+def test_drifted_digest_is_found_once(make_store: MakeStore, what: str) -> None:
     store = make_store(redis_slot)
     clock = HybridClock(1)
     ks = StoreKeyspace(store, clock, origin=clock.next(), rng=Random(1))

@@ -38,7 +38,7 @@ def test_a_token_given_twice_in_a_rack_is_refused_with_both_nodes() -> None:
         Rack.of("r1", {"a": (7,), "b": (3, 7)})
 
 
-def test_each_rack_leads_an_equal_part_of_a_stretch_and_the_others_follow_in_rotation() -> None:
+def test_primaries_are_spread_equally_and_replicas_rotate() -> None:
     racks = [Rack.of(name, {name: (299,)}) for name in ("x", "y", "z")]
     stretches = Ring.of(racks, 300).stretches
     assert [stretch.last for stretch in stretches] == [99, 199, 299]

@@ -54,7 +54,7 @@ def test_the_newest_whole_backup_takes_the_place_of_the_data(backup: Path, tmp_p
     ],
 )
 @pytest.mark.usefixtures("backup")
-def test_what_cannot_be_is_refused(
+def test_impossible_restore_is_refused(
     tmp_path: Path, capsys: pytest.CaptureFixture[str], words: list[str], engine: str, why: str
 ) -> None:
     assert restore(tmp_path, *words, engine=engine) == exits.MISUSE

@@ -175,7 +175,7 @@ def read(data: bytes, *, may_be_cut: bool = False) -> dict[bytes, Any]:
     return {item.key: decode(item.payload)[1] for item in items if isinstance(item, Entry)}
 
 
-def test_what_a_crash_has_cut_is_left_out_if_that_is_said() -> None:
+def test_cut_file_is_accepted_only_with_the_option() -> None:
     whole = file_of("SET a 1", "SET b 2")
     transaction = file_of("MULTI", "SET a 3", "SET b 4")
     for data, offset in ((whole + b"*3\r\n$3\r\nSE", len(whole)), (whole + transaction, len(whole))):

@@ -55,7 +55,7 @@ def test_encrypted_connections_of_dynomite_stay_encrypted(tmp_path: Path, option
     assert (settings.peers.secret is not None) == ("certs node" in text) == (scope != "none")
 
 
-def test_what_a_dynomite_yml_leaves_out_is_as_in_dynomite(tmp_path: Path) -> None:
+def test_omitted_settings_get_the_defaults_of_dynomite(tmp_path: Path) -> None:
     settings, _ = convert(tmp_path, "dynomite.yml", "dyn_o_mite:\n  listen: 0.0.0.0:8102\n  tokens: 5\n")
     assert (settings.cluster.partitioner, settings.cluster.hash_tag) == ("murmur", "")
     (node,) = settings.members
@@ -105,7 +105,7 @@ def test_every_key_of_dynomite_is_known(tmp_path: Path) -> None:
         ("dyn_o_mite: " + "[" * 500, "recursion"),
     ],
 )
-def test_what_is_no_dynomite_yml_is_refused(tmp_path: Path, text: str, message: str) -> None:
+def test_invalid_dynomite_yml_is_refused(tmp_path: Path, text: str, message: str) -> None:
     with pytest.raises(MigrationError, match=message):
         convert(tmp_path, "dynomite.yml", text)
 
@@ -145,7 +145,7 @@ def test_an_append_only_file_asks_for_a_redis_below(tmp_path: Path) -> None:
         ("user default off nopass\nuser shop on nopass ~* +@all", "127.0.0.1", False),
     ],
 )
-def test_nobody_gets_in_who_did_not_before(tmp_path: Path, conf: str, host: str, is_open: bool) -> None:
+def test_conversion_admits_no_new_clients(tmp_path: Path, conf: str, host: str, is_open: bool) -> None:
     settings, _ = convert(tmp_path, "redis.conf", conf)
     assert (settings.nodes[0].host, settings.access.allow_unprotected) == (host, is_open)
     assert (settings.peers.secret is None) == (host == "127.0.0.1")

@@ -90,7 +90,7 @@ def test_a_changed_byte_is_noticed(saved: bytes) -> None:
             verify(bytes(damaged))
 
 
-def test_what_follows_after_the_end_is_no_part_of_the_file(saved: bytes) -> None:
+def test_bytes_after_the_end_are_ignored(saved: bytes) -> None:
     with pytest.raises(DamagedFile, match="3 bytes follow") as caught:
         verify(saved + b"abc")
     assert caught.value.offset == len(saved)

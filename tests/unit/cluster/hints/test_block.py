@@ -19,7 +19,7 @@ DATA = MARK + b"".join(map(encode, BLOCKS))
 ENDS = [len(MARK + b"".join(map(encode, BLOCKS[:count]))) for count in range(len(BLOCKS) + 1)]
 
 
-def test_what_was_written_is_read() -> None:
+def test_block_is_read_as_written() -> None:
     segment = read(DATA)
     assert (segment.blocks, segment.unread) == (BLOCKS, 0)
 

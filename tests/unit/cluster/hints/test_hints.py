@@ -54,7 +54,7 @@ def test_a_key_missed_again_after_it_was_taken_is_kept_again() -> None:
     assert hints.take(10) == [b"a"]
 
 
-def test_what_was_given_back_goes_first_and_is_kept_once() -> None:
+def test_returned_hints_go_first_and_are_kept_once() -> None:
     hints = queue()
     hints.append(1, effects(b"a", b"b", b"c", b"d") + flush(5))
     assert hints.take_flushes() == [(1, flush(5))]
@@ -73,7 +73,7 @@ def test_what_was_given_back_goes_first_and_is_kept_once() -> None:
     assert (len(hints), hints.delivered) == (0, 4)
 
 
-def test_who_is_away_for_too_long_gets_no_more() -> None:
+def test_peer_down_for_too_long_gets_no_more_hints() -> None:
     hints = queue(budget=HintBudget(10_000, window_ms=1000, now_ms=5000))
     hints.left()
     hints.append(1, effects(b"a", b"b") + flush(5))
@@ -91,7 +91,7 @@ def test_who_is_away_for_too_long_gets_no_more() -> None:
     assert hints.take(9) == [b"c"]
 
 
-def test_the_age_is_that_of_the_oldest_key_that_nobody_acknowledged() -> None:
+def test_age_is_that_of_the_oldest_unacknowledged_key() -> None:
     hints = queue()
     for second, key in enumerate([b"a", b"b", b"c"]):
         hints.budget.now_ms = second * 1000
@@ -104,7 +104,7 @@ def test_the_age_is_that_of_the_oldest_key_that_nobody_acknowledged() -> None:
     assert hints.age_s == 8
 
 
-def test_what_finds_no_room_is_refused_and_counted() -> None:
+def test_hints_without_room_are_refused_and_counted() -> None:
     hints = queue(bytes_max=2 * ENTRY)
     hints.append(1, effects(b"a", b"b", b"c", b"d", b"a"))
 

@@ -13,7 +13,7 @@ def keys(first: int, count: int = 1) -> list[bytes]:
     return [b"key:%d" % number for number in range(first, first + count)]
 
 
-def test_the_next_life_owes_what_this_one_did() -> None:
+def test_hints_survive_a_restart() -> None:
     folder = SimFolder()
     life = Life(folder)
     life.miss(*keys(0, 10))
@@ -31,7 +31,7 @@ def test_the_next_life_owes_what_this_one_did() -> None:
     assert again.log.is_whole
 
 
-def test_what_was_taken_and_not_acknowledged_is_owed() -> None:
+def test_unacknowledged_hints_survive_a_restart() -> None:
     folder = SimFolder()
     life = Life(folder)
     life.miss(*keys(0, 10))
@@ -140,7 +140,7 @@ def test_a_full_disk_stops_the_log_and_it_heals() -> None:
     assert Life(folder).pending() == life.pending() == keys(0, 31)
 
 
-def test_what_is_missed_while_the_log_is_written_anew_is_in_it() -> None:
+def test_hints_made_during_a_rewrite_are_in_the_log() -> None:
     folder = FullFolder(room=0)
     life = Life(folder)
     life.miss(*keys(0, 10))
@@ -221,7 +221,7 @@ EVENTS = st.lists(
 
 @given(EVENTS)
 @settings(max_examples=300, deadline=None)
-def test_a_life_that_ends_anywhere_owes_no_less_than_what_was_written(
+def test_crash_at_any_point_keeps_all_written_hints(
     events: list[tuple[str, object]],
 ) -> None:
     folder = FullFolder()

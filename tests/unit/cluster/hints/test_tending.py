@@ -59,7 +59,7 @@ def synced(monkeypatch: pytest.MonkeyPatch) -> Iterator[list[int]]:
         yield calls
 
 
-def test_what_was_missed_is_on_disk_when_the_turn_is_over(tmp_path: Path) -> None:
+def test_hints_are_on_disk_at_the_end_of_the_turn(tmp_path: Path) -> None:
     subject = Subject(tmp_path)
     assert not subject.files(), "nothing is made before it is needed"
     subject.miss(b"a", b"b")
@@ -71,7 +71,7 @@ def test_what_was_missed_is_on_disk_when_the_turn_is_over(tmp_path: Path) -> Non
     assert [path.suffix for path in again.files()] == [".hints"]
 
 
-async def test_what_was_written_is_synced_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_written_hints_are_synced_once(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     subject = Subject(tmp_path)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(subject.task.run)
@@ -112,7 +112,7 @@ async def test_a_target_that_comes_or_goes_for_good_is_noticed(tmp_path: Path) -
         nursery.cancel_scope.cancel()
 
 
-async def test_it_can_be_ended_alone(tmp_path: Path) -> None:
+async def test_hint_task_can_be_cancelled_alone(tmp_path: Path) -> None:
     subject = Subject(tmp_path)
     async with trio.open_nursery() as nursery:
         nursery.start_soon(subject.task.run)

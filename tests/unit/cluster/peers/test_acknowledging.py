@@ -7,7 +7,7 @@ from trio_dynomite.coordinator.limits import full_disk
 from trio_dynomite.model import Level
 
 
-def test_what_is_in_memory_only_is_not_acknowledged() -> None:
+def test_unstored_effects_are_not_acknowledged() -> None:
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store
     store.has_unstored, store.failure = True, "No space left on device"
@@ -33,7 +33,7 @@ def test_what_is_in_memory_only_is_not_acknowledged() -> None:
     assert [event for event, _ in pair.notes if event.startswith("disk.")] == ["disk.full", "disk.healed"]
 
 
-def test_it_hangs_up_on_its_peers_before_it_holds_too_much(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_node_disconnects_peers_before_it_holds_too_much(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(full_disk, "BEHIND_MAX", 20_000)
     pair, _, _ = acquainted()
     store = pair.engines[B].keyspace.store

@@ -66,7 +66,7 @@ def test_the_deadline_fails_who_still_waits_and_late_acknowledgements_change_not
 @pytest.mark.parametrize(
     ("outcomes", "complete"), [("aa", True), ("al", False), ("la", False), ("ll", False)]
 )
-def test_it_is_done_once_when_nobody_is_outstanding(outcomes: str, complete: bool) -> None:
+def test_batch_is_done_once_after_its_last_outcome(outcomes: str, complete: bool) -> None:
     told: list[bool] = []
     batch = Batch(outstanding=2, on_done=told.append)
     for number, outcome in enumerate(outcomes):

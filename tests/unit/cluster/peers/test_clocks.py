@@ -36,7 +36,7 @@ def cluster(*others: int) -> Clocks:
 
 
 @pytest.mark.parametrize("reading", [float("inf"), 1 << 47, -1, None, True])
-def test_what_no_clock_reads_is_refused(reading: object) -> None:
+def test_impossible_clock_reading_is_refused(reading: object) -> None:
     clocks = cluster()
     with pytest.raises(ValueError, match="a clock that reads"):
         clocks.add_reading(clocks.of("peer"), reading, 10.0, is_prompt=True)  # type: ignore[arg-type]
@@ -52,7 +52,7 @@ def test_stamps_follow_the_clock_that_is_furthest_ahead_of_those_that_are_right(
     assert clocks.stamp_ms(12_700, 12.5) == 12_900
 
 
-def test_a_clock_that_is_off_gives_no_stamps_and_is_right_again_well_within_the_limit() -> None:
+def test_wrong_clock_gives_no_timestamps_until_well_within_the_limit() -> None:
     clocks = cluster(0, 0)
 
     assert clocks.look(10_000 + HOUR, 10.0)
@@ -64,7 +64,7 @@ def test_a_clock_that_is_off_gives_no_stamps_and_is_right_again_well_within_the_
     assert not clocks.is_off
 
 
-def test_signs_of_life_that_were_long_on_their_way_make_nobody_late() -> None:
+def test_delayed_heartbeats_do_not_make_a_clock_wrong() -> None:
     clocks = cluster(0, 0)
     for peer in ("peer0", "peer1"):
         clocks.of(peer).heard(10_200, 15.0)

@@ -40,7 +40,7 @@ def test_the_next_frame_leaves_when_the_last_is_acknowledged() -> None:
     assert all(pair.record(B, key) == pair.record(A, key) for key in keys)
 
 
-def test_what_was_under_way_when_the_link_broke_is_sent_again_and_counted_once() -> None:
+def test_hints_on_a_broken_link_are_resent_and_counted_once() -> None:
     pair, peer, _, keys = missed(HINTS_A_FRAME + 10)
     wire = pair.connect(A, B, settle=False)
     exchange(pair, wire)
@@ -104,7 +104,7 @@ def test_much_live_traffic_goes_first() -> None:
     assert len(peer.hints) == 0
 
 
-def test_hints_expire_while_the_peer_is_away() -> None:
+def test_hints_expire_while_the_peer_is_down() -> None:
     pair, peer, _, keys = missed(10)
     roster = pair.engines[A].roster
     roster.hints.window_ms = 5000

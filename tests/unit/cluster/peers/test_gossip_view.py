@@ -77,7 +77,7 @@ def test_a_peer_that_is_heard_is_not_asked_by_datagrams() -> None:
     assert gossip.acked_s(B) < 0
 
 
-def test_gossip_alone_puts_nobody_down() -> None:
+def test_gossip_alone_marks_no_peer_down() -> None:
     pair, _, _, gossip = gossiping()
     put(pair, gossip, status=Status.DEAD)
     wait(pair, gossip, 0.5, answers=False)
@@ -119,7 +119,7 @@ def test_a_peer_that_moved_is_looked_for_there() -> None:
 
 
 @pytest.mark.parametrize("happening", set(EventKind) - {EventKind.CHANGED})
-def test_what_happens_is_in_the_log(happening: EventKind) -> None:
+def test_gossip_events_are_logged(happening: EventKind) -> None:
     pair, _, _, gossip = gossiping()
     gossip_view = pair.engines[A].roster.gossip_view
     assert isinstance(gossip_view, GossipView)

@@ -114,7 +114,7 @@ def test_a_hello_that_is_wrong_is_refused(data: bytes, reason: str) -> None:
     ],
     ids=["ping", "effects", "empty", "short", "arrays", "nothing", "http", "not MessagePack"],
 )
-def test_who_does_not_say_hello_is_shown_the_door(data: bytes) -> None:
+def test_connection_without_hello_is_closed(data: bytes) -> None:
     pair, frames, closed_for = said_to(data)
 
     assert closed_for is not None

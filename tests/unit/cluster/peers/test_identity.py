@@ -47,7 +47,9 @@ def data_of(**changes: object) -> dict[str, object]:
     ],
     ids=["new", "ours", "of another cluster", "of another node"],
 )
-def test_what_was_kept_with_the_data(kept: dict[str, object] | None, data: int, founders: set[int]) -> None:
+def test_identity_is_stored_with_the_data(
+    kept: dict[str, object] | None, data: int, founders: set[int]
+) -> None:
     pair = identified(kept)
     identity = identity_of(pair, B)
     assert (identity.data, identity.founders) == (data, founders)
@@ -119,7 +121,7 @@ def test_a_second_run_is_asked_to_end_once_the_first_has_answered() -> None:
 
 
 @pytest.mark.parametrize("told", [7, "more", [], [1, 2]])
-def test_what_is_no_identity_is_ignored(told: object) -> None:
+def test_invalid_identity_is_ignored(told: object) -> None:
     assert Claim.read(told) == Claim()
     assert Claim.read(None) == Claim()
 

@@ -92,7 +92,7 @@ def test_when_the_link_ends_all_that_can_not_be_done_any_more_is_resolved_in_the
     assert pair.engines[A].load.in_flight == 0
 
 
-def test_what_is_asked_after_the_end_is_answered_in_the_next_turn() -> None:
+def test_request_on_a_closed_link_is_answered_next_turn() -> None:
     pair, there, _ = acquainted()
     answers: list[object] = []
     pair.turn(A, lambda: there.near.close("the cable was cut"))
@@ -148,7 +148,7 @@ def test_a_link_that_ends_twice_is_lost_once() -> None:
     assert told == ["closed"]
 
 
-def test_what_was_not_acknowledged_becomes_hints_and_arrives_when_the_peer_is_back() -> None:
+def test_unacknowledged_effects_are_delivered_as_hints() -> None:
     pair, there, _ = acquainted()
     key = pair.key_led_by(A)
     pair.call(A, Level.DC_ONE, b"SET", key, b"sent")

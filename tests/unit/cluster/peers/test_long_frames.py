@@ -42,7 +42,7 @@ def test_one_frame_may_be_longer_than_the_limit(short_frames: int) -> None:
     assert pair.record(B, key) == pair.record(A, key)
 
 
-def test_what_waits_behind_it_is_limited() -> None:
+def test_bytes_behind_a_long_frame_are_limited() -> None:
     pair, link, key = impatient()
     for at in range(2):
         pair.call(A, Level.DC_ONE, b"SET", key, b"%d" % at * 2 * LIMIT)

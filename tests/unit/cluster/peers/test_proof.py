@@ -27,7 +27,7 @@ def test_both_ends_are_convinced_whatever_pieces_come() -> None:
         there += b"".join([caller.feed(said[at : at + 7]) for at in range(0, len(said), 7)])
 
 
-def test_what_comes_behind_the_proof_is_kept() -> None:
+def test_bytes_after_the_proof_are_kept() -> None:
     caller, answerer = ends()
     proof = caller.feed(answerer.feed(caller.start()))
     answer = answerer.feed(proof + b"HELLO")
@@ -36,7 +36,7 @@ def test_what_comes_behind_the_proof_is_kept() -> None:
     assert caller.rest == b"WELCOME"
 
 
-def test_another_secret_convinces_nobody() -> None:
+def test_wrong_secret_is_rejected() -> None:
     caller, answerer = ends(answerer=OTHER)
     with pytest.raises(ProofError, match="a different peers") as refused:
         answerer.feed(caller.feed(answerer.feed(caller.start())))
@@ -67,6 +67,6 @@ def test_an_answer_cannot_be_had_by_asking_the_same_back() -> None:
 
 
 @pytest.mark.parametrize("said", [b"\x00\x00\x00\x10", b"\xd7pear", b"HTTP/1.1 400"])
-def test_who_knows_no_secret_is_recognised_at_once(said: bytes) -> None:
+def test_caller_without_a_secret_is_recognised_immediately(said: bytes) -> None:
     with pytest.raises(ProofError, match="knows no"):
         ends()[0].feed(said)

@@ -52,7 +52,7 @@ def pass_time(pair: Pair, seconds: float, step_s: float = 0.05) -> None:
         engine.roster.tick()
 
 
-def test_who_says_nothing_is_closed_when_a_peer_would_be_down(pair: Pair) -> None:
+def test_silent_connection_is_closed_after_down_after(pair: Pair) -> None:
     patience_s = pair.engines[B].roster.settings.down_after_s
     pass_time(pair, 0.1)
     silent = come(pair)

@@ -26,7 +26,7 @@ def test_there_is_a_digest_for_each_branch_and_only_those_differ_that_have_somet
     assert [at for at, digest in enumerate(digests) if digest] == [200 // SLOTS_A_BRANCH]
 
 
-def test_what_was_worked_out_is_kept_while_nothing_changes(
+def test_branch_digests_are_cached_until_a_change(
     store: MemoryStore, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     branches, some = Branches(store), ALL[:1000]

@@ -41,7 +41,7 @@ def test_everything_is_written_in_the_order_of_the_script(node: Node) -> None:
     assert events == [("set", b"k"), ("incrby", b"k"), ("del", b"k")]
 
 
-def test_what_a_failing_script_wrote_stays(node: Node) -> None:
+def test_writes_of_a_failing_script_stay(node: Node) -> None:
     assert node.eval("redis.call('set', 'k', 'v') error('x')").startswith(b"-ERR user_script:1: x")
     assert node.ks.get(b"k") == b"v"
 
@@ -58,7 +58,7 @@ def test_keys_of_elsewhere_are_refused(make_node: Callable[..., Node]) -> None:
     assert node.eval("return redis.call('set', 'near', '1')") == b"+OK\r\n"
 
 
-def test_what_the_user_may_not_is_refused(make_node: Callable[..., Node]) -> None:
+def test_forbidden_commands_are_refused_in_scripts(make_node: Callable[..., Node]) -> None:
     def may_run(args: list[bytes]) -> str | None:
         return "NOPERM User x has no permissions" if args[0].lower() == b"set" else None
 

@@ -51,7 +51,7 @@ def test_a_library_that_fails_on_another_node_stays_without_functions(node: Node
     assert node.ask("FCALL", "f", "0") == b"$5\r\none.f\r\n"
 
 
-def test_what_a_library_remembers_lasts_between_calls(node: Node) -> None:
+def test_library_state_lasts_between_calls(node: Node) -> None:
     counting = b"#!lua name=c\nlocal n = 0 redis.register_function('c', function() n = n + 1 return n end)"
     load(node, counting, 1)
     assert [node.ask("FCALL", "c", "0") for _ in range(3)] == [b":1\r\n", b":2\r\n", b":3\r\n"]

@@ -68,7 +68,7 @@ def test_each_run_has_its_own_time(make_node: Callable[..., Node], clock: Clock)
         assert node.eval("for i = 1, 5000 do end return 'done'") == b"$4\r\ndone\r\n"
 
 
-def test_what_it_wrote_before_it_was_stopped_is_undone(make_node: Callable[..., Node], clock: Clock) -> None:
+def test_writes_of_a_stopped_script_are_undone(make_node: Callable[..., Node], clock: Clock) -> None:
     clock.step_s = 0.1
     node = make_node(time_max_s=2.0)
     node.eval("redis.call('set', 'k', 'v') while true do end")

@@ -106,7 +106,7 @@ def test_no_object_of_python_can_be_reached(node: Node) -> None:
         "arg",
     ],
 )
-def test_what_reaches_out_of_lua_is_not_there(node: Node, name: str) -> None:
+def test_functions_that_reach_outside_lua_are_absent(node: Node, name: str) -> None:
     text = f"nonexistent global variable '{name}'".encode()
     assert text in node.eval(f"return {name}")
     assert text in node.eval(f"return loadstring('return {name}')()")

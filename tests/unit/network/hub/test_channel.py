@@ -28,7 +28,7 @@ def test_bytes_go_both_ways(line: Line) -> None:
     assert line.channel.unsent == 0
 
 
-def test_what_the_socket_does_not_take_at_once_follows_in_order(line: Line) -> None:
+def test_unsent_bytes_follow_in_order(line: Line) -> None:
     data = b"".join([b"%07d\n" % number for number in range(500_000)])
     line.channel.write(data)
     line.turn()

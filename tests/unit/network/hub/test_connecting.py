@@ -34,7 +34,7 @@ async def test_a_host_is_waited_for_and_that_is_said_once(autojump_clock: trio.t
     assert trio.current_time() == pytest.approx(3.0)
 
 
-async def test_whoever_is_to_stop_waits_no_longer(autojump_clock: trio.testing.MockClock) -> None:
+async def test_stop_ends_the_wait_for_a_name(autojump_clock: trio.testing.MockClock) -> None:
     trio.socket.set_custom_hostname_resolver(Late(1000))
     stop = trio.Event()
     async with trio.open_nursery() as nursery:

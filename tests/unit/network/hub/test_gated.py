@@ -65,12 +65,12 @@ def line() -> Iterator[Line]:
         far.close()
 
 
-def test_what_is_said_without_a_write_leaves_at_once(line: Line) -> None:
+def test_output_without_a_write_leaves_immediately(line: Line) -> None:
     line.says(0, b"pong")
     assert line.heard() == b"pong"
 
 
-def test_what_is_said_with_a_write_leaves_when_that_is_safe(line: Line) -> None:
+def test_output_with_a_write_leaves_when_that_is_safe(line: Line) -> None:
     line.says(0, b"ok", writes=True)
     assert line.heard() == b""
     assert line.channels[0].unsent == 2
@@ -97,7 +97,7 @@ def test_later_commits_hold_back_later_words_only(line: Line) -> None:
     assert line.heard() == b"23"
 
 
-def test_what_is_said_in_the_turn_that_confirms_keeps_its_order(line: Line) -> None:
+def test_output_in_the_confirming_turn_keeps_its_order(line: Line) -> None:
     line.says(0, b"1", writes=True)
 
     def act() -> None:

@@ -89,7 +89,7 @@ def test_a_channel_closed_by_anothers_handler_in_the_same_turn_is_left_alone() -
     far_two.close()
 
 
-def test_what_is_written_while_channels_are_flushed_leaves_in_the_same_turn() -> None:
+def test_output_during_a_flush_leaves_in_the_same_turn() -> None:
     """A flush that fails closes a channel, and its handler tells another."""
     events: list[str] = []
     hub = Hub(lambda: None, lambda: None)

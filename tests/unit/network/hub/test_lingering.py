@@ -38,7 +38,7 @@ def refuse(hub: Hub, channel: Channel) -> None:
     hub.turn(nothing)
 
 
-def test_who_still_sends_reads_why_the_connection_ends(hub: Hub) -> None:
+def test_sending_client_reads_why_the_connection_ends(hub: Hub) -> None:
     channel, handler, far = connected(hub)
     far.setblocking(False)
     far.send(MANY)
@@ -61,7 +61,7 @@ def test_who_still_sends_reads_why_the_connection_ends(hub: Hub) -> None:
         hub.turn(nothing)
 
 
-def test_who_never_ends_is_let_go(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_client_that_never_closes_is_dropped(hub: Hub, monkeypatch: pytest.MonkeyPatch) -> None:
     channel, _, far = connected(hub)
     refuse(hub, channel)
     hub.turn(nothing)

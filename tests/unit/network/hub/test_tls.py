@@ -100,7 +100,7 @@ def test_bytes_go_both_ways(line: Line) -> None:
     assert line.near.unsent == line.far.unsent == 0
 
 
-def test_what_a_turn_writes_leaves_in_one_record(line: Line) -> None:
+def test_output_of_a_turn_leaves_in_one_record(line: Line) -> None:
     line.turn()
     line.hub.turn(lambda: [line.near.write(b"x") for _ in range(100)] and None)
     line.turn()
@@ -120,7 +120,7 @@ def test_much_arrives_in_order(line: Line) -> None:
     assert line.near.room_made > 0
 
 
-def test_nobody_reads_along(ca: tuple[trustme.CA, Path], server: ssl.SSLContext, hub: Hub) -> None:
+def test_traffic_is_encrypted(ca: tuple[trustme.CA, Path], server: ssl.SSLContext, hub: Hub) -> None:
     one, other = socket.socketpair()
     near = TlsPipe.calling(hub, Channel(hub, one), client_context(str(ca[1]), None, None), "db.example")
     near.open(Handler())
@@ -212,7 +212,7 @@ def test_a_server_may_want_a_certificate_too(
 
 
 @pytest.mark.parametrize("said", [b"HTTP/1.1 400 Bad Request\r\n\r\n", b"\x00" * 100])
-def test_who_speaks_no_tls_is_left(hub: Hub, said: bytes) -> None:
+def test_client_without_tls_is_disconnected(hub: Hub, said: bytes) -> None:
     one, other = socket.socketpair()
     handler = Handler()
     TlsPipe.calling(hub, Channel(hub, one), client_context(None, None, None), "db.example").open(handler)

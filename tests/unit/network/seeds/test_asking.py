@@ -95,7 +95,7 @@ async def test_trouble_with_the_source_is_reported_once_and_it_is_read_again(
     assert not members.asked[0]
 
 
-async def test_nobody_is_asked_before_the_source_was_read_unless_by_hand(
+async def test_unread_source_leaves_only_met_addresses_to_ask(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     task, _, members = asking("no answer")
@@ -119,7 +119,7 @@ async def test_a_seed_that_does_not_listen_is_reported_once() -> None:
     assert line["event"].endswith("Connection refused")
 
 
-async def test_it_asks_at_once_when_there_is_somebody_new(autojump_clock: trio.testing.MockClock) -> None:
+async def test_new_seed_is_asked_immediately(autojump_clock: trio.testing.MockClock) -> None:
     task, _, members = asking([])
     members.is_introduced = True
     async with trio.open_nursery() as nursery:
@@ -167,7 +167,7 @@ async def test_source_and_seed_are_silent_until_their_first_answer(monkeypatch: 
 
 
 @pytest.mark.parametrize("trouble", ["no answer", "garbage"])
-async def test_what_was_known_of_seeds_stays_known(
+async def test_known_seeds_survive_a_failing_source(
     trouble: str, autojump_clock: trio.testing.MockClock
 ) -> None:
     port = await a_closed_port()

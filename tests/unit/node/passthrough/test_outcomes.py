@@ -24,7 +24,7 @@ def told(
 
 
 @pytest.mark.parametrize("request_", ["SET k v EX 10", "INCR k", "XADD s 5-1 f v", "XADD s MAXLEN ~ 9 7 f *"])
-def test_what_is_the_same_everywhere_goes_on_as_it_is(request_: str) -> None:
+def test_deterministic_command_is_replicated_unchanged(request_: str) -> None:
     reply = b"$3\r\n5-1\r\n" if " 5-1 " in request_ else b"$3\r\n7-0\r\n" if " 7 " in request_ else b"+OK\r\n"
     expected = [word.encode() for word in request_.split()]
     assert told(request_, reply) == [b"7-0" if word == b"7" else word for word in expected]

@@ -162,7 +162,7 @@ def test_a_flush_of_all_and_writes_beside_it_leave_nothing_wrong() -> None:
     assert_alike(simulation)
 
 
-def test_what_builds_on_a_value_that_is_missing_makes_no_part_of_one() -> None:
+def test_write_on_a_missing_value_makes_no_partial_one() -> None:
     simulation = cluster(8)
     leader = simulation.nodes[NAMES[0]].engine
     key = next(key for key in KEYS if leader.table.of_key(key).is_primary)
@@ -179,7 +179,7 @@ def test_what_builds_on_a_value_that_is_missing_makes_no_part_of_one() -> None:
     assert [held(simulation, name).get(key) for name in NAMES] == [b"1"] * 3
 
 
-def test_what_a_node_has_of_slots_that_are_its_own_again_goes() -> None:
+def test_old_keys_of_regained_slots_are_deleted() -> None:
     simulation = cluster(9)
     simulation.ask(NAMES[0], Level.DC_ONE, b"SET", KEYS[0], b"old")
     simulation.run_for(0.1)
@@ -193,7 +193,7 @@ def test_what_a_node_has_of_slots_that_are_its_own_again_goes() -> None:
     assert held(simulation, NAMES[1]) == {}
 
 
-def test_a_crashed_node_is_empty_and_leads_again() -> None:
+def test_crashed_node_is_empty_and_primary_again() -> None:
     simulation = cluster(7)
     for key in KEYS:
         simulation.ask(NAMES[0], Level.DC_ONE, b"SET", key, b"old")

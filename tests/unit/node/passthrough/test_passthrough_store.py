@@ -38,9 +38,7 @@ def test_replicated_writes_run_in_order_and_count_when_they_have_run(
     assert [args[0] for args in server.heard] == [b"SET", b"INCR", b"DEL"]
 
 
-def test_what_the_server_refuses_is_dropped_with_all_its_keys(
-    store: PassthroughStore, server: TinyServer, later: Queue
-) -> None:
+def test_refused_write_drops_all_its_keys(store: PassthroughStore, server: TinyServer, later: Queue) -> None:
     server.held |= {b"a": b"old", b"b": b"old"}
     server.refuses = {b"a"}
     store.apply(7, [REQUEST, 0, b"a", 1, packed("MSET", "a", "1", "b", "2"), 0])
@@ -62,7 +60,7 @@ def test_a_hint_drops_and_a_flush_drops_everything(
     assert server.held == {}
 
 
-def test_what_has_no_meaning_here_breaks_the_protocol(store: PassthroughStore) -> None:
+def test_effect_with_a_timestamp_is_a_protocol_error(store: PassthroughStore) -> None:
     with pytest.raises(ProtocolError, match="no meaning without timestamps"):
         store.apply(7, [PUT, 0, b"a", 1, b"1", 0])
 
@@ -81,7 +79,7 @@ EARLIER = b"#!lua name=trio_dynomite_plain_1"
         (False, SOURCE, 1, False),
     ],
 )
-def test_a_life_begins_empty_but_not_over_keys_of_others(
+def test_start_empties_the_database_unless_keys_are_foreign(
     store: PassthroughStore,
     server: TinyServer,
     later: Queue,

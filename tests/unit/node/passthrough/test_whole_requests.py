@@ -33,7 +33,7 @@ def test_parts_of_requests_do_not() -> None:
     assert taken(SET[:9], SET[9:], SET) == SET
 
 
-def test_what_hiredis_takes_and_redis_does_not_is_encoded_anew() -> None:
+def test_request_that_only_hiredis_accepts_is_encoded_anew() -> None:
     for odd in (
         b"*2\r\n+GET\r\n$6\r\na\r\n$bc\r\n",
         b"*1\r\n$4\r\nPING\r\n~2\r\n$3\r\nGET\r\n$1\r\na\r\n",
@@ -55,7 +55,7 @@ def test_what_hiredis_takes_and_redis_does_not_is_encoded_anew() -> None:
         min_size=1,
     )
 )
-def test_what_passes_is_what_was_read(commands: list[list[bytes]]) -> None:
+def test_passed_bytes_equal_the_parsed_requests(commands: list[list[bytes]]) -> None:
     data = b"".join(
         b"*%d\r\n" % len(command) + b"".join([b"$%d\r\n%b\r\n" % (len(word), word) for word in command])
         for command in commands

@@ -54,7 +54,7 @@ def test_nothing_and_what_others_wrote() -> None:
         b"\xd7\x01x\x95\xc4\x00\xc0\xc4\x00\x00\x91\x07",
     ],
 )
-def test_what_others_wrote_may_begin_like_an_envelope(data: bytes) -> None:
+def test_foreign_value_may_begin_like_an_envelope(data: bytes) -> None:
     foreign = DRIVER.found(b"key", b"VA %d c5\r\n%b\r\n" % (len(data), data)).record
     assert foreign is not None
     assert foreign[1] == data
@@ -116,7 +116,7 @@ def test_a_key_that_cannot_stand_in_a_line_goes_in_base_64() -> None:
     assert DRIVER.write(b"a b", Entry(VALUE), NOW_MS).startswith(b"ms YSBi ")
 
 
-def test_what_it_does_not_keep() -> None:
+def test_unsupported_values_are_refused() -> None:
     with pytest.raises(CommandError, match="strings only"):
         DRIVER.check(b"key", (0, HASH, 0, 0, ShelvedCells(HASH)))
     with pytest.raises(CommandError, match="item_size"):
@@ -138,7 +138,7 @@ class Server:
         raise AssertionError(reason)
 
 
-def test_what_is_newer_than_a_flush_of_everything_is_written_again() -> None:
+def test_write_newer_than_a_full_flush_is_written_again() -> None:
     server = Server()
     store = UnlistedStore(redis_slot, driver=DRIVER, cache_bytes=1 << 20, now_ms=lambda: NOW_MS)
     store.connection = server

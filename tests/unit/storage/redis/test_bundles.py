@@ -54,7 +54,7 @@ class BlindNode(RemoteNode):
 
 @pytest.mark.parametrize("then", THEN.values(), ids=THEN)
 @pytest.mark.parametrize("made", MADE.values(), ids=MADE)
-def test_a_string_over_what_nobody_has_looked_at(
+def test_string_replaces_a_key_that_was_not_fetched(
     wire: SyncConnection, made: tuple[tuple[bytes, ...], ...], then: tuple[tuple[bytes, ...], ...]
 ) -> None:
     node, like = RemoteNode(wire), Node()
@@ -90,7 +90,7 @@ def test_many_keys_leave_in_a_few_requests(wire: SyncConnection) -> None:
     assert wire.ask("MGET", *keys) == [b"%d" % number for number in range(len(keys))]
 
 
-def test_what_the_server_lost_does_not_hold_up_what_left_beside_it(wire: SyncConnection) -> None:
+def test_lost_key_does_not_hold_up_others_in_its_bundle(wire: SyncConnection) -> None:
     node, like = RemoteNode(wire), Node()
     keys = [b"h:%d" % number for number in range(9)]
     for key in keys:

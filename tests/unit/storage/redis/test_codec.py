@@ -47,7 +47,7 @@ def test_cells(kind: str) -> None:
     check()
 
 
-def test_a_plain_cell_is_its_stamp() -> None:
+def test_plain_cell_is_its_timestamp() -> None:
     assert len(encode_cell("hash", (1 << 90, b"value", 0, 0, None))) == STAMP_BYTES
     assert len(encode_cell("zset", (1 << 90, 1.5, 0, 0, None))) == STAMP_BYTES
     assert len(encode_cell("set", (1 << 90, None, 0, 0, None))) == STAMP_BYTES + 1

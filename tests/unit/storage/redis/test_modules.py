@@ -80,7 +80,7 @@ def test_a_server_that_has_something_else_is_found_out(wire: SyncConnection) -> 
     assert not run(wire, node, b"HGETALL", KEY).was_as_thought
 
 
-def test_what_has_expired_here_is_gone_for_the_command(wire: SyncConnection) -> None:
+def test_expired_key_is_absent_for_the_command(wire: SyncConnection) -> None:
     node = RemoteNode(wire)
     node.run(b"SET", KEY, b"v")
     node.run(b"PEXPIRE", KEY, b"1000")
@@ -90,7 +90,7 @@ def test_what_has_expired_here_is_gone_for_the_command(wire: SyncConnection) -> 
     assert outcome.was_as_thought
 
 
-def test_what_the_server_refuses_to_queue_is_the_reply(wire: SyncConnection) -> None:
+def test_error_at_queueing_is_the_reply(wire: SyncConnection) -> None:
     for request in ((b"NONE", KEY), (b"SET", KEY)):
         outcome = run(wire, RemoteNode(wire), *request)
         assert outcome.reply.startswith(b"-ERR")

@@ -32,7 +32,7 @@ def test_a_user_without_permission_gets_no_figures() -> None:
     assert (room.shortage, room.failure) == (None, None)
 
 
-def test_it_is_asked_now_and_then_and_not_before_it_has_answered() -> None:
+def test_server_is_polled_one_request_at_a_time() -> None:
     room = Room()
     assert room.request(0.0) is not None
     assert room.request(10.0) is None

@@ -60,7 +60,7 @@ def assert_there(node: RemoteNode, like: Node) -> None:
 
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("loss", ["FLUSHALL", "UNLINK", "HDEL"])
-def test_what_the_server_lost_is_written_anew(wire: SyncConnection, kind: str, loss: str) -> None:
+def test_key_lost_by_the_server_is_written_anew(wire: SyncConnection, kind: str, loss: str) -> None:
     node, like = RemoteNode(wire), Node()
     for words in (MAKE[kind], (b"EXPIRE", b"k", FAR)):
         node.run(*words)
@@ -77,9 +77,7 @@ def test_what_the_server_lost_is_written_anew(wire: SyncConnection, kind: str, l
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_what_the_server_lost_is_written_anew_though_it_has_not_changed(
-    wire: SyncConnection, kind: str
-) -> None:
+def test_unchanged_key_lost_by_the_server_is_written_anew(wire: SyncConnection, kind: str) -> None:
     node, like = RemoteNode(wire), Node()
     for words in (MAKE[kind], (b"EXPIRE", b"k", FAR)):
         node.run(*words)
@@ -127,9 +125,7 @@ def test_a_key_that_the_server_removed_is_not_counted(wire: SyncConnection, kind
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_what_was_under_way_when_the_connection_ended_is_written_whole(
-    wire: SyncConnection, kind: str
-) -> None:
+def test_write_on_a_broken_connection_is_repeated_whole(wire: SyncConnection, kind: str) -> None:
     node, like = RemoteNode(wire), Node()
     node.run(*MAKE[kind])
     like.run(*MAKE[kind])
@@ -288,7 +284,7 @@ def test_errors_of_the_server_are_reported(wire: SyncConnection) -> None:
 
 
 @pytest.mark.parametrize("kind", KINDS)
-def test_what_a_full_server_refuses_is_written_when_it_has_room(wire: SyncConnection, kind: str) -> None:
+def test_refused_write_is_stored_when_there_is_room(wire: SyncConnection, kind: str) -> None:
     node, like = RemoteNode(wire), Node()
     node.run(*MAKE[kind])
     like.run(*MAKE[kind])

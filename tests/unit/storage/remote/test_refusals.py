@@ -80,7 +80,7 @@ def test_a_refused_write_is_not_replicated_and_is_written_later() -> None:
     assert not store.cache.busy
 
 
-def test_what_changed_before_it_was_known_is_refused_too() -> None:
+def test_change_before_the_refusal_was_known_is_refused_too() -> None:
     store, server = full()
     channel = Channel()
     fetch(store, server, b"other")
@@ -110,7 +110,7 @@ def two_refused() -> tuple[ListedStore, Server]:
     return store, server
 
 
-def test_it_is_tried_again_with_pauses_and_one_key() -> None:
+def test_refused_write_is_retried_with_pauses_and_one_key() -> None:
     store, server = two_refused()
     asked = []
     for at in range(200):
@@ -127,7 +127,7 @@ def test_it_is_tried_again_with_pauses_and_one_key() -> None:
     assert at_server(server) == at_server(server, b"other") == packed((STAMP + TICK, b"2", 0, 0, None))
 
 
-def test_what_is_refused_again_stays() -> None:
+def test_write_that_is_refused_again_stays_pending() -> None:
     store, server = two_refused()
     server.held.is_full = False
     store.recover(10.0)

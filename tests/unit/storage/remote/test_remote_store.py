@@ -22,7 +22,7 @@ from trio_dynomite.storage.remote.cache import NotFetchedError
 from trio_dynomite.topology.partitioner import redis_slot
 
 
-def test_what_was_not_fetched_is_a_mistake_in_words() -> None:
+def test_unfetched_key_gives_a_clear_error() -> None:
     store, _ = connected()
     assert store.missing([KEY, b"other"]) == [KEY, b"other"]
     with pytest.raises(NotFetchedError, match="'key' must be among the declared keys"):
@@ -160,7 +160,7 @@ def test_a_lost_connection_makes_nothing_safe() -> None:
     assert store.gate.is_shut
 
 
-def test_what_goes_is_what_nobody_needs() -> None:
+def test_cache_evicts_only_unneeded_records() -> None:
     store, server = connected(cache_bytes=20_000)
     fetch(store, server, KEY, b"pinned")
     store.pin([b"pinned"])
@@ -175,7 +175,7 @@ def test_what_goes_is_what_nobody_needs() -> None:
     assert store.get(SLOT, KEY) == (STAMP, b"1", 0, 0, None)
 
 
-def test_what_is_on_its_way_stays() -> None:
+def test_unconfirmed_record_stays_in_the_cache() -> None:
     store, server = connected(cache_bytes=20_000)
     fetch(store, server, KEY)
     put(store, b"1", STAMP)
@@ -188,7 +188,7 @@ def test_what_is_on_its_way_stays() -> None:
     assert store.get(SLOT, KEY) == (STAMP, b"1", 0, 0, None)
 
 
-def test_a_later_life_begins_with_what_the_server_has() -> None:
+def test_restart_begins_with_the_data_of_the_server() -> None:
     store, server = connected()
     fetch(store, server, KEY, b"gone")
     put(store, b"1", STAMP)
@@ -227,7 +227,7 @@ def test_a_string_that_was_refused_leaves_the_key_unknown() -> None:
     assert store.missing([KEY]) == [KEY]
 
 
-def test_a_flush_empties_the_server_and_outlives_the_life() -> None:
+def test_flush_empties_the_server_and_survives_a_restart() -> None:
     store, server = connected()
     fetch(store, server, KEY)
     put(store, b"1", STAMP)
@@ -245,7 +245,7 @@ def test_a_flush_empties_the_server_and_outlives_the_life() -> None:
     assert after.floors[SLOT] == STAMP + TICK
 
 
-def test_an_older_flush_that_comes_late_does_not_lower_the_one_of_the_next_life() -> None:
+def test_late_older_flush_does_not_lower_the_stored_floor() -> None:
     store, server = connected()
     for stamp in (STAMP + TICK, STAMP):
         store.flush(0, 16383, stamp)
@@ -256,7 +256,7 @@ def test_an_older_flush_that_comes_late_does_not_lower_the_one_of_the_next_life(
     assert after.floors[SLOT] == STAMP + TICK
 
 
-def test_what_is_newer_survives_a_flush() -> None:
+def test_newer_records_survive_a_flush() -> None:
     store, server = connected()
     fetch(store, server, KEY, b"{key}old")
     put(store, b"1", STAMP + 5 * TICK)
@@ -319,7 +319,7 @@ def test_a_whole_slot_is_looked_at_once_it_is_here() -> None:
     assert not store.is_open([SLOT], is_full=False)
 
 
-def test_who_asks_for_a_locked_key_waits_in_turn() -> None:
+def test_requests_for_a_locked_key_wait_in_order() -> None:
     store, server = connected()
     fetch(store, server, KEY, b"other")
     said: list[str] = []

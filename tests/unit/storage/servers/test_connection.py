@@ -83,7 +83,7 @@ async def kept(server: Server) -> AsyncIterator[Connection]:
         nursery.cancel_scope.cancel()
 
 
-async def test_it_is_up_once_it_is_greeted(autojump_clock: MockClock) -> None:
+async def test_connection_is_up_after_the_greeting(autojump_clock: MockClock) -> None:
     server = Server()
     async with kept(server) as connection:
         await until_up(connection)
@@ -92,7 +92,7 @@ async def test_it_is_up_once_it_is_greeted(autojump_clock: MockClock) -> None:
     assert server.heard == ["up", "down: the node stops"]
 
 
-async def test_who_is_not_there_is_called_again_ever_more_rarely(autojump_clock: MockClock) -> None:
+async def test_missing_server_is_called_with_growing_pauses(autojump_clock: MockClock) -> None:
     server = Server(refuses="Connection refused")
     async with kept(server) as connection:
         await trio.sleep(60)
@@ -160,7 +160,7 @@ async def test_silence_ends_the_connection_and_fails_waiting_requests(autojump_c
         assert server.heard[-1] == "up"
 
 
-async def test_one_that_takes_a_long_request_bit_by_bit_lives(autojump_clock: MockClock) -> None:
+async def test_server_that_reads_a_long_request_slowly_stays_up(autojump_clock: MockClock) -> None:
     server = Server()
     async with kept(server) as connection:
         await until_up(connection)

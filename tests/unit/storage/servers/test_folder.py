@@ -12,7 +12,7 @@ from trio_dynomite.errors import DynomiteError
 from trio_dynomite.storage.servers.folder import SOCKET_PATH_MAX, ServerFolder, tail_of
 
 
-def test_it_is_made_for_nobody_else(tmp_path: Path) -> None:
+def test_folder_is_private(tmp_path: Path) -> None:
     folder = ServerFolder(tmp_path / "node1" / "redis")
     folder.claim()
     assert stat.S_IMODE(folder.path.stat().st_mode) == 0o700
@@ -35,7 +35,7 @@ def test_where_it_cannot_be_made_that_is_said(tmp_path: Path) -> None:
         ServerFolder(tmp_path / "file" / "redis").claim()
 
 
-def test_whoever_inherited_the_lock_is_found(tmp_path: Path) -> None:
+def test_process_that_inherited_the_lock_is_found(tmp_path: Path) -> None:
     folder = ServerFolder(tmp_path)
     lock = folder.lock()
     assert lock >= 0

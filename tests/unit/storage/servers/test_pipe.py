@@ -84,7 +84,7 @@ def test_the_end_is_reported_before_the_requests_hear_of_it(pipe: ServerPipe) ->
     assert order == ["gone", "request"]
 
 
-def test_what_is_sent_afterwards_is_lost_at_once(pipe: ServerPipe) -> None:
+def test_request_after_the_close_is_lost_immediately(pipe: ServerPipe) -> None:
     got: list[Any] = []
     pipe.send(b"a", lambda reply: pipe.send(b"again", got.append))
     pipe.closed("gone")
@@ -104,7 +104,7 @@ def test_a_reply_may_ask_again(pipe: ServerPipe) -> None:
     assert got == [b"+two\r\n"]
 
 
-def test_whoever_closes_it_leaves_the_others_lost(pipe: ServerPipe, ends: list[str]) -> None:
+def test_close_in_a_callback_loses_the_other_requests(pipe: ServerPipe, ends: list[str]) -> None:
     got: list[Any] = []
     pipe.send(b"a", lambda reply: pipe.close("enough"))
     pipe.send(b"b", got.append)
@@ -135,7 +135,7 @@ def test_room_is_what_the_wire_has_not_taken(pipe: ServerPipe) -> None:
     assert pipe.unsent == 100
 
 
-def test_bytes_and_room_are_signs_of_life(pipe: ServerPipe) -> None:
+def test_received_and_sent_bytes_count_as_activity(pipe: ServerPipe) -> None:
     before = pipe.activity
     pipe.send(b"a", lambda reply: None)
     pipe.received(b"$10\r\nabc")

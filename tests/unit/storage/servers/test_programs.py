@@ -39,7 +39,7 @@ def test_a_configured_program_is_the_one() -> None:
         find_memcached("/opt/none", having("memcached"))
 
 
-def test_who_finds_nothing_says_what_was_looked_for_and_what_helps() -> None:
+def test_missing_program_is_named_with_advice() -> None:
     with pytest.raises(ConfigError) as raised:
         find_redis(MANAGED, having(), lambda: None)
     for word in (
