@@ -76,7 +76,9 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
 
         state = last_run.COMPLETE if settings.rocksdb.durability == ALWAYS else last_run.WRITTEN
     elif engine == kinds.REDIS:
-        state = last_run.COMPLETE if settings.redis.append_only == "always" else last_run.WRITTEN
+        # A managed server is killed with its node. While the disk syncs, it replies before it writes.
+        written = last_run.BEHIND if settings.redis.address is None else last_run.WRITTEN
+        state = last_run.COMPLETE if settings.redis.append_only == "always" else written
     last_run.update_last_run(folder_of(settings, name), engine, state)
 
 

@@ -114,3 +114,15 @@ def test_store_knows_whether_the_last_run_may_have_lost_writes(
     second.close()
 
     assert (first.may_lack_writes, second.may_lack_writes) == (False, may_lack_writes)
+
+
+@pytest.mark.parametrize(("append_only", "may_lack_writes"), [("everysec", True), ("always", False)])
+def test_a_redis_that_is_killed_with_its_node_may_have_lost_writes(
+    tmp_path: Path, append_only: str, may_lack_writes: bool
+) -> None:
+    settings = with_storage(3, Storage(engine="redis", path=str(tmp_path)))
+    settings = evolve(settings, redis=evolve(settings.redis, append_only=append_only))
+    (tmp_path / NODE).mkdir()
+    note_run(settings, NODE, has_stopped=False)
+
+    assert store_maker(settings, NODE)(SLOTS).may_lack_writes is may_lack_writes
