@@ -150,6 +150,20 @@ class _Map:
         everything = list(self.items())
         return everything[draw(len(everything))]
 
+    def orders(self, elements: Iterable[bytes], seen: dict[int, object]) -> Iterator[list[bytes]]:
+        """Return the elements of each bucket of `elements` in their order, except of those in `seen`."""
+        for bucket in map(self._bucket_of, elements) if self._only is None else (self._only,):
+            if bucket and id(bucket) not in seen:
+                seen[id(bucket)] = bucket  # so that no other gets its id
+                yield list(bucket)
+
+    def reorder(self, order: list[bytes]) -> None:
+        """Restore one of these orders, for the elements that its bucket still has."""
+        bucket = self._bucket_of(order[0]) if self._only is None else self._only
+        for element in order:
+            if element in bucket:
+                bucket[element] = bucket.pop(element)
+
     def _all(self) -> list[dict[bytes, CompactCell]]:
         return self._several[1] if self._only is None else [self._only]
 

@@ -10,6 +10,7 @@ from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.data.buckets import Buckets
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.entry_id import decode
 from trio_dynomite.data.record import COUNTS, Record
@@ -27,10 +28,18 @@ class Replaced:
     record: Record | None
     inverses: list[Inverse] = field(factory=list)
     """One for each change of that record's body, in order."""
+    _ordered: dict[int, object] = field(factory=dict)
+    """The buckets whose order the inverses restore."""
 
     def before_cells(self, body: Any, elements: Iterable[bytes]) -> None:
         """Note the cells of some elements, which are written next."""
         if isinstance(body, Cells) and self._has(body):
+            elements, cells = list(elements), body.cells
+            # A script that runs again must draw the same elements, if it makes the names of keys from them.
+            if isinstance(cells, Buckets):
+                self.inverses += [
+                    partial(cells.reorder, one) for one in cells.orders(elements, self._ordered)
+                ]
             self.inverses.append(_of_cells(body, elements))
 
     def before_operation(self, body: Any, operation: Sequence[Any]) -> None:
@@ -47,9 +56,8 @@ class Replaced:
         return self.record is not None and self.record[COUNTS] is body
 
 
-def _of_cells(body: Cells, elements: Iterable[bytes]) -> Inverse:
+def _of_cells(body: Cells, elements: list[bytes]) -> Inverse:
     """Return the inverse of any change to these elements."""
-    elements = list(elements)
     return partial(_restore_cells, body, body.made, elements, list(map(body.cells.get, elements)))
 
 
