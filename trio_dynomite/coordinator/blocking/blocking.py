@@ -194,8 +194,8 @@ class Blocked(Request):
                 self._stake_again()
             elif stake is not None and not stake.is_parked:
                 self._attempt(stake)
-            elif stake is not None and stake.route.primary is not None and stake.route.primary.is_presumed:
-                return  # its link opens: the keys are tried even after the timeout
+            elif stake is not None and not self.has_waited:
+                return  # even after the timeout, since null would say that these keys have nothing
             elif stake is None and self._passed < len(self.stakes) and not self.waits:
                 self.finish(nothing_done("no primary became ready in time"))
             elif self.is_expired or (stake is None and any([one.reply for one in self.stakes])):
@@ -591,7 +591,10 @@ class Blocking:
         """End timeouts, and reservations of nodes that did not answer."""
         now = self.turn.mono_s
         while self._deadlines and self._deadlines[0][0] <= now:
-            heapq.heappop(self._deadlines)[2].expire()
+            _, token, blocked = heapq.heappop(self._deadlines)
+            blocked.expire()
+            if not blocked.is_over:  # what its first attempts wait for may never come
+                heapq.heappush(self._deadlines, (now + self.groups.deadlines.patience_s, token, blocked))
         for entry in (*self._of_peers.values(), *self._reserved):
             if 0 < entry.held_until_s <= now:
                 entry.held_until_s = 0.0  # it has its place still, and may come late
