@@ -92,6 +92,45 @@ def test_script_finds_keys_that_depend_on_time_or_chance(name: str) -> None:
     assert client("DBSIZE") == 2
 
 
+@pytest.mark.parametrize("size", [100, 3000])
+@pytest.mark.parametrize(
+    "members", ["redis.call('SPOP', KEYS[1], 5)", "{redis.call('SMEMBERS', KEYS[1])[1]}"]
+)
+def test_script_that_removes_members_chooses_the_same_in_each_run(members: str, size: int) -> None:
+    cluster = started()
+    client = cluster.client()
+    client(["SADD", "$a", *map(str, range(size))])
+    step = "redis.call('SREM', KEYS[1], one) redis.call('INCR', one)"
+    assert client(["EVAL", f"for _, one in ipairs({members}) do {step} end", "1", "$a"]) is None
+    assert 1 < client("DBSIZE") == 1 + size - client("SCARD $a")
+    assert cluster.count("trials") <= 4
+
+
+@pytest.mark.parametrize(
+    ("push", "take"),
+    [
+        ("RPUSH $a x", "BLPOP $a 0.001"),
+        ("ZADD $a 1 x", "BZPOPMIN $b $a 0.001"),
+        ("XADD $a * f v", "XREAD BLOCK 1 STREAMS $a 0"),
+    ],
+)
+@pytest.mark.parametrize("has_failed", [False, True])
+def test_blocking_command_tries_its_key_although_a_recall_or_failover_outlasts_its_timeout(
+    push: str, take: str, has_failed: bool
+) -> None:
+    cluster = started()
+    client = cluster.client(cluster.borrower, QUORUM) if has_failed else cluster.client()
+    client("MULTI", push, "INCR $c", "EXEC")
+    if has_failed:
+        cluster.run_until(lambda: not cluster.has_loans)
+        cluster.simulation.crash(cluster.primary(cluster.keys["$a"]))
+        cluster.simulation.run_for(0.002)
+    else:
+        cluster.simulation.network.slow[cluster.borrower] = 0.05
+    assert isinstance(client(take), list)
+    assert client("DEL $a", take) is None
+
+
 def test_pipeline_keeps_its_order_around_a_script_that_strays() -> None:
     cluster = started([2, 2, 2])
     for name in cluster.names:
@@ -442,6 +481,18 @@ def test_pipelined_scripts_run_in_order_at_the_borrower_without_a_common_key() -
     ]
     reads = ["EVAL", "return redis.call('GET', ARGV[1])", "2", "$c", "other", "n1"]
     assert client.all(finds, reads, "INCR n1", finds, "GET n2") == [1, b"1", 2, 1, b"1"]
+
+
+@pytest.mark.parametrize(("name", "within_s"), [("ARGV[1]", 0.5), ("math.random(1e9)", 6.0)])
+def test_long_pipeline_of_scripts_that_find_their_own_keys_does_not_time_out(
+    name: str, within_s: float
+) -> None:
+    cluster = started()
+    client, script = cluster.client(level=QUORUM), ["EVAL", f"return redis.call('INCR', {name})", "0"]
+    client([*script, "first"])
+    replies = client.send(*[[*script, str(at)] for at in range(130)])
+    cluster.run_until(lambda: len(replies) == 130, within_s)
+    assert replies == [1] * 130
 
 
 def test_long_pipeline_on_hot_keys_needs_few_recalls() -> None:

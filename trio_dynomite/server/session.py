@@ -403,7 +403,7 @@ class Session(Paced):
             if row is not None and row.takes(len(args)) and pause.holds(self, row, args):
                 held = row
                 return lambda: pause.holds(self, held, args)
-        if self.lanes.joints and not self.server.engine.spanning.may_follow(find(args)):
+        if self.lanes.joints and not self.server.engine.spanning.may_follow(self.lanes, find(args)):
             return lambda: self.lanes.joints
         if self.unanswered.kinds and self._queue and self._announces_too_early(args):
             return lambda: self._queue

@@ -461,11 +461,11 @@ class Borrower:
         A wrong guess costs a loan or another trial: each request runs only on keys that are borrowed."""
         if tried.is_collecting:  # they pass it, or wait for long
             return
-        keys = set(tried.keys)
+        keys, names = set(tried.keys), {tried.name}
         for job in islice(later, _AHEAD):
             if isinstance(job, Recalled) or not job.is_waiting or job.is_collecting:
                 continue
-            if keys.isdisjoint(job.keys):
+            if keys.isdisjoint(job.keys) and job.after not in names:
                 continue
             if job.foreseen == _FORESEEN_MAX:
                 return
@@ -478,6 +478,7 @@ class Borrower:
                 job.foreseen = _FORESEEN_MAX
                 return
             keys.update(job.keys)
+            names.add(job.name)
 
     def _tried(self, job: Job) -> None:
         """Count a trial. If a script finds other keys again, its time and chance become repeatable."""

@@ -61,6 +61,8 @@ _GUARDED_RACKS = 3
 _STRAYING_S = 10.0
 """After a script has strayed, it goes directly to the borrower for this long."""
 _SCRIPTS_MAX = 10_000
+_PIPELINED_MAX = 64
+"""The most scripts of a client at the borrower. Each may need its own rounds, while the others' time runs."""
 _CANNOT_LIST = error(ON_BORROWER)
 _LOST_READ = error("TIMEOUT the node that reads keys of several primaries did not answer")
 
@@ -261,9 +263,10 @@ class Spanning:
             joint.script = name
         return self._start(joint, caller, is_script=True)
 
-    def may_follow(self, row: Row | None) -> bool:
+    def may_follow(self, client: Lanes, row: Row | None) -> bool:
         """Whether a client may submit a command while it has `joints`."""
-        return row is not None and row.name in RUNS_SCRIPTS and self.is_possible
+        has_room = len(client.joints) < _PIPELINED_MAX or bool(client.joints[-1].script)
+        return has_room and row is not None and row.name in RUNS_SCRIPTS and self.is_possible
 
     def are_at_borrower(self, client: Lanes, unanswered: int) -> bool:
         """Whether all of a client's `unanswered` requests are with the borrower. A script that follows them
