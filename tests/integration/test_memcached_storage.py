@@ -45,6 +45,7 @@ def test_strings_are_kept_and_the_rest_is_refused(cluster: LocalCluster) -> None
     for request, refusal in {
         ("HSET", "h", "f", "v"): "memcached storage keeps strings only",
         ("RPUSH", "l", "a"): "memcached storage keeps strings only",
+        ("CLUSTER", "REPAIR", "NOW"): "replicas are not compared",
         ("KEYS", "*"): "cannot list its keys",
         ("DBSIZE",): "cannot list its keys",
         ("SET", "k" * 251, "v"): "memcached storage takes keys",

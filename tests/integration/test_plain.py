@@ -122,12 +122,15 @@ def test_both_protocols_and_a_pipeline(whole: LocalCluster, path: Path) -> None:
 def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:
     node = whole["node1"]
     for request, refusal in {
-        ("MULTI",): "MULTI is not for a cluster without timestamps",
-        ("WATCH", "k"): "WATCH is not for a cluster without timestamps",
-        ("EVAL", "return 1", "0"): "scripts are not for a cluster without timestamps",
+        ("MULTI",): "MULTI does not work in a plain cache",
+        ("WATCH", "k"): "WATCH does not work in a plain cache",
+        ("EVAL", "return 1", "0"): "scripts do not work in a plain cache",
         ("BLPOP", "l", "1"): "commands that wait for a key",
         ("XREAD", "BLOCK", "0", "STREAMS", "x", "$"): "commands that wait for a key",
-        ("CLIENT", "TRACKING", "ON"): "CLIENT TRACKING is not for a cluster without timestamps",
+        ("CLIENT", "TRACKING", "ON"): "CLIENT TRACKING does not work in a plain cache",
+        ("CONFIG", "SET", "read-consistency", "DC_QUORUM"): "must be DC_ONE with",
+        ("CONFIG", "SET", "write-consistency", "DC_SAFE_QUORUM"): "must be DC_ONE or DC_QUORUM with",
+        ("CLUSTER", "REPAIR", "NOW"): "replicas are not compared",
         ("KEYS", "*"): "cannot list its keys",
         ("DBSIZE",): "cannot list its keys",
         ("RENAME", "a", "b"): "CROSSSLOT",
@@ -136,11 +139,11 @@ def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:
         assert refusal in str(node.command(*request)), request
     with client(node, "DC_QUORUM") as connected:
         assert connected.set("k", "v")
-        with pytest.raises(redis.ResponseError, match="needs timestamps"):
+        with pytest.raises(redis.ResponseError, match="a plain cache .* reads at DC_ONE"):
             connected.get("k")
     with (
         client(node, "DC_SAFE_QUORUM") as connected,
-        pytest.raises(redis.ResponseError, match="needs timestamps"),
+        pytest.raises(redis.ResponseError, match="a plain cache .* reads at DC_ONE"),
     ):
         connected.set(key_led_by(whole, node), "v")
 

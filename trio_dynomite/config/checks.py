@@ -23,7 +23,7 @@ from trio_dynomite.model import ENGINES, Level, node_id
 from trio_dynomite.topology.plan import WEIGHT_MAX
 
 Numbered = Sequence[tuple[int, NodeSettings]]
-_PLAIN_READS, _PLAIN_WRITES = (Level.DC_ONE,), (Level.DC_ONE, Level.DC_QUORUM)
+_PLAIN_LEVELS = {"read": (Level.DC_ONE,), "write": (Level.DC_ONE, Level.DC_QUORUM)}
 
 
 def check_cluster(cluster: Cluster) -> Iterator[Problem]:
@@ -110,16 +110,21 @@ def check_servers(storage: Storage, redis: Redis, memcached: Memcached, nodes: N
 def check_plain(
     redis: Redis, storage: Storage, consistency: Consistency, nodes: Numbered
 ) -> Iterator[Problem]:
-    """Check the levels of a cluster without timestamps, which cannot compare replicas."""
+    """Check the levels of a plain cache."""
     if redis.stamps:
         return
     if _engines(storage, nodes) != {kinds.REDIS}:
         yield ("redis", "stamps"), 'may be false only if storage is "redis" for all nodes'
-    for name, able in (("read", _PLAIN_READS), ("write", _PLAIN_WRITES)):
-        level: Level = getattr(consistency, name)
-        if level not in able:
-            words = " or ".join([each.name for each in able])
-            yield ("consistency", name), f"must be {words} with redis.stamps = false, not {level.name}"
+    for kind in _PLAIN_LEVELS:
+        if why := why_not_plain(kind, getattr(consistency, kind)):
+            yield ("consistency", kind), why
+
+
+def why_not_plain(kind: str, level: Level) -> str:
+    """Why a plain cache, which cannot compare replicas, cannot "read" or "write" at a level; "" if it can."""
+    able = _PLAIN_LEVELS[kind]
+    words = " or ".join([each.name for each in able])
+    return "" if level in able else f"must be {words} with redis.stamps = false, not {level.name}"
 
 
 def check_rocksdb(rocksdb: RocksDB) -> Iterator[Problem]:

@@ -16,7 +16,7 @@ if TYPE_CHECKING:
 
 _NO_LIST = (
     "ERR this cluster's storage has only database 0, because it cannot list its keys"
-    " (memcached, or a Redis without timestamps); use database 0"
+    " (memcached, or a plain cache); use database 0"
 )
 
 

@@ -46,7 +46,7 @@ _SYNTAX = replies.error(SYNTAX)
 _COUNT_DEFAULT = 10
 _FLUSHES = frozenset(["flushall", "flushdb"])
 _NO_LIST = replies.error(
-    "ERR this cluster's storage cannot list its keys (memcached, or a Redis without timestamps)"
+    "ERR this cluster's storage cannot list its keys (memcached, or a plain cache)"
 )
 
 

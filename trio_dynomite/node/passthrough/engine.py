@@ -65,13 +65,13 @@ class NoRepair(AntiEntropy):
 
 
 pack = hiredis.pack_command
-_NO_LEVEL = error("ERR this level compares replicas, for which a cluster needs timestamps (redis.stamps)")
+_NO_LEVEL = error("ERR a plain cache (redis.stamps) reads at DC_ONE, and writes at DC_ONE or DC_QUORUM")
 _MAY_WAIT = ("xread", "xreadgroup")
 """Commands that wait only if an argument says so."""
 _NO_KEYS = error("ERR syntax error")
-_BLOCKS = error("ERR commands that wait for a key are not for a cluster without timestamps (redis.stamps)")
-_NO_MEMCACHED = error("ERR memcached's clients are not served without timestamps (redis.stamps)")
-_SCRIPTS = error("ERR scripts are not for a cluster without timestamps (redis.stamps)")
+_BLOCKS = error("ERR commands that wait for a key do not work in a plain cache (redis.stamps)")
+_NO_MEMCACHED = error("ERR memcached's clients do not work with a plain cache (redis.stamps)")
+_SCRIPTS = error("ERR scripts do not work in a plain cache (redis.stamps)")
 
 
 @define(eq=False)

@@ -43,7 +43,7 @@ _REFUSED = frozenset(
     ]
 )
 _NONE: list[bytes] = []
-_WITHOUT = "ERR {} is not for a cluster without timestamps (redis.stamps)"
+_WITHOUT = "ERR {} does not work in a plain cache (redis.stamps)"
 
 
 @define

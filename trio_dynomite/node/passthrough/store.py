@@ -102,7 +102,7 @@ class PassthroughStore(Store):
                 self._empty(then)
             else:
                 self.connection.close(
-                    "the server's database has keys that no node without timestamps put there, and would be"
+                    "the server's database has keys that no node of a plain cache put there, and would be"
                     " emptied: choose another, or empty it"
                 )
 

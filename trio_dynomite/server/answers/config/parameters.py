@@ -13,6 +13,7 @@ from attrs import evolve
 
 from trio_dynomite import descriptors
 from trio_dynomite.access.passwords import hash_of
+from trio_dynomite.config.checks import why_not_plain
 from trio_dynomite.model import Level
 from trio_dynomite.server.answers.answer import is_cluster, number_within
 from trio_dynomite.server.answers.config.inert_parameters import INERT, check
@@ -54,20 +55,22 @@ _INT_MAX = 2**31 - 1
 _CLIENTS_MOST = 2**32 - 1
 
 
-def _level(value: bytes) -> Level:
+def _level(server: Server, kind: str, value: bytes) -> Level:
     word = value.decode("utf-8", "replace").upper()
     if word not in Level.__members__:
         raise ValueError(f"argument(s) must be one of the following: {', '.join(Level.__members__)}")
+    if server.settings.is_passthrough and (why := why_not_plain(kind, Level[word])):
+        raise ValueError(why)
     return Level[word]
 
 
 def _set_read_level(server: Server, value: bytes) -> Act:
-    level = _level(value)
+    level = _level(server, "read", value)
     return lambda: server.set_levels(level, server.write_level)
 
 
 def _set_write_level(server: Server, value: bytes) -> Act:
-    level = _level(value)
+    level = _level(server, "write", value)
     return lambda: server.set_levels(server.read_level, level)
 
 
