@@ -33,7 +33,7 @@ class Saved(NamedTuple):
 
 def save(node: Document, login: Login) -> Saved:
     """Make a backup of a node, and wait for it."""
-    from trio_dynomite.client.errors import ClientError
+    from trio_dynomite.client.errors import AuthenticationError, ClientError
     from trio_dynomite.client.sync import Dynomite
     from trio_dynomite.client.topology import single
 
@@ -49,6 +49,8 @@ def save(node: Document, login: Login) -> Saved:
             accepted_s = time.monotonic()
             while not is_over(after := _facts(db), before, time.monotonic() - accepted_s):
                 time.sleep(_POLL_S)
+    except AuthenticationError:
+        return Saved(name, "the login was refused: give --password-file, and --user unless it is the default")
     except ClientError as error:
         return Saved(name, str(error).removeprefix("ERR "))
     is_made = after["rdb_saves"] != before["rdb_saves"]

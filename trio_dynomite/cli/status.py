@@ -89,7 +89,8 @@ def lines(document: Document, width: int, style: Style, *, has_all: bool = False
 def calm(document: Document, width: int, style: Style) -> list[list[str]]:
     """What to say where nothing is wrong and nothing under way."""
     nodes = document["nodes"]
-    serve = f"All {len(nodes)} nodes are serving." if len(nodes) > 1 else f"{nodes[0]['name']} is serving."
+    every = "Both" if len(nodes) == 2 else f"All {len(nodes)}"
+    serve = f"{every} nodes are serving." if len(nodes) > 1 else f"{nodes[0]['name']} is serving."
     hints = sum(hint["hints"] for hint in document["hints"])
     waiting = f"{words.many(hints, 'hint')} must be delivered" if hints else "no hints are waiting"
     said = [(SERVES, f"{serve} No repair is running, and {waiting}.")]

@@ -11,6 +11,7 @@ from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import _saving, backup
 from trio_dynomite.cli._saving import Login, Saved
 from trio_dynomite.cli._style import PLAIN
+from trio_dynomite.client.errors import AuthenticationError
 
 NODES = node("n0"), node("n1", rack="b", engine="rocksdb"), down("n2", rack="c")
 
@@ -44,6 +45,14 @@ def test_each_node_says_where_its_backup_is(
         assert (code, len(json.loads(output)["backups"])) == (0, 1)
         assert typed("backup", str(file), "--node", "n7")[0] == 2
     assert logins == {Login(None, "secret"), Login("me", None)}
+
+
+def test_a_refused_login_names_the_options(monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: object, **__: object) -> None:
+        raise AuthenticationError("NOAUTH")
+
+    monkeypatch.setattr("trio_dynomite.client.sync.Dynomite", refuse)
+    assert "give --password-file" in _saving.save(node("n0"), Login(None, None)).failure
 
 
 def test_for_people() -> None:

@@ -201,10 +201,12 @@ function calm() {
     isAll &&
       listItem(
         "up",
-        nodes.length > 1 ? `All ${nodes.length} nodes are serving` : `${nodes[0].name} is serving`,
+        nodes.length > 1
+          ? `${nodes.length === 2 ? "Both" : `All ${nodes.length}`} nodes are serving`
+          : `${nodes[0].name} is serving`,
         "",
         waiting
-          ? `${many(waiting, "hint")} wait to be delivered.`
+          ? `${many(waiting, "hint")} must be delivered.`
           : "No repair is running, and no hints are waiting.",
       ),
     rate > 0 &&

@@ -121,7 +121,7 @@ class Server:
 
     def _checked(self, command: object, reply: Any) -> Any:
         if is_error(reply):
-            advice = "; give it in a URL, redis://:PASSWORD@HOST, or in the environment (see --help)"
+            advice = " Give the password in a URL, redis://:PASSWORD@HOST, or in the environment (see --help)"
             is_secret = is_error(reply, "NOAUTH", "WRONGPASS")
             error = LostError if is_error(reply, *TEMPORARY_CODES) else MigrationError
             raise error(f"{self.name} refuses {command!s}: {reply}{advice if is_secret else ''}")
