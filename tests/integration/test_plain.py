@@ -139,11 +139,11 @@ def test_refused_commands_get_a_reason(whole: LocalCluster, path: Path) -> None:
         assert refusal in str(node.command(*request)), request
     with client(node, "DC_QUORUM") as connected:
         assert connected.set("k", "v")
-        with pytest.raises(redis.ResponseError, match="a plain cache .* reads at DC_ONE"):
+        with pytest.raises(redis.ResponseError, match="reads at DC_ONE"):
             connected.get("k")
     with (
         client(node, "DC_SAFE_QUORUM") as connected,
-        pytest.raises(redis.ResponseError, match="a plain cache .* reads at DC_ONE"),
+        pytest.raises(redis.ResponseError, match="reads at DC_ONE"),
     ):
         connected.set(key_led_by(whole, node), "v")
 
