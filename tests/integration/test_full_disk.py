@@ -84,6 +84,9 @@ def test_a_write_that_fails_is_done_when_there_is_room(
     filler.unlink()
     wait_until(lambda: node.command("SET", "after", "1") == b"OK", "it heals")
     assert whole_log(node).count("node.state state=NORMAL") == lives == 1
+    if engine == "redis":  # it can reply before it writes to its file, and with "always" a full disk ends it
+        with redis.Redis(unix_socket_path=str(small_disk / node.name / "redis" / "socket")) as server:
+            wait_until(lambda: not server.info("persistence")["aof_buffer_length"], "it has written")
     node.kill()
     node.start()
     node.wait_ready()

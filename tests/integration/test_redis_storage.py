@@ -130,7 +130,8 @@ def test_the_core_answers_as_in_memory_with_a_tiny_cache_and_the_server_has_it_a
         return found
 
     storage = {"engine": "redis", "path": str(tmp_path), "cache": "1mb"}
-    with PatientCluster({"dc1": [1]}, {"storage": storage}) as ours, PatientCluster({"dc1": [1]}) as like:
+    sections = {"storage": storage, "redis": {"append_only": "always"}}  # it is killed
+    with PatientCluster({"dc1": [1]}, sections) as ours, PatientCluster({"dc1": [1]}) as like:
         for result, wanted in zip(results(ours["node1"]), results(like["node1"]), strict=True):
             assert result == wanted
         if not why_missing():
