@@ -56,6 +56,9 @@ def test_at_sighup_the_configuration_is_read_again(alone: LocalNode) -> None:
     assert "setting changed setting=limits.clients before=50 now=60" in told
     assert "setting not changed setting=limits.hints" in told
 
+    rewrite(alone, "[limits]", '[consistency]\nread = "DC_QUORUM"\n[limits]')
+    wait_logged(alone, "setting=consistency.read before=DC_ONE now=DC_QUORUM")
+
 
 def test_a_password_in_the_file_is_asked_for_from_then_on(alone: LocalNode) -> None:
     rewrite(alone, "[limits]", '[access]\nrequirepass = "first"\n[limits]')

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from enum import Enum
 from functools import partial
 
 import trio
@@ -20,6 +21,7 @@ from trio_dynomite.protocol.replies import OK, error, simple
 from trio_dynomite.server.answers.config import rewrite
 from trio_dynomite.server.answers.config.parameters import parameters
 from trio_dynomite.server.answers.config.reload import put_in_force
+from trio_dynomite.wording import quoted_value
 
 log = get_logger()
 
@@ -77,7 +79,7 @@ class Reload:
             self.node.hub.turn(lambda: outcomes.extend(put_in_force(server, before, settings)))
         log.info("configuration read again", changes=len(outcomes))
         for change, why in outcomes:
-            shown = {} if change.is_secret else {"before": change.before, "now": change.now}
+            shown = {} if change.is_secret else {"before": _shown(change.before), "now": _shown(change.now)}
             if why:
                 log.warning("setting not changed", setting=change.setting, **shown, reason=why)
             else:
@@ -124,6 +126,13 @@ class Reload:
             first = file.overridden()
             reply = _reply(lost, {name: first[name] for name in names if name in first})
         node.hub.turn(lambda: done(reply))
+
+
+def _shown(value: object) -> object:
+    """A value for the log: levels and flags as the file has them."""
+    if isinstance(value, Enum):
+        return value.name
+    return quoted_value(value) if isinstance(value, bool) else value
 
 
 def _with(settings: Settings, other: Settings, names: Iterable[str]) -> Settings:
