@@ -18,7 +18,13 @@ from trio_dynomite.errors import ConfigError, DynomiteError
 from trio_dynomite.model import Endpoint
 from trio_dynomite.network.hub.hub import Hub
 from trio_dynomite.node import storage_session
-from trio_dynomite.node.storage_session import Wishes, connection_to, facts_of, managed_server
+from trio_dynomite.node.storage_session import (
+    Wishes,
+    check_certificates,
+    connection_to,
+    facts_of,
+    managed_server,
+)
 from trio_dynomite.storage.servers.connection import Connection
 from trio_dynomite.storage.servers.handshake import Step, failed, packed
 from trio_dynomite.storage.servers.managed import ManagedServer
@@ -236,8 +242,11 @@ async def test_certificates_that_are_not_there_are_a_mistake(
     hub: Hub, tmp_path: Path, wishes: Wishes
 ) -> None:
     redis = Redis(address=Endpoint(host="a", port=1), tls=True, tls_ca=str(tmp_path / "none.pem"))
+    settings = Settings(storage=ON_REDIS, redis=redis, nodes=())
     with pytest.raises(ConfigError, match=r"redis\.tls"):
-        datastore_of(Settings(storage=ON_REDIS, redis=redis, nodes=()), tmp_path, hub, wishes)
+        check_certificates(settings)
+    with pytest.raises(OSError, match=r"redis\.tls_ca"):  # later, only an attempt to connect fails
+        await datastore_of(settings, tmp_path, hub, wishes).connection.dial()
 
 
 async def test_a_server_that_wants_tls_is_guessed(

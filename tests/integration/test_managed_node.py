@@ -11,7 +11,9 @@ import pytest
 
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration.admin_port import get, request
+from tests.integration.certificates import certify
 from tests.integration.storage_servers import facts, kill_server, server_of, wait_replaced
+from trio_dynomite.storage.last_run import BEHIND, LastRun, read_last_run
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, Sections, wait_until
 from trio_dynomite.testing.processes import freeze, is_alive
 
@@ -122,6 +124,23 @@ def test_a_reload_at_the_end_of_a_stop_is_no_crash(node: LocalNode) -> None:
     wait_until(has_ended, "the node ends")
     assert node.process is not None
     assert node.process.wait() == 0
+
+
+@pytest.mark.parametrize("engine", ["redis"])
+def test_a_redis_that_is_killed_at_a_stop_may_lack_writes(node: LocalNode, tmp_path: Path) -> None:
+    freeze(server_of(node))
+    node.send_signal(signal.SIGTERM)
+    assert node.process is not None
+    assert node.process.wait(PATIENCE_S) == 0
+    assert read_last_run(tmp_path / node.name) == LastRun("redis", BEHIND)
+
+
+def test_certificates_outlast_a_crashed_server_while_their_files_are_replaced(sections: Sections) -> None:
+    cluster = PatientCluster({"dc1": [1]}, {**sections, "tls": {}})
+    certify(cluster)
+    with cluster:
+        (cluster.directory / "certs" / "node1.key").write_text("")
+        wait_replaced(cluster["node1"], kill_server(cluster["node1"]))
 
 
 def test_a_clean_stop_is_not_logged_as_a_lost_server(node: LocalNode) -> None:

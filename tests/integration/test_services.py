@@ -11,6 +11,7 @@ import hiredis
 import pytest
 import trio
 
+from tests.servers import KINDS, started
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.config import Settings, load
 from trio_dynomite.node.process import NodeProcess
@@ -226,6 +227,21 @@ async def test_storage_connection_ends_the_session_and_the_server_continues(
         assert await ask(second, "GET", "key") == b"kept"
         assert server.starts == 1
         process.cancel_scope.cancel()
+
+
+async def test_a_restart_of_an_external_server_is_noticed(cluster: Cluster, tmp_path: Path) -> None:
+    async def may_lack_writes(path: str) -> bool:
+        storage = f'[storage]\nengine = "redis"\npath = "{tmp_path}"\n[redis]\naddress = "unix:{path}"'
+        async with running(cluster("a", storage)) as (node,):
+            assert await ask(node, "APPEND", "key", "x") == len(found) + 1
+            return node.engine.store.may_lack_writes
+
+    found: list[bool] = []
+    for _ in range(2):
+        with started(KINDS[0], tmp_path, "--appendonly", "yes", "--appendfsync", "always") as path:
+            for _ in range(2):
+                found.append(await may_lack_writes(path))
+    assert found == [False, False, True, False]
 
 
 async def test_a_stop_during_the_load_leaves_a_backup_as_it_is(cluster: Cluster, tmp_path: Path) -> None:

@@ -43,9 +43,9 @@ async def run(
     TakenError if another process has the node's ports or data."""
     stop = trio.Event() if stop is None else stop
 
-    def begin(managed: ManagedServer | None = None) -> NodeProcess:
+    def begin(managed: ManagedServer | None = None, before: NodeProcess | None = None) -> NodeProcess:
         nonlocal asks_for_share
-        node = NodeProcess(settings, name, managed)
+        node = NodeProcess(settings, name, managed, before.certificates if before else None)
         node.engine.moves.must_ask, asks_for_share = asks_for_share, False
         if reload is not None:
             reload.begin(node)
@@ -61,22 +61,29 @@ async def run(
     if own.storage.engine not in kinds.SERVED:
         await begin().run(stop, task_status)
         return
-    from trio_dynomite.node.storage_session import managed_server  # most nodes keep their records themselves
+    # Most nodes keep their records themselves.
+    from trio_dynomite.node.storage_session import check_certificates, managed_server
 
+    check_certificates(own)
     managed = managed_server(own, store_factory.folder_of(own, name))
+    last = None
     async with trio.open_nursery() as nursery:
         if managed is not None:
             await unless_set(stop, partial(nursery.start, managed.run))  # it may load for long
-        await _live_on(lambda: begin(managed), stop, _FirstTime(task_status))
+        last = await _live_on(partial(begin, managed), stop, _FirstTime(task_status))
         nursery.cancel_scope.cancel()
+    if managed is not None and managed.has_ended_in_order and last is not None:
+        await last.note_stop()
 
 
-async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]) -> None:
-    """Run the node again and again, until `stop` is set."""
+async def _live_on(
+    begin: Callable[[NodeProcess | None], NodeProcess], stop: trio.Event, status: trio.TaskStatus[None]
+) -> NodeProcess | None:
+    """Run the node again and again, until `stop` is set. Return the last run."""
     before: NodeProcess | None = None
     while not stop.is_set():
         began_s = trio.current_time()
-        process = begin()
+        process = begin(before)
         if before is not None:
             process.engine.store.may_lack_writes = True  # the server may have restarted from older files
             carry_over(before, process)
@@ -87,6 +94,7 @@ async def _live_on(begin: Callable[[], NodeProcess], stop: trio.Event, status: t
         if trio.current_time() < began_s + _SHORT_S:
             with trio.move_on_after(_PAUSE_S):
                 await stop.wait()
+    return before
 
 
 @define

@@ -72,6 +72,8 @@ class NodeProcess:
     name: str
     managed: ManagedServer | None = None
     """The node's own storage server, if it has one. It outlives a session with it."""
+    certificates: Certificates | None = None
+    """Where TLS is used. Those of an earlier run stay, since the files may be half replaced."""
     raw: RawNode = field(init=False)
     engine: Engine = field(init=False)
     hub: Hub = field(init=False)
@@ -88,8 +90,6 @@ class NodeProcess:
     services: Services = field(init=False)
     """All tasks of the running node."""
     supervisors: Supervisors = field(init=False)
-    certificates: Certificates | None = None
-    """Where TLS is used."""
     handshakes: Handshakes = field(init=False)
     """Of clients."""
     peer_handshakes: Handshakes = field(init=False)
@@ -147,7 +147,7 @@ class NodeProcess:
         """Make the listeners, and the caller of other nodes."""
         settings, server = self.settings, self.server
         if settings.uses_tls(self.name):
-            self.certificates = Certificates(settings.tls)
+            self.certificates = self.certificates or Certificates(settings.tls)
             server.certificate_days = self.certificates.days_left
         node, roster = self.engine.node, self.engine.roster
         security = Security(settings=settings.peers, place=(node.datacenter, node.rack))
@@ -228,7 +228,12 @@ class NodeProcess:
                 log_event("stop.unsent", peers=self._left_behind)
                 if not isinstance(sys.exc_info()[1], Exception):  # do not hide a crash
                     raise UnsentError("the node has stopped, and data that only it had may be lost")
-        if stop.is_set() and self.engine.roster.has_served and not self.engine.store.has_unstored:
+        if stop.is_set() and self.managed is None:  # a managed server has yet to write its files
+            await self.note_stop()
+
+    async def note_stop(self) -> None:
+        """Note that the files have every write, if the node has stored them all."""
+        if self.engine.roster.has_served and not self.engine.store.has_unstored:
             await self._note_run(has_stopped=True)
 
     async def _start_services(self) -> None:
@@ -236,6 +241,8 @@ class NodeProcess:
         start, start_soon = self.services.start, self.services.start_soon
         await start("hub", self.hub.run)
         start_soon("admin", self.admin.run)
+        if self.certificates is not None:
+            start_soon("certificates", self.certificates.run)
         if self.storage is not None:
             await start("storage connection", partial(self._keep_storage, self.storage))
         await self.services.nursery.start(self._note_start)
@@ -249,7 +256,6 @@ class NodeProcess:
             start_soon("disk tidying", tidying.run)
             start_soon("backups", backups.run)
         if self.certificates is not None:
-            start_soon("certificates", self.certificates.run)
             start_soon("client handshakes", self.handshakes.run)
             start_soon("peer handshakes", self.peer_handshakes.run)
         await start("hinted handoff", self._hand_off_hints)

@@ -7,6 +7,7 @@ back, a new session begins, and the node copies what it missed (`lifecycle.py`).
 """
 
 import os
+import secrets
 import shutil
 import ssl
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -35,7 +36,14 @@ from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.connection import Connection
 from trio_dynomite.storage.servers.folder import ServerFolder
-from trio_dynomite.storage.servers.handshake import Greeted, Step, memcached_steps, packed, redis_steps
+from trio_dynomite.storage.servers.handshake import (
+    Greeted,
+    Step,
+    memcached_steps,
+    packed,
+    redis_steps,
+    run_step,
+)
 from trio_dynomite.storage.servers.managed import ManagedServer
 from trio_dynomite.storage.servers.pipe import Scanner, ServerPipe
 from trio_dynomite.storage.servers.programs import (
@@ -76,15 +84,23 @@ def managed_server(settings: Settings, folder: Path) -> ManagedServer | None:
     return None if settings.memcached.address else _managed_memcached(settings.memcached, folder)
 
 
+def check_certificates(settings: Settings) -> None:
+    """Raise ConfigError if the certificates for the node's server cannot be used."""
+    if settings.storage.engine == kinds.REDIS and _is_secure(settings.redis):
+        try:
+            _context(settings.redis)
+        except OSError as why:
+            raise ConfigError("redis", (ConfigProblem("redis.tls", str(why)),)) from why
+
+
 def connection_to(settings: Settings, managed: ManagedServer | None, hub: Hub, wishes: Wishes) -> Connection:
-    """Make the connection to a node's server. Raises ConfigError if a certificate cannot be used."""
+    """Make the connection to a node's server."""
     if settings.storage.engine == kinds.REDIS:
         redis = settings.redis
-        is_secure = redis.tls and redis.address is not None and bool(redis.address.host)
         return _connection(
             settings,
             redis,
-            (managed, hub, wishes, _context(redis) if is_secure else None),
+            (managed, hub, wishes, partial(_context, redis) if _is_secure(redis) else None),
             (ReplyScanner, _redis_greeting(redis, managed is None, wishes), REDIS_PING),
         )
     return _connection(
@@ -116,14 +132,15 @@ def _redis_greeting(redis: Redis, is_external: bool, wishes: Wishes) -> Callable
 def _connection(
     settings: Settings,
     section: Redis | Memcached,
-    ends: tuple[ManagedServer | None, Hub, Wishes, ssl.SSLContext | None],
+    ends: tuple[ManagedServer | None, Hub, Wishes, Callable[[], ssl.SSLContext] | None],
     language: tuple[Callable[[], Scanner], Callable[[Greeted], Iterable[Step]], bytes],
 ) -> Connection:
     managed, hub, wishes, tls = ends
     new_scanner, steps, ping = language
 
     async def dial() -> CalledLine:
-        return await call(hub, _endpoint(section, managed), _UNLIMITED, tls)
+        # Each attempt reads the certificates, which may be renewed meanwhile.
+        return await call(hub, _endpoint(section, managed), _UNLIMITED, None if tls is None else tls())
 
     connection = Connection(
         address=str(section.address or f"managed in {managed and managed.folder.path}"),
@@ -232,12 +249,15 @@ def _bundled_valkey() -> str | None:
         return None
 
 
+def _is_secure(redis: Redis) -> bool:
+    return redis.tls and redis.address is not None and bool(redis.address.host)
+
+
 def _context(redis: Redis) -> ssl.SSLContext:
     try:
         return client_context(redis.tls_ca, redis.tls_cert, redis.tls_key, verify=redis.tls_verify)
     except OSError as why:
-        problem = f"the files of redis.tls_ca, tls_cert and tls_key cannot be used: {why}"
-        raise ConfigError("redis", (ConfigProblem("redis.tls", problem),)) from why
+        raise OSError(f"the files of redis.tls_ca, tls_cert and tls_key cannot be used: {why}") from why
 
 
 _NOTES = 1
@@ -275,6 +295,11 @@ class StorageSession:
     def count(self, keys: int) -> None:
         """Note how many keys the server has."""
         self.keys = keys
+
+    def know_run(self, run: bytes) -> None:
+        """Note which run of the server it is. An unknown one is like no other."""
+        assert isinstance(self.store, ListedStore)
+        self.store.server_run = run or secrets.token_bytes()
 
     def _begun(self) -> None:
         store = self.store
@@ -328,11 +353,13 @@ def _counts_of(store: RemoteStore | PassthroughStore) -> Mapping[str, Callable[[
 def open_session(
     settings: Settings, name: str, managed: ManagedServer | None, hub: Hub, store: Store
 ) -> StorageSession:
-    """Make the session for the store of node `name`. Raises ConfigError if a certificate cannot be used."""
+    """Make the session for the store of node `name`."""
     assert isinstance(store, RemoteStore | PassthroughStore)
     service = StorageSession(store, managed)
     has_stamps = settings.storage.engine == kinds.REDIS and settings.redis.stamps
     own = [*load_steps(), commands_step(service.know), size_step(service.count)]
+    if managed is None:
+        own.append(run_step(service.know_run))
     steps = own if has_stamps else []
     owner = f"{settings.cluster.name}/{name}"
     wishes = Wishes(on_up=service.up, on_down=service.down, steps=steps, owner=owner)

@@ -75,10 +75,10 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
         from trio_dynomite.storage.rocksdb.opening import ALWAYS
 
         state = last_run.COMPLETE if settings.rocksdb.durability == ALWAYS else last_run.WRITTEN
-    elif engine == kinds.REDIS:
-        # A managed server is killed with its node. While the disk syncs, it replies before it writes.
-        written = last_run.BEHIND if settings.redis.address is None else last_run.WRITTEN
-        state = last_run.COMPLETE if settings.redis.append_only == "always" else written
+    elif engine == kinds.REDIS and (settings.redis.address or settings.redis.append_only == "always"):
+        # Otherwise it is killed with its node, and while the disk syncs, it replies before it writes.
+        # The store notices the restart of an external server by itself.
+        state = last_run.COMPLETE
     last_run.update_last_run(folder_of(settings, name), engine, state)
 
 

@@ -26,7 +26,7 @@ from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counte
 from trio_dynomite.storage.store import Store
 
 _FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
-_UNSETTLED = b"U"
+_UNSETTLED, _SERVER_RUN = b"U", b"S"
 _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
 _SKEW_MS = 5000
@@ -48,6 +48,8 @@ class ListedStore(BatchedStore):
     """Number of commands that the server answered itself."""
     module_commands: frozenset[str] = frozenset()
     """Names of the commands of the server's modules."""
+    server_run: bytes = b""
+    """The run of an external server. Another run may have begun from files that lack the last writes."""
     _waiting: dict[int, list[Look]] = field(factory=dict)
     """Slots whose listing was requested."""
     _has_listed: bool = False
@@ -73,6 +75,7 @@ class ListedStore(BatchedStore):
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")
         self.libraries = notes.get(_LIBRARIES, b"")
+        self.may_lack_writes |= notes.get(_SERVER_RUN, self.server_run) != self.server_run
         self.unsettled = partial(bytes, notes.get(_UNSETTLED, b""))
         for name, value in notes.items():
             if name[:1] == _CUTOFF:
@@ -291,6 +294,7 @@ class ListedStore(BatchedStore):
         """As in `Store`; the server keeps it, too."""
         super().keep_identity(identity)
         self._notes[_IDENTITY] = identity
+        self._notes[_SERVER_RUN] = self.server_run  # not before the identity, which says if data is behind
 
     def keep_members(self, members: bytes) -> None:
         """As in `Store`; the server keeps them, too."""

@@ -94,6 +94,19 @@ def _other_owner(owner: str, database: int, reply: bytes) -> str:
     return ""
 
 
+def run_step(on_run: Callable[[bytes], None]) -> Step:
+    """Return the step that asks for an id which changes when the server restarts, or has been a replica.
+
+    It is empty if the server does not tell."""
+
+    def run(reply: bytes) -> str:
+        ids = re.findall(rb"^(?:run_id|master_replid):(\w+)", reply, re.MULTILINE)
+        on_run(b" ".join(ids))
+        return ""
+
+    return Step(packed("INFO"), run)
+
+
 def _alive(reply: bytes) -> str:
     """Check the reply to PING. A server that cannot write its file refuses that, too."""
     error = failed(reply)

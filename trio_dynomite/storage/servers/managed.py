@@ -48,8 +48,7 @@ class ManagedServer:
     on_ready: Callable[[], None] = lambda: None
     """Called whenever the server is ready for connections."""
     grace_s: float = 1.5
-    """How long the server may take to stop; less than the node's supervisor waits for the node. Redis writes
-    its file first, so killing it afterwards loses nothing."""
+    """How long the server may take to stop; less than the node's supervisor waits for the node."""
     version: str = ""
     pid: int | None = None
     """The process id, while it runs."""
@@ -58,6 +57,8 @@ class ManagedServer:
     """Unexpected ends in a row."""
     last_end: str = ""
     """How it ended, with its last output."""
+    has_ended_in_order: bool = False
+    """Whether its last process was ready and has exited with 0, so that its files have every write."""
     _was_ready: bool = False
     _backoff_s: float = field(default=BACKOFF_FIRST_S, init=False)
 
@@ -107,13 +108,15 @@ class ManagedServer:
             os.close(lock)
         self.pid = server.pid
         self.starts += 1
+        is_ready = False
         try:
-            if await self._became_ready(server):
+            if is_ready := await self._became_ready(server):
                 self._ready(server.pid, trio.current_time() - started_s, task_status)
                 await server.wait()
         finally:
             self.pid = None
             await server.stop(self.grace_s)
+            self.has_ended_in_order = is_ready and server.process.returncode == 0
         self._ended(server, trio.current_time() - started_s, log_size)
 
     async def _take_lock(self) -> int:
