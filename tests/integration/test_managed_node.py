@@ -135,6 +135,26 @@ def test_a_redis_that_is_killed_at_a_stop_may_lack_writes(node: LocalNode, tmp_p
     assert read_last_run(tmp_path / node.name) == LastRun("redis", BEHIND)
 
 
+@pytest.mark.parametrize("engine", ["redis"])
+@pytest.mark.parametrize(
+    ("changed", "problem"),
+    [
+        ({"storage": {}}, "the engine 'memory' cannot read"),
+        ({"redis": {"append_only": "no"}}, "are not read"),
+    ],
+    ids=["engine", "append_only"],
+)
+def test_a_single_node_does_not_start_empty_beside_the_files_of_its_redis(
+    cluster: PatientCluster, node: LocalNode, sections: Sections, changed: Sections, problem: str
+) -> None:
+    node.kill()
+    changed = {**sections, "redis": {}, **changed}
+    cluster.configure({**changed, "storage": {**changed["storage"], "path": sections["storage"]["path"]}})
+    node.start()
+    wait_until(lambda: not node.is_running, "it refuses to start")
+    assert problem in node.log_text()
+
+
 def test_certificates_outlast_a_crashed_server_while_their_files_are_replaced(sections: Sections) -> None:
     cluster = PatientCluster({"dc1": [1]}, {**sections, "tls": {}})
     certify(cluster)

@@ -5,7 +5,8 @@ from pathlib import Path
 from attrs import frozen
 
 from trio_dynomite.config import Settings, kinds
-from trio_dynomite.errors import ConfigProblem
+from trio_dynomite.config.servers import NO_FILE
+from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.storage.folder import has_data, other_data
 from trio_dynomite.storage.last_run import read_last_run
 
@@ -29,18 +30,33 @@ def is_cache(settings: Settings) -> bool:
     return settings.is_passthrough or settings.storage.engine == kinds.MEMCACHED
 
 
+def uses_files(settings: Settings) -> bool:
+    """Whether the engine's files are not turned off."""
+    if settings.storage.engine == kinds.REDIS:
+        return settings.redis.address is not None or settings.redis.append_only != NO_FILE
+    return settings.storage.engine != kinds.MEMORY or bool(settings.storage.snapshot_every)
+
+
 def leftovers_of(settings: Settings, name: str) -> Leftovers:
     """Look into the directory of node `name`, whose own settings these are."""
     path, engine = Path(settings.storage.path, name), settings.storage.engine
-    has_snapshots = bool(settings.storage.snapshot_every)
     is_checked = not (is_cache(settings) or settings.storage.accept_loss)
-    text = other_data(path, engine, has_snapshots=has_snapshots) if is_checked else ""
-    has_own = has_data(path, engine) and (has_snapshots or engine != kinds.MEMORY)
+    text = other_data(path, engine, uses_files=uses_files(settings)) if is_checked else ""
+    has_own = has_data(path, engine) and uses_files(settings)
     is_external = engine == kinds.REDIS and settings.redis.address is not None
     last = read_last_run(path)
     are_newer = bool(text and last and last.engine != engine and has_data(path, last.engine))
-    setting = "storage.snapshot_every" if has_data(path, engine) and not has_own else "storage.engine"
+    switch = "storage.snapshot_every" if engine == kinds.MEMORY else "redis.append_only"
+    setting = switch if has_data(path, engine) and not has_own else "storage.engine"
     return Leftovers(text, setting, are_newer, bool(text) and not is_external and (are_newer or not has_own))
+
+
+def check_leftovers(settings: Settings, name: str) -> None:
+    """Raise ConfigError if node `name` is alone, and would not read the only copy of its data."""
+    files = leftovers_of(settings, name)
+    if files.need_replica and len(settings.nodes) == 1 and settings.cluster.seeds is None:
+        problem = f"{files.text}: change the setting back, or move the directory away to start empty"
+        raise ConfigError(str(Path(settings.storage.path, name)), (ConfigProblem(files.setting, problem),))
 
 
 def problem_of_all(settings: Settings) -> ConfigProblem | None:

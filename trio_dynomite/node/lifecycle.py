@@ -14,6 +14,7 @@ from trio_dynomite.logs import get_logger
 from trio_dynomite.network.hub.connecting import until_resolved
 from trio_dynomite.node import ports, store_factory
 from trio_dynomite.node.carrying import carry_over
+from trio_dynomite.node.leftovers import check_leftovers
 from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.node.services import unless_set
 
@@ -65,6 +66,7 @@ async def run(
     from trio_dynomite.node.storage_session import check_certificates, managed_server
 
     check_certificates(own)
+    check_leftovers(own, name)  # before a managed server makes its files
     managed = managed_server(own, store_factory.folder_of(own, name))
     last = None
     async with trio.open_nursery() as nursery:

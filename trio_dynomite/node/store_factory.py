@@ -23,7 +23,7 @@ from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
-from trio_dynomite.node.leftovers import is_cache, leftovers_of
+from trio_dynomite.node.leftovers import check_leftovers, is_cache, leftovers_of, uses_files
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
@@ -51,9 +51,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     used, or has the only copy of the data in the files of another engine."""
     path, engine = folder_of(settings, name), settings.storage.engine
     files, last = leftovers_of(settings, name), last_run.read_last_run(path)
-    if files.need_replica and len(settings.nodes) == 1 and settings.cluster.seeds is None:
-        problem = f"{files.text}: change the setting back, or move the directory away to start empty"
-        raise ConfigError(str(path), (ConfigProblem(files.setting, problem),))
+    check_leftovers(settings, name)
     make = _engine_maker(settings, path)
 
     def make_store(partitioner: Partitioner) -> Store:
@@ -69,7 +67,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
 def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
     """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
     engine, state = settings.storage.engine, last_run.BEHIND
-    if has_stopped and (engine != kinds.MEMORY or settings.storage.snapshot_every):
+    if has_stopped and uses_files(settings):
         state = last_run.COMPLETE
     elif engine == kinds.ROCKSDB:
         from trio_dynomite.storage.rocksdb.opening import ALWAYS

@@ -10,7 +10,7 @@ _MARKS = MappingProxyType(
     {
         "memory": (SNAPSHOT, "a snapshot"),
         "rocksdb": ("CURRENT", "a RocksDB"),
-        "redis": ("appendonlydir", "the append-only files of a Redis"),
+        "redis": ("redis/appendonlydir", "the append-only files of a Redis"),
     }
 )
 """For each engine that writes files: a name that only it uses, and what its data is called."""
@@ -26,11 +26,13 @@ def has_data(folder: Path, engine: str) -> bool:
     return engine in _MARKS and (folder / _MARKS[engine][0]).exists()
 
 
-def other_data(folder: Path, engine: str, *, has_snapshots: bool) -> str:
+def other_data(folder: Path, engine: str, *, uses_files: bool) -> str:
     """Describe the data in a node's directory that it does not read with these settings; "" if none."""
     found = [what for other, (_, what) in _MARKS.items() if other != engine and has_data(folder, other)]
     if found:
         return f"{folder} holds {' and '.join(found)}, which the engine {engine!r} cannot read"
-    if engine == "memory" and not has_snapshots and has_data(folder, engine):
+    if uses_files or not has_data(folder, engine):
+        return ""
+    if engine == "memory":
         return f"{folder} holds a snapshot, which is not read without storage.snapshot_every"
-    return ""
+    return f'{folder} holds append-only files, which are not read with redis.append_only = "no"'
