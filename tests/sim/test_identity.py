@@ -45,6 +45,20 @@ def test_nodes_that_start_together_found_one_cluster(racks: int) -> None:
         assert cluster
 
 
+def test_nodes_that_wait_beside_unread_files_found_nothing() -> None:
+    simulation = Simulation(layout([1, 1, 1]), seed=1)
+    for name in (A, B):
+        simulation.nodes[name].start()
+        simulation.nodes[name].engine.roster.identity.durable_nodes = (A, B, C)
+        simulation.nodes[name].engine.store.other_data = "data holds a snapshot"
+    simulation.run_for(5.0)
+    assert clusters(simulation, A, B) == {0}
+
+    simulation.nodes[C].start()
+    simulation.run_for(10.0)
+    assert len(clusters(simulation) - {0}) == len(clusters(simulation)) == 1
+
+
 def test_a_minority_founds_nothing_and_joins() -> None:
     simulation = Simulation(layout([1] * 5), seed=1)
     first, *others = simulation.nodes.values()
