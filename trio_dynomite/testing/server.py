@@ -9,6 +9,7 @@ from __future__ import annotations
 import random
 from collections import deque
 from collections.abc import Callable
+from operator import itemgetter
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -176,6 +177,31 @@ class SimListingDriver(SimDriver):
         """The values in a reply."""
         return dict(_decode(reply))
 
+    def clear_calendar(self) -> bytes:
+        """A request that empties the calendar."""
+        return _encode([b"calendar", b"clear"])
+
+    def plan(self, times: dict[bytes, int]) -> bytes:
+        """A request that adds keys to it."""
+        return _encode([b"calendar", b"add", times])
+
+    def unplan(self, keys: list[bytes]) -> bytes:
+        """A request that removes keys from it."""
+        return _encode([b"calendar", b"remove", keys])
+
+    def changed(self, reply: Any) -> int:
+        """The number in a reply."""
+        self.done(reply)
+        return int(_decode(reply))
+
+    def earliest(self, most: int, until_ms: int | None) -> bytes:
+        """A request for its first keys."""
+        return _encode([b"calendar", b"read", most, until_ms])
+
+    def times_in(self, reply: Any) -> dict[bytes, int]:
+        """The keys in a reply, with their times."""
+        return dict(_decode(reply))
+
 
 @define(eq=False)
 class SimServer:
@@ -189,6 +215,7 @@ class SimServer:
     held: dict[bytes, tuple[bytes, Any]] = field(factory=dict)
     """Key → (version, packed record)."""
     notes: dict[bytes, bytes] = field(factory=dict)
+    calendar: dict[bytes, int] = field(factory=dict)
     is_full: bool = False
     """The server refuses writes."""
     is_lost_with_node: bool = False
@@ -209,6 +236,7 @@ class SimServer:
         if self.is_lost_with_node:
             self.held.clear()
             self.notes.clear()
+            self.calendar.clear()
             self._keys.clear()
         self._waiting.clear()
         self._slot_of = partitioner.slot
@@ -251,7 +279,22 @@ class SimServer:
             return _encode(self.held.get(words[0], (b"", None)))
         if what == b"records":
             return _encode([self.held.get(key, (b"", None))[1] for key in words])
-        return self._beside(what, words)
+        return self._on_calendar(*words) if what == b"calendar" else self._beside(what, words)
+
+    def _on_calendar(self, what: bytes, *words: Any) -> bytes:
+        calendar, before = self.calendar, len(self.calendar)
+        if what == b"read":
+            most, until_ms = words
+            due = [pair for pair in calendar.items() if until_ms is None or pair[1] <= until_ms]
+            return _encode(sorted(due, key=itemgetter(1))[:most])
+        if self.is_full:
+            return _REFUSED
+        if what == b"add":
+            calendar.update({key: min(ms, calendar.get(key, ms)) for key, ms in words[0].items()})
+        else:
+            for key in words[0] if what == b"remove" else [*calendar]:
+                calendar.pop(key, None)
+        return _encode(abs(len(calendar) - before))
 
     def _write(self, key: bytes, version: bytes, packed: Any) -> bytes:
         if self.held.get(key, (b"", None))[0] != version:

@@ -18,7 +18,15 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.bundle import Bundle, mistake_in
 from trio_dynomite.storage.redis.heads import encode_head, listed_head
-from trio_dynomite.storage.redis.layout import NOTES, OWN, cells_at, get_head_start, groups_at, heads_at
+from trio_dynomite.storage.redis.layout import (
+    CALENDAR,
+    NOTES,
+    OWN,
+    cells_at,
+    get_head_start,
+    groups_at,
+    heads_at,
+)
 from trio_dynomite.storage.redis.library import NAME
 from trio_dynomite.storage.redis.reads import record_in, string_in
 from trio_dynomite.storage.redis.writes import Held
@@ -127,6 +135,32 @@ class RedisDriver:
     def noted(self, reply: Reply) -> dict[bytes, bytes]:
         """Return the value of each note."""
         return _pairs_in(reply)
+
+    def clear_calendar(self) -> bytes:
+        """Return the request that deletes the sorted set."""
+        return packed("UNLINK", CALENDAR)
+
+    def plan(self, times: dict[bytes, int]) -> bytes:
+        """Return the request that adds keys, or lowers their scores."""
+        return packed("ZADD", CALENDAR, "LT", *[word for key, ms in times.items() for word in (ms, key)])
+
+    def unplan(self, keys: list[bytes]) -> bytes:
+        """Return the request that removes keys from the sorted set."""
+        return packed("ZREM", CALENDAR, *keys)
+
+    def changed(self, reply: Reply) -> int:
+        """Return the number in the reply."""
+        self.done(reply)
+        return int(reply[1:])
+
+    def earliest(self, most: int, until_ms: int | None) -> bytes:
+        """Return the request for the keys with the lowest scores."""
+        last = "+inf" if until_ms is None else until_ms
+        return packed("ZRANGE", CALENDAR, "-inf", last, "BYSCORE", "LIMIT", 0, most, "WITHSCORES")
+
+    def times_in(self, reply: Reply) -> dict[bytes, int]:
+        """Return the score of each key."""
+        return {key: int(float(score)) for key, score in _pairs_in(reply).items()}
 
 
 def _value_in(reply: bytes, what: str) -> Any:

@@ -5,16 +5,18 @@
     1 "g:" key    a string: the consumer groups of a stream, as one blob; or the DUMP payload of a module's
                   value, if the server does not have that module
     1 "n"         a hash: the notes of `ListingDriver.note`, by name
+    1 "e"         a sorted set: key → when to check its expiry, of the keys that the node's calendar has no
+                  room for (`remote/calendar.py`)
 
-Each known key has a head, including deleted ones. The other two exist only for live keys, and for collections
-with tombstones of elements.
+Each known key has a head, including deleted ones. Cells and groups exist only for live keys, and for
+collections with tombstones of elements.
 """
 
 from functools import cache
 
 OWN = b"\x01"
 """The first byte of the node's own keys."""
-NOTES = OWN + b"n"
+NOTES, CALENDAR = OWN + b"n", OWN + b"e"
 
 
 @cache

@@ -41,7 +41,7 @@ class Room:
         """Return the request for the server's memory if it is time, and check the disk."""
         if now_s < self._next_s or self._is_asked:
             return None
-        self._next_s, self._is_asked = now_s + _LOOK_EVERY_S, True
+        self._next_s = now_s + _LOOK_EVERY_S
         free = self.reserve if self.free is None else self.free()
         self.failure = None
         if free < self.reserve:
@@ -49,6 +49,11 @@ class Room:
                 f"{free} bytes are free where its storage server keeps its file,"
                 f" fewer than storage.reserve ({self.reserve})"
             )
+        return self.request_now()
+
+    def request_now(self) -> bytes:
+        """Return the request for the server's memory."""
+        self._is_asked = True
         return _MEMORY
 
     def received(self, reply: bytes) -> None:

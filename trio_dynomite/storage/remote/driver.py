@@ -143,6 +143,9 @@ class Room(Protocol):
     def request(self, now_s: float) -> bytes | None:
         """Return the request that asks for it, if it is time."""
 
+    def request_now(self) -> bytes:
+        """Return that request."""
+
     def received(self, reply: Reply) -> None:
         """Take the reply."""
 
@@ -174,7 +177,29 @@ class Bundle(Protocol):
         """Take the reply. Raises ProtocolError if it failed, FullError if it may succeed later."""
 
 
-class ListingDriver(Driver, Protocol):
+class CalendarDriver(Driver, Protocol):
+    """For a kind of server that keeps keys in the order of their times (`calendar.py`)."""
+
+    def clear_calendar(self) -> bytes:
+        """Return the request that removes all keys from the calendar."""
+
+    def plan(self, times: dict[bytes, int]) -> bytes:
+        """Return the request that adds keys. One that is listed earlier keeps its time."""
+
+    def unplan(self, keys: list[bytes]) -> bytes:
+        """Return the request that removes keys."""
+
+    def changed(self, reply: Reply) -> int:
+        """Return how many keys were added or removed. Raises ProtocolError, or FullError."""
+
+    def earliest(self, most: int, until_ms: int | None) -> bytes:
+        """Return the request for the first keys, up to a time if one is given."""
+
+    def times_in(self, reply: Reply) -> dict[bytes, int]:
+        """Return the keys in a reply with their times, in order. Raises ProtocolError."""
+
+
+class ListingDriver(CalendarDriver, Protocol):
     """For a kind of server that can list its keys."""
 
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:

@@ -18,9 +18,9 @@ from trio_dynomite.data.record import ABSENT, tombstone
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
-from trio_dynomite.storage.expiry_index import ExpiryIndex
 from trio_dynomite.storage.remote.batched import BatchedStore
 from trio_dynomite.storage.remote.cache import Entry
+from trio_dynomite.storage.remote.calendar import ServerCalendar
 from trio_dynomite.storage.remote.driver import Head, Reply, Was
 from trio_dynomite.storage.remote.slots import NO_KEYS, ListedSlot, Look, counted_as
 from trio_dynomite.storage.store import Store
@@ -31,6 +31,10 @@ _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
 _SKEW_MS = 5000
 """A value that is gone so shortly before its time has expired, by the server's clock."""
+_CACHE_BYTES_A_DATE = 2048
+"""The calendar in memory has one key for so many bytes of the cache. That takes a tenth as much."""
+_SLOTS_A_ROUND = 1024
+"""So many are listed together at the start. The server holds their replies in memory."""
 _STRINGS = ("get", "strlen", "getrange")
 _COLLECTIONS = ("llen", "lindex", "lrange", "scard", "sismember", "smismember", "zcard", "zrank", "zrevrank")
 PASSED = frozenset((*_STRINGS, *_COLLECTIONS))
@@ -43,7 +47,7 @@ class ListedStore(BatchedStore):
 
     capabilities: ClassVar[Capabilities] = ENGINES["redis"]
     records: list[ListedSlot] = field(init=False)
-    expiry_index: ExpiryIndex = field(factory=ExpiryIndex)
+    expiry_index: ServerCalendar = field(init=False)
     passed: int = 0
     """Number of commands that the server answered itself."""
     module_commands: frozenset[str] = frozenset()
@@ -62,6 +66,11 @@ class ListedStore(BatchedStore):
     """Slots in which the server may still have flushed keys."""
     _notes: dict[bytes, bytes] = field(factory=dict)
     """Notes that are written at the end of the turn."""
+
+    def __attrs_post_init__(self) -> None:
+        keys_max = self.cache_bytes // _CACHE_BYTES_A_DATE
+        self.expiry_index = ServerCalendar(self.driver, self._ask, self.room, keys_max)
+        super().__attrs_post_init__()
 
     def _make_slots(self) -> list[ListedSlot]:
         return [ListedSlot(self.cache, self.driver.check, self.sums, slot) for slot in range(SLOTS)]
@@ -85,21 +94,29 @@ class ListedStore(BatchedStore):
                     self.floors[slot] = max(self.floors[slot], unpack(value))
         for slot, pair in enumerate(zip(self.floors, self.cutoffs, strict=True)):
             self.absent_at[slot] = max(pair)
-        left = [SLOTS]
-        for slot in range(SLOTS):
-            self._ask(self.driver.heads(slot), self.driver.listed, partial(self._count, slot, left, then))
+        self.expiry_index.begin()
+        self._count_from(0, then)
 
-    def _count(self, slot: int, left: list[int], then: Callable[[], None], heads: dict[bytes, Head]) -> None:
+    def _count_from(self, first: int, then: Callable[[], None]) -> None:
+        """Ask for the heads of some slots, and before that whether the calendar still has room."""
+        if self.room is not None:
+            self._ask(self.room.request_now(), self.room.received, lambda _: None)
+        for slot in range(first, min(first + _SLOTS_A_ROUND, SLOTS)):
+            self._ask(self.driver.heads(slot), self.driver.listed, partial(self._count, slot, then))
+
+    def _count(self, slot: int, then: Callable[[], None], heads: dict[bytes, Head]) -> None:
         """Take the heads of a slot."""
         self._add(slot, heads)
+        self.expiry_index.send()
         floor = self.floors[slot]
         if floor and any(head.reset <= floor for head in heads.values()):
             self._rebuild(slot, floor)
-        left[0] -= 1
-        if not left[0]:
+        if slot + 1 == SLOTS:
             self.is_restored = self.knows_any
             self.newest = max(self.newest, *self.absent_at)
             then()
+        elif not (slot + 1) % _SLOTS_A_ROUND:
+            self._count_from(slot + 1, then)
 
     def _add(self, slot: int, heads: dict[bytes, Head]) -> None:
         records = self.records[slot]
@@ -327,6 +344,7 @@ class ListedStore(BatchedStore):
                 for name in notes:
                     self._write(name, [commit])
         super().commit()
+        self.expiry_index.send()
 
     def _rebuild(self, slot: int, floor: int) -> None:
         self.sums[slot] = self.dead[slot] = self.dated[slot] = self.dates[slot] = 0
@@ -337,12 +355,14 @@ class ListedStore(BatchedStore):
         """Delete on the server what is older than the last flush, and count the rest."""
         records = self.records[slot]
         records.set_aside(self.floors[slot])
-        flushed, records.flushed = records.flushed, NO_KEYS
+        flushed, records.flushed = records.flushed.difference(records.heads or ()), NO_KEYS
+        for key in flushed:
+            self.expiry_index.discard(key)
         if not records.heads:
             self._wipe(slot)
             self._recount(slot)
             return
-        for key in flushed - records.heads.keys():
+        for key in flushed:
             if self.cache.find(key) is None:
                 self.cache.keep(key, Entry(None))
             entry = self.cache.find(key)

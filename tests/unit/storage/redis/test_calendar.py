@@ -1,0 +1,118 @@
+"""The calendar has few keys in memory, and the others on the server."""
+
+import pytest
+
+from tests.unit.storage.redis.node import NOW, SLOT_OF, RemoteNode
+from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_keys
+from trio_dynomite.storage.redis.layout import CALENDAR
+from trio_dynomite.storage.redis.room import Room
+from trio_dynomite.storage.remote import listed
+
+IN_MEMORY = 4
+KEYS = [b"%d" % number for number in range(40)]
+
+
+class Dating(RemoteNode):
+    """A node that notes what has expired."""
+
+    def __init__(self, wire: SyncConnection) -> None:
+        super().__init__(wire)
+        self.calendar, self.events = self.store.expiry_index, []
+        self.calendar.keys_max = IN_MEMORY
+        self.store.on_expired = lambda event, key: self.events.append((event, key))
+
+    def fill(self) -> None:
+        """Let a key expire in each second. Those in memory are the last."""
+        for second, key in reversed([*enumerate(KEYS, 1)]):
+            self.run(b"SET", key, b"v", b"PXAT", b"%d" % (NOW + 1000 * second))
+
+    def expired_by(self, second: int) -> list[bytes]:
+        """Check what is due, in small slices."""
+        self.events.clear()
+        self.now_ms = NOW + 1000 * second + 100
+        while self.calendar.next_ms <= self.now_ms:
+            keys = list(self.calendar.take(self.now_ms, 2))
+            self.fetch(set(keys))
+            expire_keys(self.store, keys, self.now_ms, {}, FIELDS_A_SLICE)
+            self.end_turn()
+        return sorted([key for event, key in self.events if event.endswith("expired")])
+
+
+@pytest.fixture
+def node(wire: SyncConnection) -> Dating:
+    filled = Dating(wire)
+    filled.fill()
+    return filled
+
+
+def test_each_key_expires_once_and_in_time(node: Dating) -> None:
+    assert (len(node.calendar.all_keys()), len(node.calendar)) == (IN_MEMORY, len(KEYS))
+    assert node.calendar.next_ms == NOW + 1000
+    assert node.expired_by(1) == KEYS[:1]
+    assert node.calendar.next_ms == NOW + 2000, "the server is not asked until then"
+    assert node.expired_by(30) == sorted(KEYS[1:30])
+    assert node.expired_by(40) == sorted(KEYS[30:])
+    assert (len(node.calendar), node.wire.ask("EXISTS", CALENDAR)) == (0, 0)
+
+
+def test_changed_times_and_fields_are_followed(node: Dating) -> None:
+    node.run(b"EXPIRE", b"0", b"50")
+    node.run(b"PERSIST", b"1")
+    node.run(b"EXPIRE", b"20", b"2")
+    node.run(b"HSET", b"h", b"f", b"v", b"g", b"v")
+    node.run(b"HEXPIRE", b"h", b"2", b"FIELDS", b"1", b"f")
+    node.run(b"HEXPIRE", b"h", b"45", b"FIELDS", b"1", b"g")
+    assert node.expired_by(2) == [b"20", b"h"]
+    assert len(node.expired_by(40)) == len(KEYS) - 3
+    assert node.expired_by(50) == [b"0", b"h"]
+
+
+def test_a_key_that_is_planned_while_it_is_read_stays_planned(node: Dating) -> None:
+    assert not list(node.calendar.take(NOW + 1100, 2))
+    node.ks.expire(b"0", NOW + 50_000)
+    node.end_turn()
+    assert b"0" not in node.expired_by(40)
+    assert node.expired_by(50) == [b"0"]
+
+
+def test_forgotten_and_flushed_keys_leave(node: Dating) -> None:
+    node.turn(lambda: node.store.forget(SLOT_OF(b"0"), b"0"), set())
+    assert (len(node.calendar), node.wire.ask("ZSCORE", CALENDAR, b"0")) == (len(KEYS) - 1, None)
+    node.flush()
+    node.end_turn()
+    assert (len(node.calendar), node.wire.ask("EXISTS", CALENDAR)) == (0, 0)
+
+
+@pytest.mark.parametrize("is_full", [False, True])
+def test_a_session_makes_it_from_the_heads(
+    node: Dating, is_full: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """Also for keys that an older version has written, and without the server's reserve for deletes."""
+    slots = sorted(map(SLOT_OF, KEYS))[len(KEYS) // 4]
+    monkeypatch.setattr(listed, "SLOTS", slots)  # fewer listings
+    keys = sorted([key for key in KEYS if SLOT_OF(key) < slots])
+    node.wire.ask("ZREM", CALENDAR, *keys)
+    again = Dating(node.wire)
+    if is_full:
+        again.calendar.room = Room(shortage="full")
+    again.store.begin(lambda: None)
+    node.wire.pump()
+    assert node.wire.ask("ZCARD", CALENDAR) == (0 if is_full else len(keys) - IN_MEMORY)
+    assert again.expired_by(40) == keys
+
+
+def test_what_the_server_refuses_stays_in_memory(node: Dating) -> None:
+    node.run(b"SET", b"k", b"v", b"PX", b"500", is_told=False)
+    node.wire.ask("CONFIG", "SET", "min-replicas-to-write", 1)
+    try:
+        node.calendar.send()
+        assert not list(node.calendar.take(NOW, 2))
+        node.wire.pump()
+        assert list(node.calendar.take(NOW + 1100, 2)) == [b"k"]
+        node.wire.pump()
+        assert list(node.calendar.take(NOW + 1100, 2)) == [b"0"]
+        assert node.calendar.next_ms > NOW + 1100, "what cannot be removed is not read again and again"
+    finally:
+        node.wire.ask("CONFIG", "SET", "min-replicas-to-write", 0)
+    assert node.expired_by(3) == KEYS[:3]
