@@ -77,7 +77,6 @@ class SimBundle:
     keys: list[tuple[bytes, Entry, bytes | None]] = field(factory=list)
     """Keys with the version to replace, or None for any."""
     blind: set[bytes] = field(factory=set)
-    grown: int = 0
 
     @property
     def room(self) -> int:

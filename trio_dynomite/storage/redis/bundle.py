@@ -62,8 +62,6 @@ class Bundle:
 
     slot_of: Callable[[bytes], int]
     entries: list[Entry] = field(factory=list)
-    grown: int = 0
-    """By how many bytes the known records have grown."""
     _keys: int = 0
     _size: int = 0
     _blind: dict[bytes, int] = field(factory=dict)
@@ -121,7 +119,6 @@ class Bundle:
             held.head = self._add_other(key, record, held)
         else:
             value = record[VALUE]
-            self.grown += len(value) - len(before[VALUE] or b"") if before is not None else 0
             self._size += len(value)
             self._set += (key, value)
             held.head = head = record[STAMP].to_bytes(STAMP_BYTES)
@@ -154,9 +151,7 @@ class Bundle:
         words = flat(changes)
         self._changed += keys_of(key, slot)
         self._changes += (b"%d" % len(words), held.head, needed, head, *words)
-        growth = sum(map(len, words))
-        self.grown += growth
-        self._size += growth
+        self._size += sum(map(len, words))
 
     def _add_string(self, key: bytes, slot: int, record: Record | None, head: bytes) -> None:
         if record is None:

@@ -93,7 +93,6 @@ class BatchedStore(RemoteStore):
         if parcel is not None:
             self.sent += len(parcel.entries) + len(parcel.strings)
             request, count = parcel.bundle.request()
-            self.cache.weight += parcel.bundle.grown  # what stays is not weighed again
             self._unanswered += len(request)
             self.is_congested |= self._unanswered > UNANSWERED_MAX
             self.connection.send_all(request, count, partial(self._replied, parcel, len(request)))

@@ -57,6 +57,8 @@ class Entry:
     """The digest of a record that no node has written; it counts from its first change."""
     vanished: Any = None
     """The head of a record that counts as live, although the server has expired or evicted its value."""
+    weight: int = 0
+    """The bytes with which it was last counted."""
 
 
 @define(eq=False)
@@ -125,9 +127,14 @@ class Cache:
 
     def keep(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""
-        self.young[key] = entry
-        record = entry.record
-        self.weight += _ENTRY_BYTES + len(key) + (0 if record is None else weight_of_any(key, record))
+        self.young[key], entry.weight = entry, 0
+        self.weigh(key, entry)
+
+    def weigh(self, key: bytes, entry: Entry) -> None:
+        """Count an entry with the record that it has now."""
+        record, before = entry.record, entry.weight
+        entry.weight = _ENTRY_BYTES + len(key) + (0 if record is None else weight_of_any(key, record))
+        self.weight += entry.weight - before
 
     def changed(self, key: bytes, entry: Entry) -> None:
         """Note that the entry differs from the server's record."""

@@ -157,10 +157,6 @@ class Bundle(Protocol):
     """Entries that are written with one request."""
 
     @property
-    def grown(self) -> int:
-        """By how many bytes the known records have grown."""
-
-    @property
     def room(self) -> int:
         """How many more keys it takes."""
 

@@ -267,9 +267,10 @@ class RemoteStore(Store):
 
     def _commit(self, dirty: dict[bytes, Entry], left: int) -> Commit:
         commit = self._new_commit(left)
-        ready = []
+        ready, weigh = [], self.cache.weigh
         for changed in dirty.items():
-            entry = changed[1]
+            key, entry = changed
+            weigh(key, entry)
             entry.commits.append(commit)
             if not entry.is_sent:
                 ready.append(changed)

@@ -137,7 +137,6 @@ class UnlistedStore(RemoteStore):
         self.sent += 1
         commits, entry.commits = entry.commits, []
         request = self.driver.write(key, entry, self.now_ms())
-        self.cache.weight += len(request)  # what grows is not weighed as long as it stays
         self._ask(
             request,
             partial(self.driver.wrote, entry),

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.unit.storage.redis.node import Node
 from tests.unit.storage.remote.server import (
     KEY,
     NOW_MS,
@@ -371,3 +372,18 @@ def test_several_keys_are_locked_together() -> None:
     assert said == ["locked", "locked anew"]
     store.unlock([KEY, b"other"])
     assert store.missing([KEY, b"other"]) == []
+
+
+@pytest.mark.parametrize("has_core", [False, True])
+@pytest.mark.parametrize("write", [(b"SET",), (b"HSET", b"field"), (b"RPUSH",)])
+@pytest.mark.usefixtures("few_slots")
+def test_new_keys_count_for_the_cache_with_their_values(has_core: bool, write: tuple[bytes, ...]) -> None:
+    node, keys = Node(now_ms=NOW_MS), [b"%d" % number for number in range(30)]
+    store, server = connected(cache_bytes=100_000, has_core=has_core)
+    node.store = node.ks.store = store
+    for key in keys:
+        fetch(store, server, key)
+        node.run(write[0], key, *write[1:], b"x" * 20_000)
+        store.commit()
+        server.answer()
+    assert 2 <= len(store.cache.items()) <= 6
