@@ -14,7 +14,7 @@ from trio_dynomite.topology.partitioner import make
 if why_missing():
     pytest.skip(f"there is no native core: {why_missing()}", allow_module_level=True)
 
-from trio_dynomite.native.ring import Ring
+from trio_dynomite.native.ring import Ring, slot_function
 
 PIECES = st.binary(max_size=9) | st.sampled_from([b"{", b"}", b"|", b"{}", b"\xff{db1}", b"\xff"])
 NAMES = st.builds(name_of, st.sampled_from([0, 0, 3]), st.lists(PIECES, max_size=5).map(b"".join))
@@ -34,3 +34,4 @@ def test_keys_have_the_slot_and_route_of_their_position(name: str, tag: str, nam
 
     for key in names:
         assert ring.place(key) == (partitioner.slot(key), bisect_left(bounds, partitioner.position(key)))
+    assert [*map(slot_function(partitioner), names)] == [*map(partitioner.slot, names)]

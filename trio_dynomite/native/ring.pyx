@@ -180,3 +180,14 @@ cdef class Ring:
         cdef Place place
         self.locate(name, len(name), &place)
         return place.slot, place.route
+
+    def slot(self, bytes name not None) -> int:
+        """Return the slot of a name."""
+        cdef Place place
+        self.locate(name, len(name), &place)
+        return place.slot
+
+
+def slot_function(partitioner):
+    """Return the partitioner's `slot`, compiled."""
+    return Ring(partitioner, [partitioner.ring_size - 1], [0]).slot

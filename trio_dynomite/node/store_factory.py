@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import shutil
 from collections.abc import Callable
+from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -20,6 +21,7 @@ from trio_dynomite.config import Settings, kinds
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.errors import ConfigError, ConfigProblem
+from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
@@ -131,13 +133,15 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     # Of a server that has a file, and was started by the node, the disk is looked at.
     has_disk = settings.redis.address is None and settings.redis.append_only != NO_FILE
     room = Room(lambda: shutil.disk_usage(path).free, settings.storage.reserve) if has_disk else Room()
-    return lambda partitioner: listed_store_class()(
-        partitioner.slot,
-        driver=RedisDriver(partitioner.slot),
-        cache_bytes=settings.storage.cache,
-        now_ms=wall_ms,
-        room=room,
-    )
+
+    def on_server(partitioner: Partitioner) -> Store:
+        slot_of = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)  # a fetch calls it often
+        driver, cache_bytes = RedisDriver(slot_of), settings.storage.cache
+        return listed_store_class()(
+            slot_of, driver=driver, cache_bytes=cache_bytes, now_ms=wall_ms, room=room
+        )
+
+    return on_server
 
 
 def _on_memcached(settings: Settings) -> Callable[[Partitioner], Store]:

@@ -60,8 +60,9 @@ if TYPE_CHECKING:
     from trio_dynomite.topology.view import View
 
 _NEVER_S = 1e9
-_LATE_S = 0.05
-"""If a storage server takes longer for records, Python takes the requests: only there they can time out."""
+_LATE = 1 / 8
+"""If records take longer than this part of the timeout, Python takes the requests: only there they can time
+out. That costs more, so a node that is merely busy must not get there."""
 
 
 def _fail(error: Exception) -> None:
@@ -161,7 +162,8 @@ class NativeServer:
 
     def _end_late_waits(self) -> bool:
         """Let the clients go on whose records are late. Return whether there are any."""
-        fetches, late_s = self._fetches, self.server.engine.turn.mono_s - _LATE_S
+        fetches, engine = self._fetches, self.server.engine
+        late_s = engine.turn.mono_s - _LATE * engine.deadlines.request_timeout_s
         late = list(takewhile(lambda wait: fetches[wait][0] < late_s, fetches))
         for wait in late:
             self._end_wait(wait)

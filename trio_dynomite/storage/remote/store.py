@@ -104,7 +104,7 @@ class RemoteStore(Store):
 
     def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
         """As in `Store`."""
-        if not self.missing(keys):
+        if all(map(self.cache.has, keys)) and self.cache.locked.keys().isdisjoint(keys):
             return True
         self.fetch(keys, then, is_ahead=True)
         return False
