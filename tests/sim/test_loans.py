@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.sim.spanning import ONE, QUORUM, Client, Cluster, started
-from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.databases import is_hidden, journal_of
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.testing.connection import Connection
@@ -129,6 +129,37 @@ def test_blocking_command_tries_its_key_although_a_recall_or_failover_outlasts_i
         cluster.simulation.network.slow[cluster.borrower] = 0.05
     assert isinstance(client(take), list)
     assert client("DEL $a", take) is None
+
+
+def test_blocking_commands_pass_keys_that_stay_on_loan() -> None:
+    cluster = started([2, 2, 2])
+    table = cluster.simulation.nodes["d1r1n1"].engine.table
+    journal = table.of_key(journal_of("dc1")).local_names
+    by_primary = {cluster.primary(key): key.decode() for key in [b"k%d" % at for at in range(60)]}
+    (name, own), (_, x), (_, y) = [pair for pair in by_primary.items() if pair[0] not in journal]
+    expected = {
+        f"BRPOP {x} {y} 0.1": None,
+        f"XREAD BLOCK 100 STREAMS {x} {y} 0 0": None,
+        f"BRPOP {x} {y} {own} 0": [own.encode(), b"job"],
+    }
+    clients = [cluster.client(name, QUORUM) for _ in expected]
+    clients[0](f"RPUSH {own} job", "MULTI", f"DEL {x} {y}", "EXEC")
+    for victim in journal[:2]:
+        cluster.simulation.crash(victim)
+    replies = [client.send(command) for client, command in zip(clients, expected, strict=True)]
+    cluster.run_until(lambda: all(replies), 9.0)
+    assert replies == [[reply] for reply in expected.values()]
+
+
+def test_blocking_command_does_not_wait_for_each_lent_key_in_turn() -> None:
+    cluster = started()
+    client = cluster.client()
+    client("MULTI", "DEL $a $b $c", "EXEC")
+    cluster.simulation.isolate([cluster.primary(cluster.keys["$a"])])
+    cluster.simulation.run_for(3.0)
+    replies = client.send("BRPOP $a $b $c 0.1")
+    cluster.run_until(lambda: replies, 2.5)
+    assert replies == [None]
 
 
 def test_pipeline_keeps_its_order_around_a_script_that_strays() -> None:

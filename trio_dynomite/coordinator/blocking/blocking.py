@@ -111,6 +111,8 @@ class Blocked(Request):
     """False for XREADGROUP without BLOCK."""
     is_expired: bool = False
     """Whether its timeout has passed. Keys that were never tried still are."""
+    is_overdue: bool = False
+    """Whether the request timeout has passed since then, so that it waits for no parked stake."""
     has_waited: bool = False
     """Whether its first attempts have found nothing, so that Redis would have blocked it."""
     on_waiting: Callable[[], None] | None = None
@@ -125,6 +127,8 @@ class Blocked(Request):
     """So many of the first stakes are not due. There may be thousands, so attempts do not go over all."""
     _routes: set[Route] = field(factory=set, init=False)
     """The routes of the stakes that have no reply."""
+    _given_up: set[Stake] = field(factory=set, init=False)
+    """Stakes that other nodes have refused for too long. That takes time, so the others are tried first."""
 
     @property
     def is_over(self) -> bool:
@@ -200,11 +204,13 @@ class Blocked(Request):
                 self.finish(nothing_done("no primary became ready in time"))
             elif self.is_expired or (stake is None and any([one.reply for one in self.stakes])):
                 self.finish(self.null)
+            elif stake is None and not self.has_waited:
+                self.has_waited = True
+                if self.on_waiting is not None:
+                    self.on_waiting()
+            elif stake is None and self._given_up:
+                self._given_up.clear()
             else:
-                if stake is None and not self.has_waited:
-                    self.has_waited = True
-                    if self.on_waiting is not None:
-                        self.on_waiting()
                 return
 
     def _next_due(self) -> Stake | None:
@@ -213,13 +219,14 @@ class Blocked(Request):
             stake = self.stakes[at]
             if stake.reply is not None or not stake.is_due:
                 self._passed += at == self._passed
-            elif not stake.is_parked or self._is_awaited(stake):
+            elif stake not in self._given_up and (not stake.is_parked or self._is_awaited(stake)):
                 return stake
         return None
 
     def _is_awaited(self, stake: Stake) -> bool:
         """Whether the keys behind a parked stake wait for it. They do during a failover, but not for long."""
-        return self.blocking.turn.mono_s < stake.awaited_until_s and may_wait(stake.route)
+        is_in_time = self.blocking.turn.mono_s < stake.awaited_until_s and not self.is_overdue
+        return is_in_time and may_wait(stake.route)
 
     def _attempt(self, stake: Stake) -> None:
         """Try a stake on its primary, or park it until there is one."""
@@ -315,6 +322,8 @@ class Blocked(Request):
         stake.peer, stake.is_asking = None, False
         self.ending = final_reply(failure, is_write=self.row.write) or self.ending
         self.park(stake)
+        if not self._is_awaited(stake):
+            self._given_up.add(stake)
         self._go_on()
 
     def _replied(self, stake: Stake, reply: bytes) -> None:
@@ -330,8 +339,8 @@ class Blocked(Request):
             self.finish(reply)
 
     def expire(self) -> None:
-        """End it: the timeout has passed."""
-        self.is_expired = True
+        """End it: the timeout has passed. The second time, the request timeout has passed, too."""
+        self.is_overdue, self.is_expired = self.is_expired, True
         self._go_on()
 
     def end_with(self, reply: bytes) -> None:
@@ -593,7 +602,7 @@ class Blocking:
         while self._deadlines and self._deadlines[0][0] <= now:
             _, token, blocked = heapq.heappop(self._deadlines)
             blocked.expire()
-            if not blocked.is_over:  # what its first attempts wait for may never come
+            if not (blocked.is_over or blocked.is_overdue):  # its keys may never become usable
                 heapq.heappush(self._deadlines, (now + self.groups.deadlines.patience_s, token, blocked))
         for entry in (*self._of_peers.values(), *self._reserved):
             if 0 < entry.held_until_s <= now:
