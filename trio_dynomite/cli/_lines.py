@@ -4,6 +4,7 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from trio_dynomite.admin import words
+from trio_dynomite.cli._program import as_typed
 from trio_dynomite.cli._style import Style
 
 _GAP = 2
@@ -78,7 +79,7 @@ def item(sign: str, text: str, width: int, style: Style) -> list[str]:
 
 def command(text: str, width: int, style: Style, indent: int = 4) -> list[str]:
     """Wrap a command so that it can still be copied into a shell."""
-    lines = words.wrap(text, width - indent - 2)
+    lines = words.wrap(as_typed(text), width - indent - 2)
     return [
         " " * indent + style("copy", line) + (" \\" if at < len(lines) else "")
         for at, line in enumerate(lines, 1)

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from trio_dynomite.cli._document import address
+from trio_dynomite.cli._program import as_typed
 from trio_dynomite.cli._running import MISUSE, RefusedError
 
 if TYPE_CHECKING:
@@ -82,7 +83,8 @@ def targets(options: Namespace) -> Targets:
         )
     access = Access(partial(token, options), trust)
     places = [place._replace(access=access) for place in reachable(nodes, listens_on)]
-    return Targets(places, advice, f"trio-dynomite {shlex.quote(options.file)}")
+    moved = "" if options.port is None else f" --port {options.port}"
+    return Targets(places, advice, as_typed(f"trio-dynomite {shlex.quote(options.file)}{moved}"))
 
 
 def _trust(options: Namespace, found: "Settings | None" = None) -> "Trust":

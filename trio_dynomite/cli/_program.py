@@ -10,6 +10,12 @@ _RUN_AS = "DYNOMITE_RUN_AS"
 """Where a script that starts this program says its own name."""
 
 
+def as_typed(command: str) -> str:
+    """A suggested command, with the script that started this program: its users lack `trio-dynomite`."""
+    program, _, words = command.partition(" ")
+    return f"{typed()} {words}" if program == "trio-dynomite" and os.environ.get(_RUN_AS) else command
+
+
 def typed() -> str:
     """`./run`, `trio-dynomite`, or `python -m trio_dynomite`."""
     if script := os.environ.get(_RUN_AS):

@@ -209,7 +209,7 @@ def _nodes(options: Namespace, places: Paths, found: Settings | None) -> Made:
         authority.write(made, *pair)
         files += pair
     new = [name for name in wanted if name not in kept]
-    messages = [f"Made certificates for {words.names(new)}."] if new else []
+    messages = [_made_for(new)] if new else []
     if kept:
         messages.append(f"{words.names(kept)}: existing certificates were kept. --renew replaces them.")
     is_spread = found is not None and len({node.announced for node in found.nodes}) > 1
@@ -239,10 +239,14 @@ def _clients(options: Namespace, places: Paths, found: Settings | None) -> Made:
         authority.write(made, *pair)
     cert, key = next(iter(wanted.values()))
     messages = [
-        f"Made certificates for {words.names(list(wanted))}. Each needs its two files and {places.ca}:",
+        f"{_made_for(list(wanted))} A client needs its two files and {places.ca}:",
         f"  redis-cli --tls --cacert {places.ca} --cert {cert} --key {key}",
     ]
     return Made(files, [], messages)
+
+
+def _made_for(names: list[str]) -> str:
+    return f"Made {'a certificate' if len(names) == 1 else 'certificates'} for {words.names(names)}."
 
 
 def hosts_of(node: NodeSettings, admin_host: str) -> Iterator[str]:

@@ -308,7 +308,7 @@ class StorageSession:
                 "the storage server has keys that no node has written",
                 keys=self.keys,
                 address=self.connection.address,
-                told="they are neither listed nor copied; `trio-dynomite import` has the cluster adopt them",
+                told="they are neither listed nor replicated until you run `trio-dynomite import`",
             )
         self._is_begun.set()
 

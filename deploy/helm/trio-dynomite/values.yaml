@@ -33,7 +33,7 @@ serviceMonitor:
 # More of cluster.toml, by section; that file explains the values. They replace those that the chart would write.
 settings:
   # With one node in each rack, this makes transactions on any keys cheapest: one node is primary for all keys.
-  # Choose it at the installation. Nodes that differ in it refuse each other, so pods cannot change it one by one.
+  # Nodes that differ in it refuse each other, so after the installation, use `trio-dynomite rebalance --primaries`.
   # cluster:
   #   primaries: one rack
   consistency:

@@ -14,6 +14,7 @@ from tests.unit.cli.documents import document, down, node, serving
 from tests.unit.cli.running import Typed, toml
 from trio_dynomite.admin.words import columns
 from trio_dynomite.cli import status
+from trio_dynomite.cli._lines import command
 from trio_dynomite.cli._style import PLAIN, Style, in_ascii
 
 LONG = "a-node-whose-name-says-all-that-is-known-of-the-machine-on-which-it-runs"
@@ -178,6 +179,18 @@ def test_status_reports_that_no_node_answers(typed: Typed, tmp_path: Path) -> No
     first, second = (f"n{at} (127.0.0.1:{port}, connection refused)" for at, port in enumerate(ports[:2]))
     said = f"No node answers: {first}, {second} and 1 more. Is the cluster started? trio-dynomite {file}"
     assert " ".join(errors.split()) == said
+
+
+def test_suggested_commands_start_as_the_user_did(
+    typed: Typed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("DYNOMITE_RUN_AS", "./run")
+    assert command("trio-dynomite drain n2 --undo", 80, PLAIN) == ["    ./run drain n2 --undo"]
+    file = tmp_path / "cluster.toml"
+    with serving({}) as stopped:
+        file.write_text(toml(stopped.port), encoding="utf-8")
+    port = str(stopped.port - 2)
+    assert typed("status", str(file), "--port", port)[2].split()[-4:] == ["./run", str(file), "--port", port]
 
 
 def test_a_node_that_refuses_has_answered(typed: Typed, tmp_path: Path) -> None:
