@@ -13,7 +13,7 @@ from trio_dynomite.access.touched import READ, WRITE
 from trio_dynomite.access.words import has_spaces
 from trio_dynomite.commands.patterns import PATTERN_MAX
 from trio_dynomite.commands.row import Row
-from trio_dynomite.commands.table import ROWS, SUBCOMMANDS, named
+from trio_dynomite.commands.table import ROWS, SUBCOMMANDS
 
 CATEGORIES = (
     *("keyspace", "read", "write", "set", "sortedset", "list", "hash", "string", "bitmap", "hyperloglog"),
@@ -24,7 +24,8 @@ CATEGORIES = (
 EVERY_ROW: Mapping[str, Row] = {
     row.name: row for rows in (ROWS, *SUBCOMMANDS.values()) for row in rows.values()
 }
-"""All rows by their names."""
+"""The node's own rows by their names. Rules cannot name those of modules, which a node learns after it has
+read its users, and which its peers may lack."""
 
 SYNTAX = "Syntax error"
 UNKNOWN = "Unknown command or category name in ACL"
@@ -124,14 +125,14 @@ class Draft:
             self._change(names, word, allow)
         elif allow and bar:
             self._allow_first_argument(word, command, argument)
-        elif (row := named(word)) is None:
+        elif (row := _named(word)) is None:
             raise ValueError(UNKNOWN)
         else:
             self._change(with_subcommands(row), row.name.encode(), allow)
 
     def _allow_first_argument(self, word: bytes, command: bytes, argument: bytes) -> None:
         """Apply +command|argument, which allows a subcommand, or a command with this first argument."""
-        row = named(command)
+        row = _named(command)
         if row is None:
             raise ValueError(UNKNOWN)
         if "|" in row.name:
@@ -141,7 +142,7 @@ class Draft:
         if row.name not in SUBCOMMANDS:
             self._first.setdefault(row.name, {})[argument.lower()] = None
             self._note(b"+" + word.lower())
-        elif (child := named(word)) is None:
+        elif (child := _named(word)) is None:
             raise ValueError(UNKNOWN)
         else:
             self._change(frozenset([child.name]), word, True)
@@ -160,6 +161,10 @@ class Draft:
         command, bar, _ = name.partition(b"|")
         if bar:
             self._parts.setdefault(command, set()).add(name)
+
+
+def _named(name: bytes) -> Row | None:
+    return EVERY_ROW.get(name.lower().decode("utf-8", "replace"))
 
 
 def _check(pattern: bytes) -> None:
@@ -194,10 +199,5 @@ def members(category: str) -> frozenset[str] | None:
     """
     if category not in CATEGORIES:
         return None
-    found: set[str] = set()
-    for row in ROWS.values():
-        if category in row.categories:
-            found |= with_subcommands(row)
-        children = SUBCOMMANDS.get(row.name, {}).values()
-        found |= {child.name for child in children if category in child.categories}
-    return frozenset(found)
+    rows = [row for row in EVERY_ROW.values() if category in row.categories]
+    return frozenset().union(*map(with_subcommands, rows))

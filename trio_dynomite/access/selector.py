@@ -115,9 +115,12 @@ class Selector:
         return len(args) > 1 and args[1].lower() in first
 
     def _allows(self, row: Row) -> bool:
-        """Whether the command is allowed with any arguments. Module commands are allowed if all commands
-        are."""
-        return row.name in self.allowed or "no_auth" in row.flags or (row.is_module and self.begins_with_all)
+        """Whether the command is allowed with any arguments. That of a module is if all commands are,
+        unless its category is forbidden."""
+        if row.is_module:
+            forbidden = [b"-@%b" % category.encode() in self.commands for category in row.categories]
+            return self.begins_with_all and not any(forbidden)
+        return row.name in self.allowed or "no_auth" in row.flags
 
     def _refused_keys(self, keys: Sequence[Key]) -> Iterator[Lack]:
         if self.key_patterns is not None:

@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from trio_dynomite.access.rules import CATEGORIES
+from trio_dynomite.access.rules import CATEGORIES, members
 from trio_dynomite.access.user import User
 from trio_dynomite.commands import introspection
 from trio_dynomite.commands.module_rows import knows_its_keys, rows_of
@@ -126,6 +126,25 @@ def test_keys_without_a_specification_need_permission() -> None:
     row = row_of(entry(b"m.get", b"readonly module", 1, 1, 1, specs=[spec(find=UNKNOWN)]))
     assert refusal(b"+@all ~a", row, b"a") is None
     assert refusal(b"+@all ~a", row, b"b") == "NOPERM No permissions to access a key"
+
+
+def test_categories_forbid_commands_of_modules_and_do_not_permit_them() -> None:
+    write, read = learn(rows_of([entry(b"m.set", b"write module"), entry(b"m.get", b"readonly module")]))
+    members.cache_clear()
+    for rules, allowed in [
+        (b"+@read +@write", []),
+        (b"+@all -@write", [read]),
+        (b"+@all -@READ", [write]),
+        (b"+@all -@write +@write -@dangerous", [write, read]),
+    ]:
+        assert [row for row in (write, read) if refusal(rules, row, b"a") is None] == allowed
+
+
+@pytest.mark.parametrize("rules", [b"+m.get", b"+@all -m.get", b"+m.get|a"])
+def test_rules_cannot_name_commands_of_modules(rules: bytes) -> None:
+    [row] = learn(rows_of([entry(b"m.get", b"readonly module")]))
+    with pytest.raises(CommandError, match="Unknown command"):
+        refusal(rules, row, b"a")
 
 
 def test_search_needs_all_databases() -> None:
