@@ -60,6 +60,24 @@ def test_watch_sees_writes_at_the_primary_and_at_the_borrower() -> None:
     assert client("WATCH $a $b", *BOTH) == [4, 3]
 
 
+@pytest.mark.parametrize("database", [0, 1])
+def test_script_publishes_to_shard_channels_of_any_slot(database: int) -> None:
+    cluster = started()
+    client, listener = cluster.client(), cluster.client(cluster.borrower)
+    channels = [b"a", b"b", b"c", b"\xff"]
+    listener("HELLO 3")
+    listener.connection.send([[b"SSUBSCRIBE", *channels]], [])
+    cluster.simulation.run_for(0.1)
+    client(f"SELECT {database}")
+    script = "for _, name in ipairs({'a', 'b', 'c', '\\255'}) do redis.call('SPUBLISH', name, 1) end return 1"
+
+    for keys in (["0"], ["1", "$a"], ["2", "$a", "$b"]):
+        assert client(["EVAL", script, *keys]) == 1
+    cluster.simulation.run_for(0.2)
+    heard = [message[1] for message in listener.pushed if message[0] == b"smessage"]
+    assert sorted(heard) == sorted(channels * 3)
+
+
 def test_transaction_whose_second_script_strays_runs_once() -> None:
     cluster = started()
     client, listener = cluster.client(), cluster.client(cluster.borrower)

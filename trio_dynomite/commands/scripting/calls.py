@@ -131,6 +131,9 @@ class Calls:
             raise CommandError(f"ERR ACL failure in script: {denied.removeprefix('NOPERM ')}")
         if readonly and (row.write or row.name in _MAY_REPLICATE):
             raise CommandError(_WRITES)
+        if "pubsub" in row.flags:  # SPUBLISH's "key" is a channel, which has no database and no primary
+            self.runs(row, args)
+            return row, args
         request = named(row, args, self.database, self.number_of)
         refusal = self.may_touch(*request)
         if refusal is not None:

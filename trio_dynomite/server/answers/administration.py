@@ -58,8 +58,7 @@ ANSWERS: Mapping[str, Answer] = {
     "monitor": monitor,
     "replicaof": replicaof,
     "shutdown": _refused(
-        "SHUTDOWN is not supported: stop the supervisor of this machine's nodes with SIGTERM; of a single"
-        " node it would start another"
+        "SHUTDOWN is not supported: send SIGTERM to the supervisor, or to a node that runs without one"
     ),
     "slaveof": replicaof,
     "swapdb": _refused("SWAPDB is not allowed in cluster mode"),
