@@ -81,6 +81,27 @@ def test_a_flush_takes_one_database_at_every_node(database: int) -> None:
     assert sizes(simulation, first) == [0, 0, 0]
 
 
+def test_an_empty_node_learns_of_a_flush_in_few_steps(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = Simulation(layout([1, 1]), 1)
+    simulation.start()
+    first, second = simulation.nodes
+    simulation.ask(first, Level.DC_QUORUM, b"FLUSHALL")
+    kind = type(simulation.nodes[second].engine.store)
+    flush, calls = kind.flush, []
+
+    def counted(*args: Any) -> None:
+        calls.append(args)
+        flush(*args)
+
+    simulation.crash(second)
+    monkeypatch.setattr(kind, "flush", counted)
+    simulation.restart(second)
+    simulation.run_for(3)
+
+    assert simulation.nodes[second].engine.store.floors == simulation.nodes[first].engine.store.floors
+    assert 0 < len(calls) < 100
+
+
 def test_a_node_that_missed_a_flush_brings_nothing_back() -> None:
     simulation = filled([1, 1, 1], seed=4)
     first, _, late = sorted(simulation.nodes)

@@ -83,10 +83,20 @@ class Replica:
 
     def merge_floor(self, slot: int, floor: int) -> None:
         """Apply a peer's last flush of a slot."""
-        keyspace = self.keyspace
-        if floor > keyspace.store.floors[slot]:
+        self.merge_floors([(slot, floor)])
+
+    def merge_floors(self, floors: Iterable[tuple[int, int]]) -> None:
+        """The same for several slots. Adjacent ones are flushed together, because a store may look at its
+        whole cache each time."""
+        keyspace, store = self.keyspace, self.keyspace.store
+        runs: list[tuple[int, int, int]] = []
+        for slot, floor in floors:
+            if floor > store.floors[slot]:
+                first = runs.pop()[0] if runs and runs[-1][1:] == (slot - 1, floor) else slot
+                runs.append((first, slot, floor))
+        for first, last, floor in runs:
             keyspace.clock.hear(floor)
-            keyspace.store.flush(slot, slot, floor)
+            store.flush(first, last, floor)
 
     def merge_records(self, effects: Flat, cutoffs: Mapping[int, int] = _NO_CUTOFFS) -> int:
         """Merge whole records from a peer, with its cutoffs of their slots. Return how many were new here.

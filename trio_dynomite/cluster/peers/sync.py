@@ -199,8 +199,8 @@ class Sync:
         if any([is_partial(unpack(one.cutoff)) for one in page.limits]):
             for _, slot, key, _, record, _ in zip(*[iter(page.effects)] * FIELDS, strict=True):
                 packed.setdefault(slot, []).append((key, record))
+        self.roster.replica.merge_floors([(one.slot, unpack(one.floor)) for one in page.limits])
         for one in page.limits:
-            self.roster.replica.merge_floor(one.slot, unpack(one.floor))
             cutoffs[one.slot] = unpack(one.cutoff)
             self._raise_cutoff(one.slot, cutoffs[one.slot], packed.get(one.slot, []))
         self._learn(page, cutoffs)
