@@ -139,7 +139,7 @@ class _Conversion:
             address = str(server).partition(" ")[0].rpartition(":")[0]
             copy = f"`trio-dynomite import {address}` copies the data of the old one"
             why = "memcached" if engine == "memcached" else "Redis or Valkey"
-            more = "" if engine == "memcached" else f"; {copy}, or it can stay below its node (docs/from-dynomite.md)"
+            more = "" if engine == "memcached" else f"; {copy}, or keep using it (docs/from-dynomite.md)"
             self.draft.drop(f"servers: {server}", f"the node starts its own {why}{more}")
         if password := self.pool.pop("redis_requirepass", None):
             self.draft.put(
