@@ -304,16 +304,33 @@ def test_empty_node_waits_for_the_replicas_of_its_own_ranges() -> None:
     assert values(simulation, A) == {VALUE}
 
 
-@pytest.mark.parametrize("way", ["a replica starts", "the loss is accepted", "all are damaged"])
-def test_node_with_a_damaged_snapshot_waits_for_stopped_replicas(way: str) -> None:
-    def start_damaged(name: str) -> None:
+def start_damaged(simulation: Simulation, *names: str) -> None:
+    for name in names:
         simulation.nodes[name].disk.restore(None)
         start(simulation, name)
         simulation.nodes[name].engine.store.was_damaged = True
 
+
+def test_two_nodes_with_damaged_snapshots_wait_for_the_third_and_accept_it() -> None:
+    simulation = filled(1, 1, 1)
+    simulation.run_for(2.0)
+    cluster = simulation.nodes[THIRD].engine.roster.identity.cluster
+    stop_all(simulation)
+    start_damaged(simulation, A, SECOND)
+    simulation.run_for(5.0)
+    assert reason(simulation, A).endswith(f"their replicas do not answer ({THIRD})")
+
+    start(simulation, THIRD)
+
+    assert values(simulation, A) == values(simulation, SECOND) == {VALUE}
+    assert simulation.nodes[A].engine.roster.identity.cluster == cluster != 0
+
+
+@pytest.mark.parametrize("way", ["a replica starts", "the loss is accepted", "all are damaged"])
+def test_node_with_a_damaged_snapshot_waits_for_stopped_replicas(way: str) -> None:
     simulation = filled(1, 1, 1)
     stop_all(simulation)
-    start_damaged(A)
+    start_damaged(simulation, A)
     simulation.run_for(5.0)
     assert reason(simulation, A).endswith(f"their replicas do not answer ({SECOND}, {THIRD})")
 
@@ -322,8 +339,7 @@ def test_node_with_a_damaged_snapshot_waits_for_stopped_replicas(way: str) -> No
     elif way == "the loss is accepted":
         accept_loss(simulation, A)
     else:
-        start_damaged(SECOND)
-        start_damaged(THIRD)
+        start_damaged(simulation, SECOND, THIRD)
 
     assert values(simulation, A) == {VALUE if way == "a replica starts" else ABSENT}
 

@@ -273,7 +273,7 @@ class Identity:
         """The data ids of the nodes that can found the cluster now; empty without a majority."""
         roster = self.roster
         members = roster.members
-        if roster.store.other_data and not roster.has_served:
+        if (roster.store.other_data or roster.store.was_damaged) and not roster.has_served:
             return []  # its unread files may name founders, whose nodes would be refused
         here = {peer.name: peer.data for peer in roster.peers.values() if peer.is_up and peer.data}
         if not here or any(peer.refusal for peer in roster.peers.values()):
