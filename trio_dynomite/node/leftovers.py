@@ -7,7 +7,7 @@ from attrs import frozen
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.config.servers import NO_FILE
 from trio_dynomite.errors import ConfigError, ConfigProblem
-from trio_dynomite.storage.folder import has_data, other_data
+from trio_dynomite.storage.folder import EXTERNAL, has_data, other_data
 from trio_dynomite.storage.last_run import read_last_run
 
 
@@ -30,6 +30,12 @@ def is_cache(settings: Settings) -> bool:
     return settings.is_passthrough or settings.storage.engine == kinds.MEMCACHED
 
 
+def engine_of(settings: Settings) -> str:
+    """The node's engine as its directory knows it, where an external Redis is another than a managed one."""
+    is_external = settings.storage.engine == kinds.REDIS and settings.redis.address is not None
+    return EXTERNAL if is_external and not is_cache(settings) else settings.storage.engine
+
+
 def uses_files(settings: Settings) -> bool:
     """Whether the engine's files are not turned off."""
     if settings.storage.engine == kinds.REDIS:
@@ -39,16 +45,22 @@ def uses_files(settings: Settings) -> bool:
 
 def leftovers_of(settings: Settings, name: str) -> Leftovers:
     """Look into the directory of node `name`, whose own settings these are."""
-    path, engine = Path(settings.storage.path, name), settings.storage.engine
+    path, engine = Path(settings.storage.path, name), engine_of(settings)
+    last = read_last_run(path)
     is_checked = not (is_cache(settings) or settings.storage.accept_loss)
+    if is_checked and last and last.engine == EXTERNAL != engine:
+        text = f"{path} belongs to a node whose data is in an external Redis"
+        setting = "redis.address" if engine == kinds.REDIS else "storage.engine"
+        return Leftovers(text, setting, are_newer=True, need_replica=True)
     text = other_data(path, engine, uses_files=uses_files(settings)) if is_checked else ""
     has_own = has_data(path, engine) and uses_files(settings)
-    is_external = engine == kinds.REDIS and settings.redis.address is not None
-    last = read_last_run(path)
     are_newer = bool(text and last and last.engine != engine and has_data(path, last.engine))
     switch = "storage.snapshot_every" if engine == kinds.MEMORY else "redis.append_only"
     setting = switch if has_data(path, engine) and not has_own else "storage.engine"
-    return Leftovers(text, setting, are_newer, bool(text) and not is_external and (are_newer or not has_own))
+    if engine == EXTERNAL and has_data(path, kinds.REDIS):
+        setting = "redis.address"
+    may_have_own = has_own or engine == EXTERNAL
+    return Leftovers(text, setting, are_newer, bool(text) and (are_newer or not may_have_own))
 
 
 def check_leftovers(settings: Settings, name: str) -> None:

@@ -9,6 +9,7 @@ from __future__ import annotations
 import math
 import shutil
 from collections.abc import Callable
+from contextlib import suppress
 from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -25,8 +26,9 @@ from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
-from trio_dynomite.node.leftovers import check_leftovers, is_cache, leftovers_of, uses_files
+from trio_dynomite.node.leftovers import check_leftovers, engine_of, is_cache, leftovers_of, uses_files
 from trio_dynomite.storage import last_run
+from trio_dynomite.storage.folder import EXTERNAL
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -51,7 +53,7 @@ def backups_of(settings: Settings, name: str) -> Path:
 def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]:
     """Return a function that makes the store of node `name`. Raises ConfigError if its directory cannot be
     used, or has the only copy of the data in the files of another engine."""
-    path, engine = folder_of(settings, name), settings.storage.engine
+    path, engine = folder_of(settings, name), engine_of(settings)
     files, last = leftovers_of(settings, name), last_run.read_last_run(path)
     check_leftovers(settings, name)
     make = _engine_maker(settings, path)
@@ -68,18 +70,21 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
 
 def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
     """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
-    engine, state = settings.storage.engine, last_run.BEHIND
+    path, engine, state = folder_of(settings, name), engine_of(settings), last_run.BEHIND
+    if engine == EXTERNAL:  # only the note tells another engine that the node has data
+        with suppress(OSError):
+            path.mkdir(parents=True, exist_ok=True)
     if has_stopped and uses_files(settings):
         state = last_run.COMPLETE
     elif engine == kinds.ROCKSDB:
         from trio_dynomite.storage.rocksdb.opening import ALWAYS
 
         state = last_run.COMPLETE if settings.rocksdb.durability == ALWAYS else last_run.WRITTEN
-    elif engine == kinds.REDIS and (settings.redis.address or settings.redis.append_only == "always"):
+    elif engine == EXTERNAL or (engine == kinds.REDIS and settings.redis.append_only == "always"):
         # Otherwise it is killed with its node, and while the disk syncs, it replies before it writes.
         # The store notices the restart of an external server by itself.
         state = last_run.COMPLETE
-    last_run.update_last_run(folder_of(settings, name), engine, state)
+    last_run.update_last_run(path, engine, state)
 
 
 def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:

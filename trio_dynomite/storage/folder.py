@@ -6,6 +6,8 @@ from types import MappingProxyType
 from trio_dynomite.storage.files import is_being_written
 
 SNAPSHOT = "snapshot"
+EXTERNAL = "external-redis"
+"""Stands for the engine of a node whose Redis runs already. It does not read the files of a managed one."""
 _MARKS = MappingProxyType(
     {
         "memory": (SNAPSHOT, "a snapshot"),

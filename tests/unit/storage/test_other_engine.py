@@ -7,6 +7,7 @@ from attrs import evolve
 
 from trio_dynomite.config.settings import Settings, Storage
 from trio_dynomite.errors import ConfigError
+from trio_dynomite.model import Endpoint
 from trio_dynomite.node.leftovers import problem_of_all
 from trio_dynomite.node.store_factory import note_run, store_maker
 from trio_dynomite.storage import last_run
@@ -57,6 +58,35 @@ def test_store_names_a_rocksdb_unless_its_loss_is_accepted(
 
     assert not before.other_data
     assert ("holds a RocksDB" in store_maker(settings, NODE)(SLOTS).other_data) is not accept_loss
+
+
+def external(settings: Settings) -> Settings:
+    redis = evolve(settings.redis, address=Endpoint(host="127.0.0.1", port=6379))
+    return evolve(settings, storage=evolve(settings.storage, engine="redis"), redis=redis)
+
+
+def test_an_external_redis_does_not_replace_the_files_of_a_managed_one(tmp_path: Path) -> None:
+    managed = with_storage(1, Storage(engine="redis", path=str(tmp_path)))
+    (tmp_path / NODE / "redis" / "appendonlydir").mkdir(parents=True)
+    assert "holds the append-only files" in store_maker(external(managed), NODE)(SLOTS).other_data
+
+    note_run(managed, NODE, has_stopped=True)
+
+    with pytest.raises(ConfigError, match="holds the append-only files"):
+        store_maker(external(managed), NODE)
+
+
+@pytest.mark.parametrize("engine", ["memory", "redis", "rocksdb"])
+def test_a_node_remembers_that_its_data_is_in_an_external_redis(tmp_path: Path, engine: str) -> None:
+    alone, replicated = (with_storage(racks, Storage(engine=engine, path=str(tmp_path))) for racks in (1, 3))
+    note_run(external(alone), NODE, has_stopped=False)
+    assert not store_maker(external(alone), NODE)(SLOTS).may_lack_writes
+
+    with pytest.raises(ConfigError, match="in an external Redis"):
+        store_maker(alone, NODE)
+    store = store_maker(replicated, NODE)(SLOTS)
+    store.close()
+    assert store.is_superseded
 
 
 def test_snapshot_is_behind_after_a_run_without_snapshots(tmp_path: Path) -> None:
