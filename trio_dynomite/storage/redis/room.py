@@ -3,9 +3,12 @@
 INFO returns its memory. A full server with the policy noeviction refuses every write, even a delete, since
 that writes a tombstone. So the last sixteenth of its memory is reserved for deletes. If the node started the
 server, and it has a file, the disk is checked, too.
+
+The calendar (`remote/calendar.py`) leaves another sixteenth, so that a start never ends the clients' writes.
 """
 
 from collections.abc import Callable
+from math import inf
 
 from attrs import define
 
@@ -14,6 +17,8 @@ from trio_dynomite.storage.servers.handshake import packed
 _LOOK_EVERY_S = 0.25
 _KEPT = 16
 """The reserved part of the memory, as a divisor."""
+_DATE_BYTES = 110
+"""A member of a sorted set, without its name."""
 _MEMORY = packed("INFO", "memory", "stats")
 
 
@@ -34,6 +39,14 @@ class Room:
     """Why writes that need memory should be refused."""
     failure: str | None = None
     """Why all writes should be refused."""
+    is_freeing: bool = False
+    """Whether deleted keys still count against the limit."""
+    _spare: float = inf
+    """The bytes that the calendar could take at the last reply."""
+    _claimed: int = 0
+    """Those that it has taken since that reply was requested."""
+    _claimed_before: int = 0
+    """The part of them that the next reply includes."""
     _next_s: float = 0.0
     _is_asked: bool = False
 
@@ -53,7 +66,7 @@ class Room:
 
     def request_now(self) -> bytes:
         """Return the request for the server's memory."""
-        self._is_asked = True
+        self._is_asked, self._claimed_before = True, self._claimed
         return _MEMORY
 
     def received(self, reply: bytes) -> None:
@@ -63,13 +76,25 @@ class Room:
         facts = dict([line.split(":", 1) for line in lines if ":" in line])
         self.used, self.limit = int(facts.get("used_memory", 0)), int(facts.get("maxmemory", 0))
         self.evicted, self.shortage = int(facts.get("evicted_keys", 0)), None
+        self._claimed, self._claimed_before = self._claimed - self._claimed_before, 0
+        self._spare, self.is_freeing = inf, False
         if self.limit and facts.get("maxmemory_policy") == "noeviction":
             allowed = self.limit - self.limit // _KEPT
+            self._spare = allowed - self.limit // _KEPT - self.used
+            self.is_freeing = int(facts.get("lazyfree_pending_objects", 0)) > 0
             if self.used > allowed:
                 self.shortage = (
                     f"its storage server takes {self.used} of {self.limit} bytes (maxmemory),"
                     " and the last sixteenth is for deletes"
                 )
+
+    def claim(self, key: bytes) -> bool:
+        """Whether the calendar has room for another key, which is then counted."""
+        claimed = self._claimed + _DATE_BYTES + len(key)
+        if claimed > self._spare:
+            return False
+        self._claimed = claimed
+        return True
 
     def figures(self) -> dict[str, object]:
         """Return the fields for INFO."""

@@ -65,7 +65,7 @@ class ServerCalendar:
     def plan(self, key: bytes, expires_ms: int) -> None:
         """Check `key` at this time, unless it is listed earlier: that check finds the new time."""
         planned, room = self._here.planned, self.room
-        if len(planned) < self.keys_max or key in planned or (room is not None and room.shortage):
+        if len(planned) < self.keys_max or key in planned or (room is not None and not room.claim(key)):
             self._here.plan(key, expires_ms)
         elif expires_ms < self._unsent.get(key, inf):
             self._unsent[key], self._first_ms = expires_ms, min(self._first_ms, expires_ms)

@@ -139,6 +139,11 @@ class Room(Protocol):
     """Why writes that need memory should be refused."""
     failure: str | None
     """Why all writes should be refused."""
+    is_freeing: bool
+    """Whether deleted keys still take some of it."""
+
+    def claim(self, key: bytes) -> bool:
+        """Whether the calendar has room for another key, which is then counted."""
 
     def request(self, now_s: float) -> bytes | None:
         """Return the request that asks for it, if it is time."""

@@ -98,9 +98,19 @@ class ListedStore(BatchedStore):
         self._count_from(0, then)
 
     def _count_from(self, first: int, then: Callable[[], None]) -> None:
-        """Ask for the heads of some slots, and before that whether the calendar still has room."""
-        if self.room is not None:
-            self._ask(self.room.request_now(), self.room.received, lambda _: None)
+        """Count some slots. First learn the room for the calendar, once the last session's is freed."""
+        room = self.room
+
+        def measured(_: None) -> None:
+            go_on = self._count_from if room is not None and room.is_freeing else self._list_from
+            go_on(first, then)
+
+        if room is None:
+            measured(None)
+        else:
+            self._ask(room.request_now(), room.received, measured)
+
+    def _list_from(self, first: int, then: Callable[[], None]) -> None:
         for slot in range(first, min(first + _SLOTS_A_ROUND, SLOTS)):
             self._ask(self.driver.heads(slot), self.driver.listed, partial(self._count, slot, then))
 

@@ -84,21 +84,29 @@ def test_forgotten_and_flushed_keys_leave(node: Dating) -> None:
     assert (len(node.calendar), node.wire.ask("EXISTS", CALENDAR)) == (0, 0)
 
 
-@pytest.mark.parametrize("is_full", [False, True])
+def memory(used: int, freeing: int = 0) -> bytes:
+    """Return the INFO of a server with 16,000 bytes."""
+    facts = b"used_memory:%d maxmemory:16000 maxmemory_policy:noeviction lazyfree_pending_objects:%d"
+    return (facts % (used, freeing)).replace(b" ", b"\r\n")
+
+
+@pytest.mark.parametrize(("used", "room_for"), [(0, len(KEYS)), (13_700, 2), (14_500, 0)])
 def test_a_session_makes_it_from_the_heads(
-    node: Dating, is_full: bool, monkeypatch: pytest.MonkeyPatch
+    node: Dating, used: int, room_for: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Also for keys that an older version has written, and without the server's reserve for deletes."""
+    """Also for keys that an older version has written, and without the server's last eighth."""
     slots = sorted(map(SLOT_OF, KEYS))[len(KEYS) // 4]
     monkeypatch.setattr(listed, "SLOTS", slots)  # fewer listings
+    monkeypatch.setattr(listed, "_SLOTS_A_ROUND", slots)
     keys = sorted([key for key in KEYS if SLOT_OF(key) < slots])
     node.wire.ask("ZREM", CALENDAR, *keys)
     again = Dating(node.wire)
-    if is_full:
-        again.calendar.room = Room(shortage="full")
+    again.store.room = again.calendar.room = Room()
+    replies, received = iter([memory(15_500, freeing=1), memory(used)]), Room.received
+    monkeypatch.setattr(Room, "received", lambda room, _: received(room, next(replies)))
     again.store.begin(lambda: None)
     node.wire.pump()
-    assert node.wire.ask("ZCARD", CALENDAR) == (0 if is_full else len(keys) - IN_MEMORY)
+    assert node.wire.ask("ZCARD", CALENDAR) == min(room_for, len(keys) - IN_MEMORY)
     assert again.expired_by(40) == keys
 
 
