@@ -70,6 +70,26 @@ def test_the_removal_keeps_up_with_a_writer() -> None:
     assert stored(lone, "h") <= MANY
 
 
+def test_it_keeps_up_with_keys_that_come_while_records_are_fetched(monkeypatch: pytest.MonkeyPatch) -> None:
+    lone, fetches = lone_node(make_store=MemoryStore), list[Any]()
+    store, each = lone.engine.store, 500
+
+    def write(turn: int) -> None:
+        for key in [b"%d.%d" % (turn, number) for number in range(each)]:
+            store.put(store.slot_of(key), key, 1, b"v", lone.engine.keyspace.now_ms + 1)
+
+    monkeypatch.setattr(MemoryStore, "when_here", lambda store, keys, then: fetches.append(then))
+    write(0)
+    wait(lone)
+    lone.engine.expiry.tick()
+    for turn in range(1, 10):
+        write(turn)
+        fetches.pop()()
+        wait(lone)
+        lone.engine.expiry.tick()
+    assert len(store.expiry_index) < each
+
+
 CONVERSATIONS = {
     "reads": "HLEN h; EXISTS h; TYPE h; TTL h; HMGET h 999 a; HEXISTS h 998; HTTL h FIELDS 1 997; GET h",
     "writes": "HSET h 999 1; TTL h; HINCRBY h 998 1; HDEL h 997; HSETNX h 996 1; HPERSIST h FIELDS 1 995;"

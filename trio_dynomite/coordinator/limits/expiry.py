@@ -10,6 +10,9 @@ from trio_dynomite.turn import Turn
 
 _A_SLICE, _STRINGS_A_SLICE = 300, 8000
 """The keys that Python checks in one turn, and those that the native core does: about 3 ms each."""
+_MEANWHILE_MAX = 4000
+"""The most new keys that count for the time in which a slice waits for its records. The next one has all of
+its own in memory together."""
 
 
 @define(eq=False)
@@ -46,15 +49,15 @@ class Expiry:
         self.expired += stripped
         is_left = store.capabilities.is_in_memory or len(keys) == keys_max
         self._planned = len(store.expiry_index)
-        expire = partial(self._expire, keys, fields, is_left=is_left)
+        expire = partial(self._expire, keys, fields, self._planned, is_left=is_left)
         if store.when_here([*self._unfinished, *keys], expire):
             expire()
 
-    def _expire(self, keys: list[bytes], fields: int, *, is_left: bool) -> None:
+    def _expire(self, keys: list[bytes], fields: int, planned: int, *, is_left: bool) -> None:
         """Check keys whose records are in memory. `is_left`: more may be due."""
         store, now_ms = self.keyspace.store, self.keyspace.now_ms
-        self._planned = None
+        self._planned, meanwhile = None, min(max(0, len(store.expiry_index) - planned), _MEANWHILE_MAX)
         expire_keys(store, keys, now_ms, self._unfinished, fields)
         if self._unfinished or (is_left and store.expiry_index.next_ms <= now_ms):
-            self._planned, self._dated = len(store.expiry_index), store.dated_fields
+            self._planned, self._dated = len(store.expiry_index) - meanwhile, store.dated_fields
             self.turn.soon(self._slice)

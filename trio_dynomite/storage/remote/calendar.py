@@ -38,7 +38,8 @@ class ServerCalendar:
     _dropped: list[bytes] = field(factory=list)
     """Keys to remove on the server, before it gets the unsent ones."""
     _count: int = 0
-    """The number of keys on the server."""
+    """The number of keys on the server, if the requests on their way do what is expected. Expiry takes its
+    pace from the size, which must not jump with the replies."""
     _first_ms: float = inf
     """No key is due there before this time, unless it is being read."""
     _is_reading: bool = False
@@ -51,7 +52,7 @@ class ServerCalendar:
         self.ask(self.driver.clear_calendar(), self.driver.done, _ignore, _ignore)
 
     def __len__(self) -> int:
-        return len(self._here) + len(self._unsent) + max(0, self._count)
+        return len(self._here) + len(self._unsent) + len(self._due) + max(0, self._count)
 
     @property
     def next_ms(self) -> float:
@@ -80,25 +81,35 @@ class ServerCalendar:
     def send(self) -> None:
         """Send the changes since the last call."""
         if self._dropped:
-            self._remove(self._dropped, _ignore)
+            self._remove(self._dropped, _ignore, are_there=False)
             self._dropped = []
         if self._unsent:
             unsent, self._unsent = [*self._unsent.items()], {}
             for at in range(0, len(unsent), _KEYS_A_REQUEST):
                 times = dict(unsent[at : at + _KEYS_A_REQUEST])
-                self.ask(self.driver.plan(times), self.driver.changed, self._add, partial(self._keep, times))
+                self._change(self.driver.plan(times), 1, len(times), partial(self._keep, times))
 
-    def _add(self, count: int) -> None:
-        self._count += count
+    def _change(self, request: bytes, sign: int, expected: int, refused: Callable[[str], None]) -> None:
+        """Send a request that adds keys (1) or removes them (-1)."""
+
+        def changed(count: int) -> None:
+            self._count += sign * (count - expected)
+
+        def not_changed(why: str) -> None:
+            changed(0)
+            refused(why)
+
+        self._count += sign * expected
+        self.ask(request, self.driver.changed, changed, not_changed)
 
     def _keep(self, times: dict[bytes, int], why: str) -> None:
         for key, at_ms in times.items():
             self._here.plan(key, at_ms)
 
-    def _remove(self, keys: list[bytes], refused: Callable[[str], None]) -> None:
+    def _remove(self, keys: list[bytes], refused: Callable[[str], None], *, are_there: bool) -> None:
         for at in range(0, len(keys), _KEYS_A_REQUEST):
-            request = self.driver.unplan(keys[at : at + _KEYS_A_REQUEST])
-            self.ask(request, self.driver.changed, lambda count: self._add(-count), refused)
+            some = keys[at : at + _KEYS_A_REQUEST]
+            self._change(self.driver.unplan(some), -1, len(some) if are_there else 0, refused)
 
     def take(self, now_ms: int, limit: int) -> Iterator[bytes]:
         """Remove and return up to `limit` keys that are due. Those on the server come in a later call."""
@@ -118,7 +129,7 @@ class ServerCalendar:
             self._paused_until_ms = now_ms + _PAUSE_MS
 
         self._due[:0] = reversed(times)
-        self._remove([*times], pause)
+        self._remove([*times], pause, are_there=True)
         self.ask(self.driver.earliest(1, None), self.driver.times_in, self._read_first)
 
     def _read_first(self, times: dict[bytes, int]) -> None:

@@ -76,6 +76,15 @@ def test_a_key_that_is_planned_while_it_is_read_stays_planned(node: Dating) -> N
     assert node.expired_by(50) == [b"0"]
 
 
+def test_the_size_does_not_wait_for_the_server(node: Dating) -> None:
+    """Expiry takes its pace from it."""
+    node.calendar.plan(b"new", NOW + 99_000)
+    assert not list(node.calendar.take(NOW + 5100, 2))
+    assert len(node.calendar) == len(KEYS) + 1
+    node.wire.pump()
+    assert len(node.calendar) == len(KEYS) + 1
+
+
 def test_forgotten_and_flushed_keys_leave(node: Dating) -> None:
     node.turn(lambda: node.store.forget(SLOT_OF(b"0"), b"0"), set())
     assert (len(node.calendar), node.wire.ask("ZSCORE", CALENDAR, b"0")) == (len(KEYS) - 1, None)
