@@ -13,6 +13,7 @@ from trio_dynomite.admin.availability import Availability, Levels, availability_
 from trio_dynomite.admin.events import merged
 from trio_dynomite.admin.problems import Settings, find_problems, status_of
 from trio_dynomite.admin.reports import Reports
+from trio_dynomite.config import kinds
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.server.report.troubles import Trouble
 from trio_dynomite.topology.view import owned_share
@@ -74,7 +75,9 @@ class Observer:
             differ = Trouble("users_differ", result["time"], others)
             troubles[engine.node.name] = [*troubles[engine.node.name], differ]
         listed = frozenset([node.name for node in server.settings.nodes if node.may_be_first])
-        settings = Settings(server.settings.hints.max_window, listed)
+        engines = [server.settings.engine_of(node) for node in server.settings.nodes]
+        has_servers = any([name in kinds.SERVED for name in engines])
+        settings = Settings(server.settings.hints.max_window, listed, has_servers)
         result["problems"] = find_problems(result, troubles, settings)
         result["status"] = status_of(result["problems"])
         return result

@@ -50,6 +50,8 @@ class Settings:
     """How long hints are kept for a node that is down; 0 keeps them forever."""
     listed: frozenset[str] = frozenset()
     """The nodes that the cluster's file is known to list. Others may have their own, from `join`."""
+    has_storage_servers: bool = False
+    """A node that has lost its server closes its ports, so its peers cannot tell it from one that ended."""
 
 
 def status_of(problems: Sequence[Problem]) -> str:
@@ -62,9 +64,13 @@ def find_problems(
     document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
 ) -> list[Problem]:
     """All that is wrong, the worst first; of the same severity what began last."""
+    own = next(node for node in document["nodes"] if node["name"] == document["answered_by"])
+    if own["state"] == "INIT":
+        missing = [_unopened(own, is_alone=len(document["nodes"]) == 1)]
+    else:
+        missing = [*_unavailable(document, troubles), *_unreachable(document, settings)]
     found = [
-        *_unavailable(document, troubles),
-        *_unreachable(document, settings),
+        *missing,
         *_not_serving(document, troubles),
         *_troubles(document, troubles),
         *_mixed_versions(document),
@@ -95,6 +101,13 @@ def _problem(
 
 
 # Unavailable keys
+
+
+def _unopened(own: Mapping[str, Any], *, is_alone: bool) -> Problem:
+    """The node that answers has called no peer yet, so it must not advise to start any."""
+    text, detail = f"{own['name']} serves no clients", "It has not opened its storage."
+    advice = "" if is_alone else "Until then, it knows nothing of the other nodes, which may serve. Ask them."
+    return _problem("keys_unavailable", CRITICAL, [own["name"]], own["since"], text, detail, advice)
 
 
 def _unavailable(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
@@ -189,6 +202,8 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     if kept:
         until = f" until {_clock(since + settings.hint_window_s)}" if settings.hint_window_s else ""
         reasons.append(f"{_count(kept)} hint{'s are' if kept != 1 else ' is'} kept for {whom}{until}.")
+    if settings.has_storage_servers:
+        reasons.append("A node that still runs may be waiting for its storage server: see its log.")
     advice = "Start it under the same name, and it syncs with its peers:"
     if len(names) > 1:
         advice = "Start them under the same names, and they sync with their peers:"

@@ -46,7 +46,7 @@ def document(
         "writable_ratio": usable[1],
         "ranges": [range_],
     }
-    return {"time": NOW, "datacenters": [datacenter], "nodes": nodes, "hints": []}
+    return {"time": NOW, "answered_by": "a1", "datacenters": [datacenter], "nodes": nodes, "hints": []}
 
 
 def only(found: list[dict[str, Any]], kind: str) -> dict[str, Any]:
@@ -104,6 +104,19 @@ def test_a_node_that_has_joined_is_not_started_with_the_file_of_the_others() -> 
     problem = only(find_problems(document([node("a1", "a"), down("d1", "d")]), {}, SETTINGS), "node_down")
     assert problem["command"] == "trio-dynomite FILE --node d1"
     assert problem["advice"].endswith("or the file that join or replace wrote:")
+
+
+def test_a_node_that_is_down_may_have_lost_its_storage_server() -> None:
+    told = document([node("a1", "a"), down("b1", "b")])
+    problem = only(find_problems(told, {}, Settings(has_storage_servers=True)), "node_down")
+    assert "may be waiting for its storage server" in problem["detail"]
+
+
+def test_a_node_that_waits_for_its_storage_does_not_blame_its_peers() -> None:
+    nodes = [node("a1", "a", state="INIT"), node("b1", "b", liveness="limbo"), down("c1", "c")]
+    (problem,) = find_problems(document(nodes, is_readable=False, is_writable=False), {}, SETTINGS)
+    assert (problem["severity"], problem["text"]) == ("critical", "a1 serves no clients")
+    assert problem["advice"].endswith("Ask them.")
 
 
 def test_a_whole_rack_is_one_problem() -> None:
