@@ -95,7 +95,7 @@ def _seen(server: Server, node: Node, heard: Received | None) -> dict[str, Any]:
     engine = server.engine
     peer = engine.roster.peers.get(node.name)
     if peer is None:
-        status = ("up", engine.own.state, engine.own.state_ms, "")
+        status = ("up", engine.own.state, engine.own.state_ms or server.started_ms, "")
     else:
         reason = "" if peer.is_up else peer.reason
         status = (peer.liveness.value, peer.state, peer.changed_ms or server.started_ms, reason)

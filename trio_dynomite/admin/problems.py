@@ -202,11 +202,12 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     if kept:
         until = f" until {_clock(since + settings.hint_window_s)}" if settings.hint_window_s else ""
         reasons.append(f"{_count(kept)} hint{'s are' if kept != 1 else ' is'} kept for {whom}{until}.")
+    start = "Start"
     if settings.has_storage_servers:
-        reasons.append("A node that still runs may be waiting for its storage server: see its log.")
-    advice = "Start it under the same name, and it syncs with its peers:"
+        start = "A node that still runs may be waiting for its storage server: see its log. Otherwise, start"
+    advice = f"{start} it under the same name, and it syncs with its peers:"
     if len(names) > 1:
-        advice = "Start them under the same names, and they sync with their peers:"
+        advice = f"{start} them under the same names, and they sync with their peers:"
     file = "cluster.toml" if names[0] in settings.listed else "FILE"
     if file == "FILE":
         advice = f"{advice[:-1]}. FILE is cluster.toml, or the file that join or replace wrote:"

@@ -77,9 +77,11 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
             if is_last:
                 break
             continue
-        if not why and path == "/api/cluster" and _knows_no_peers(answer):
-            last_resort, failures[place] = (place, answer), "starting"
-            continue
+        if not why and path == "/api/cluster":
+            _name_own_file(answer, asked.command)
+            if _knows_no_peers(answer):
+                last_resort, failures[place] = (place, answer), "starting"
+                continue
         if not why:
             return place, answer
         if why == _NEEDS_TOKEN or answer.code == MISUSE:  # other nodes would give the same result
@@ -95,6 +97,14 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
         asked = asked._replace(advice="Give the file of their CA with --ca or tls.ca.", command="")
     silent = f"no answer in {_TIMEOUT_S:g} s"
     raise NoAnswerError(asked, [(place, failures.get(place, silent)) for place in asked.places])
+
+
+def _name_own_file(document: Document, start: str) -> None:
+    """Let advice to start a node name the user's file and ports, which the answering node cannot know."""
+    for problem in document.get("problems", ()):
+        program, _, node = problem["command"].partition(" --node ")
+        if start and program == "trio-dynomite cluster.toml":
+            problem["command"] = f"{start} --node {node}"
 
 
 def _knows_no_peers(document: Document) -> bool:

@@ -109,7 +109,7 @@ def test_a_node_that_has_joined_is_not_started_with_the_file_of_the_others() -> 
 def test_a_node_that_is_down_may_have_lost_its_storage_server() -> None:
     told = document([node("a1", "a"), down("b1", "b")])
     problem = only(find_problems(told, {}, Settings(has_storage_servers=True)), "node_down")
-    assert "may be waiting for its storage server" in problem["detail"]
+    assert "waiting for its storage server: see its log. Otherwise, start it" in problem["advice"]
 
 
 def test_a_node_that_waits_for_its_storage_does_not_blame_its_peers() -> None:
