@@ -20,11 +20,13 @@ STORES = [
     "MULTI; SET JOB 1; EXEC",
     "EVAL redis.call('SET',KEYS[1],1) 1 JOB",
 ]
+TWO_KINDS = "MULTI; ZADD {QUEUE}:due 1 x; RPUSH QUEUE x; EXEC"
 ANNOUNCEMENTS = {
     "RPUSH QUEUE x": "BLPOP QUEUE 0",
     "ZADD QUEUE 1 x": "BZPOPMIN QUEUE 0",
     "XADD QUEUE * f v": "XREAD BLOCK 0 STREAMS QUEUE $",
     "MULTI; RPUSH QUEUE x; EXEC": "BLPOP QUEUE 0",
+    TWO_KINDS: "BLPOP QUEUE 0",
     "EVAL redis.call('rpush',KEYS[1],1) 1 QUEUE": "BLPOP QUEUE 0",
     "EVAL redis.call(ARGV[1],KEYS[1],1) 1 QUEUE RPUSH": "BLPOP QUEUE 0",
     "PUBLISH QUEUE x": "SUBSCRIBE QUEUE",
@@ -84,6 +86,7 @@ def test_an_announcement_waits_for_a_write_to_a_slow_primary(cluster: Simulation
     cluster.network.distances[HERE, SLOW] = 0.02
     cases = [(store, push, HERE) for store in STORES for push in ANNOUNCEMENTS]
     cases += [(STORES[0], push, THIRD) for push in ANNOUNCEMENTS] + [("ZADD JOB 1 x", "RPUSH QUEUE x", THIRD)]
+    cases += [("ZADD JOB 1 x", TWO_KINDS, primary) for primary in (HERE, THIRD)]
     for number, (store, push, primary) in enumerate(cases):
         job, queue = key_of(cluster, SLOW, f"job{number}"), key_of(cluster, primary, f"queue{number}")
         found = worker(cluster, HERE, ANNOUNCEMENTS[push], job, queue)

@@ -369,7 +369,8 @@ cdef class Core:
                 announces |= _MESSAGE if command.runs_script else command.announces
         elif runs_script:
             announces = self.script_announces(self.placer.words)
-        if not announces or not self.unanswered & ~(_MESSAGE if announces & _MESSAGE else announces):
+        cdef bint has_one_kind = not announces & (announces - 1)
+        if not announces or not self.unanswered & ~(announces if has_one_kind else announces & _MESSAGE):
             return False
         if route is not self.unanswered_route or (runs_script and len(self.placer.routes) > 1):
             return True

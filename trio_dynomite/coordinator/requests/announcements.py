@@ -51,7 +51,8 @@ class Unanswered:
         Pushes of one kind do not wait for each other. On one route, all replicas keep the order anyway, and
         the reply to a pop waits for the copy on its node. That of XREAD does not, and a script may call XADD.
         """
-        if not announces or not self.kinds & ~(MESSAGE if announces & MESSAGE else announces):
+        has_one_kind = not announces & (announces - 1)
+        if not announces or not self.kinds & ~(announces if has_one_kind else announces & MESSAGE):
             return False
         if route is None or route is not self.route:
             return True
