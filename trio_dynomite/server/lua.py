@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from functools import partial
+from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 import msgspec
@@ -91,6 +92,7 @@ def host_scripts(server: Server) -> ScriptHost:
             checks_only_keys=lambda: not (host.keyspace.user or engine.eviction.is_full),
         ),
         clock=ScriptClock(engine.roster).read,
+        quick_clock=monotonic,
         begin_undo=Undo,
         make_bridge=lua_bridge(LUA_LIBRARY),
         sources_max=server.settings.limits.scripts,

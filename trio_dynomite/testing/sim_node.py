@@ -159,6 +159,7 @@ class SimNode:
         )
         self.engine, self.front = raw.engine, raw.server
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
+        self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
         # The speed of this machine must change no story.
         self.front.statistics.tallies.on_slow_pipeline = lambda: None
         self.connections = {}

@@ -84,6 +84,8 @@ class ScriptHost:
     calls: Calls
     clock: Callable[[], float]
     """Returns seconds since any moment, to measure how long scripts run."""
+    quick_clock: Callable[[], float] = lambda: 0.0
+    """See `Machine.quick_clock`."""
     memory_max: int = 256 << 20
     """The maximum memory of all scripts, and of all functions, in bytes."""
     sources_max: int = 64 << 20
@@ -249,6 +251,7 @@ class ScriptHost:
             is_eval=is_eval,
             memory_max=self.memory_max,
             clock=self.clock,
+            quick_clock=self.quick_clock,
             log=self.log,
             versions=dict(VERSIONS),
             seed=self.seed,

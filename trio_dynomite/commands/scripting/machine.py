@@ -9,7 +9,8 @@ an object of Python. The native core adds C functions for the usual cases of `re
 while values pass between the languages would jump over Python's frames and crash the process. So beyond half
 of the limit, the limit is suspended for such calls, and Lua restores it (`box.limit`).
 
-**Time.** Lua checks the clock every two thousand instructions (`lua/machine.lua`).
+**Time.** Lua checks the clock every two thousand instructions (`lua/machine.lua`). These can hold a hundred
+slow commands, so it is also checked before a command if the last check was a while ago.
 """
 
 from collections.abc import Callable
@@ -27,6 +28,8 @@ MEMORY_LEAST = 1 << 20
 """The minimum memory of a machine. The sandbox takes half of it."""
 
 _NO_LIMIT = 1 << 60
+_TOO_SLOW = "ERR Script ran for too long and was stopped."
+_LOOK_S = 0.02
 _FEW = 100
 """Up to this number, arguments are passed one by one; more are passed in a table."""
 _OVERHEAD = 64
@@ -81,6 +84,8 @@ class Machine:
     """Whether the user of the script may run this command; None for an unknown command."""
     is_futile: Callable[[float], bool] = lambda seconds: False
     """Whether to stop a script before its time limit, when it has run for these seconds."""
+    quick_clock: Callable[[], float] = lambda: 0.0
+    """Like `clock`, but cheap enough to read for each command."""
     make_bridge: MakeBridge | None = None
     was_stopped: bool = field(init=False, default=False)
     """Whether the last run was stopped: by its time, by its memory, or by a call."""
@@ -93,6 +98,12 @@ class Machine:
     _call: Call = field(init=False, default=_no_call)
     _resp: int = field(init=False, default=2)
     _failure: BaseException | None = field(init=False, default=None)
+    _seconds: float = field(init=False, default=0.0)
+    """How long this run may take."""
+    _started_s: float | None = field(init=False, default=None)
+    """The `clock` at the first check of this run."""
+    _look_s: float = field(init=False, default=0.0)
+    """The `quick_clock` from which a command causes a check."""
 
     @memory_max.validator
     def _check_memory(self, _: Any, value: int) -> None:
@@ -122,9 +133,9 @@ class Machine:
 
     def _make_box(self) -> Any:
         box = self._lua.table()
-        box.SOURCE, box.TOO_SLOW = PLACE, b"ERR Script ran for too long and was stopped."
+        box.SOURCE, box.TOO_SLOW = PLACE, _TOO_SLOW.encode()
         box.is_eval = self.is_eval
-        box.limit, box.clock, box.is_futile = self._limit, self.clock, self.is_futile
+        box.limit, box.clock, box.is_late = self._limit, self.clock, self._is_late
         box.send, box.send_many, box.set_resp = self._send, self._send_many, self._set_resp
         box.sha1hex, box.log, box.acl_check = self._sha1hex, self._log, self._acl_check
         versions = {name.encode(): _for_lua(value) for name, value in self.versions.items()}
@@ -147,6 +158,7 @@ class Machine:
         `call`.
         """
         self._call, self._resp = call, 2
+        self._seconds, self._started_s, self._look_s = seconds, None, self.quick_clock() + _LOOK_S
         try:
             if len(args) <= _FEW and self._has_room(sum(map(len, args))):
                 reply: bytes = self._run_few(name, client, seconds, count, *args)
@@ -211,6 +223,7 @@ class Machine:
             code = self._compile(source, place)
         except ScriptError as error:
             raise ScriptError(f"Error compiling function: {error}") from None
+        self._started_s = None
         self._lift()
         try:
             count, problem = self._pair(self._box.load_library(code, place, seconds))
@@ -261,9 +274,19 @@ class Machine:
 
     # ---- called by Lua
 
+    def _is_late(self, seconds: float) -> bool:
+        """Whether to stop a run that may take these seconds."""
+        now_s = self.clock()
+        self._look_s = self.quick_clock() + _LOOK_S
+        if self._started_s is None:
+            self._started_s = now_s
+        return self.is_futile(now_s - self._started_s) or now_s - self._started_s > seconds
+
     def _reply(self, args: list[bytes]) -> bytes:
         """Run a command."""
         try:
+            if self.quick_clock() >= self._look_s and self._is_late(self._seconds):
+                return stop(_TOO_SLOW)
             return self._call(args, self._resp)
         except BaseException as failure:
             # The script would see an exception as an object of Python, so it is raised after Lua has

@@ -68,6 +68,21 @@ def test_each_run_has_its_own_time(make_node: Callable[..., Node], clock: Clock)
         assert node.eval("for i = 1, 5000 do end return 'done'") == b"$4\r\ndone\r\n"
 
 
+@pytest.mark.parametrize("call", ["redis.call", "redis.pcall"])
+def test_a_script_of_few_slow_commands_is_stopped_in_time(
+    make_node: Callable[..., Node], clock: Clock, call: str
+) -> None:
+    def take_time(*_: object) -> None:
+        clock.now_s += 0.25
+
+    node = make_node({"runs": take_time}, time_max_s=2.0, quick_clock=clock)
+
+    assert SLOW in node.eval(f"for i = 1, 50 do {call}('incr', 'k') end")
+    assert 2 < clock.now_s < 3
+    assert node.ks.get(b"k") is None
+    assert node.eval(f"for i = 1, 7 do {call}('incr', 'k') end return 1") == b":1\r\n"
+
+
 def test_writes_of_a_stopped_script_are_undone(make_node: Callable[..., Node], clock: Clock) -> None:
     clock.step_s = 0.1
     node = make_node(time_max_s=2.0)

@@ -14,8 +14,7 @@ local NO_MEMORY = '-ERR Error running script, not enough memory\r\n'
 
 ---- watching
 
-local started          -- when the watch first looked at this run; nil before
-local time_max = huge  -- seconds that it may take
+local time_max = huge  -- seconds that this run may take
 local too_slow         -- the error when it takes longer
 local stopped          -- the error that ends it, once it has been stopped
 local watched          -- the function whose own instructions are never interrupted
@@ -33,9 +32,7 @@ local function stop(text)
 end
 
 local function is_late()
-  local now = box.clock()
-  started = started or now
-  return stopped or box.is_futile(now - started) or now - started > time_max
+  return box.is_late(time_max) or stopped
 end
 
 local function look()
@@ -74,7 +71,7 @@ box.was_stopped = false  -- made now: there may be no memory for a new field whe
 
 -- Calls a function with xpcall and a time limit.
 function watched(f, handler, seconds, text)
-  started, time_max, too_slow = nil, seconds, text
+  time_max, too_slow = seconds, text
   local ok, value = xpcall(f, handler)
   box.was_stopped = stopped ~= nil
   if stopped then
