@@ -114,6 +114,11 @@ GREEDY = [
 ]
 
 
+def test_large_garbage_does_not_fill_the_memory(make_node: Callable[..., Node]) -> None:
+    node = make_node(memory_max=8 << 20)
+    assert node.eval("local s = ('x'):rep(3e5) for i = 1, 100 do local t = s .. i end return 1") == b":1\r\n"
+
+
 @pytest.mark.parametrize("script", GREEDY)
 def test_a_greedy_script_gets_no_memory(make_node: Callable[..., Node], script: str) -> None:
     node = make_node(memory_max=4 << 20)

@@ -87,8 +87,11 @@ function box.reset_collector()
   box.collector_was_set = false
   collectgarbage('restart')
   collectgarbage('setpause', 200)
-  collectgarbage('setstepmul', 200)
+  -- Whole cycles. Lua takes one small step for a string of any size, so large garbage would fill the memory.
+  collectgarbage('setstepmul', 0)
 end
+
+box.reset_collector()
 
 ---- coroutines: a hook holds for one thread only, so each new one gets its own
 
