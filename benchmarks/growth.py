@@ -11,6 +11,7 @@ import sys
 import time
 from collections.abc import Callable, Sequence
 from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 from attrs import frozen
@@ -98,11 +99,14 @@ def plot(found: Sequence[Idle]) -> str:
     return "\n".join([_SVG, *parts, "</svg>\n"])
 
 
-def operation_s(cluster: LocalCluster, command: str, rounds: int, *, is_plain: bool) -> float:
+def operation_s(
+    cluster: LocalCluster, command: str, rounds: int, *, is_plain: bool, busy: int | None = None
+) -> float:
     """Return the CPU seconds of all nodes for one SET or GET, without those of idle nodes.
 
     A plain client sends everything to one node. A cluster client sends each key to its primary, and has as
-    many connections to each, so that the load of a node does not depend on their number."""
+    many connections to each, so that the load of a node does not depend on their number. With `busy`,
+    only so many primaries get requests, so that no more processes share the processors in a large cluster."""
     nodes, keys = list(cluster), [f"k:{number}" for number in range(_KEYS)]
     ports = primary_ports(nodes[0].port)
     by_port: dict[int, list[bytes]] = {}
@@ -110,7 +114,7 @@ def operation_s(cluster: LocalCluster, command: str, rounds: int, *, is_plain: b
         request = pack((command, key, "value") if command == "SET" else (command, key))
         by_port.setdefault(nodes[0].port if is_plain else ports[slot_of(key)], []).append(request)
     with ExitStack() as stack:
-        targets = list(by_port) * (3 * _CONNECTIONS if is_plain else _CONNECTIONS)
+        targets = list(by_port)[:busy] * (3 * _CONNECTIONS if is_plain else _CONNECTIONS)
         clients = [(stack.enter_context(Client(port, timeout_s=_START_S)), by_port[port]) for port in targets]
 
         def run(numbers: range) -> None:
@@ -144,9 +148,13 @@ def _load(nodes: int, rounds: int) -> None:
     try:
         cluster.start(_START_S)
         _write(f"{nodes:3} nodes: ready after {sum([cpu_s(node.pid) for node in cluster]):.0f} s of CPU time")
-        for client, is_plain in (("cluster", False), ("plain", True)):
-            costs = [operation_s(cluster, one, rounds, is_plain=is_plain) * 1e6 for one in ("SET", "GET")]
-            _write(f"{nodes:3} nodes, {client:7} client: SET {costs[0]:5.1f} µs, GET {costs[1]:5.1f} µs")
+        for client, measure in (
+            ("one busy primary", partial(operation_s, rounds=10 * rounds, is_plain=False, busy=1)),
+            ("cluster client", partial(operation_s, rounds=rounds, is_plain=False)),
+            ("plain client", partial(operation_s, rounds=rounds, is_plain=True)),
+        ):
+            costs = [measure(cluster, one) * 1e6 for one in ("SET", "GET")]
+            _write(f"{nodes:3} nodes, {client + ':':17} SET {costs[0]:5.1f} µs, GET {costs[1]:5.1f} µs")
     finally:
         cluster.end()
 
