@@ -83,6 +83,17 @@ def test_a_script_of_few_slow_commands_is_stopped_in_time(
     assert node.eval(f"for i = 1, 7 do {call}('incr', 'k') end return 1") == b":1\r\n"
 
 
+@pytest.mark.parametrize("script", ["return 1", "return ARGV"])
+def test_a_futile_run_with_many_arguments_or_results_leaves_lua_usable(node: Node, script: str) -> None:
+    reply = node.eval(script, *["a"] * 2000)
+    node.host.is_futile = lambda _: True
+    futile = node.eval(script, *["a"] * 2000)
+    assert futile == reply or SLOW in futile
+
+    node.host.is_futile = None
+    assert node.eval("return 1") == b":1\r\n"
+
+
 def test_writes_of_a_stopped_script_are_undone(make_node: Callable[..., Node], clock: Clock) -> None:
     clock.step_s = 0.1
     node = make_node(time_max_s=2.0)

@@ -31,8 +31,9 @@ local function stop(text)
   sethook(end_it, '', 1)
 end
 
+-- Only `watched` ends a stop. Outside it, as while a reply is encoded, the clock is read just for its heartbeats.
 local function is_late()
-  return box.is_late(time_max) or stopped
+  return box.is_late(time_max) and time_max < huge or stopped
 end
 
 local function look()
