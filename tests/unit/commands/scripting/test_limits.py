@@ -130,6 +130,12 @@ def test_large_garbage_does_not_fill_the_memory(make_node: Callable[..., Node]) 
     assert node.eval("local s = ('x'):rep(3e5) for i = 1, 100 do local t = s .. i end return 1") == b":1\r\n"
 
 
+def test_a_script_that_steers_the_collector_gets_small_steps(node: Node) -> None:
+    steps = "collectgarbage() local n = 1 while not collectgarbage('step') do n = n + 1 end return n > 10"
+    assert node.eval(steps) == b":1\r\n"
+    assert node.eval("collectgarbage('setpause', 100) return collectgarbage('setstepmul', 1)") == b":200\r\n"
+
+
 @pytest.mark.parametrize("script", GREEDY)
 def test_a_greedy_script_gets_no_memory(make_node: Callable[..., Node], script: str) -> None:
     node = make_node(memory_max=4 << 20)

@@ -75,10 +75,12 @@ end
 
 local collectgarbage = collectgarbage
 
--- A script's settings of the garbage collector are valid until the script ends.
+-- A script that steers the garbage collector gets Lua's usual small steps: whole cycles could come with each of
+-- its allocations. Its settings are valid until it ends.
 function base.collectgarbage(...)
-  if ... ~= nil and ... ~= 'count' and ... ~= 'collect' and ... ~= 'step' then
+  if ... ~= nil and ... ~= 'count' and ... ~= 'collect' and not box.collector_was_set then
     box.collector_was_set = true
+    collectgarbage('setstepmul', 200)
   end
   return passed('collectgarbage', pcall(collectgarbage, ...))
 end
