@@ -255,6 +255,16 @@ def test_a_long_script_whose_keys_cannot_be_borrowed_in_time_ends(monkeypatch: p
     assert [reply.split()[0] for reply in replies] == ["NOREPLICAS"]
 
 
+def test_the_first_look_sends_a_heartbeat_if_the_turn_was_long() -> None:
+    cluster, primary = start()
+    roster = cluster.nodes[primary].engine.roster
+    now_s = roster.turn.mono_s + 1.5
+
+    cluster.nodes[primary].turn(ScriptClock(roster, mono_s=lambda: now_s).read)
+
+    assert roster.busy_s == now_s
+
+
 def test_gossip_does_not_suspect_the_node_of_a_long_script() -> None:
     cluster, primary = start(racks=(2, 2, 2))
     run_for(cluster, 3)

@@ -31,8 +31,9 @@ class ScriptClock:
         """Return the seconds since any moment."""
         roster, now_s = self.roster, self.mono_s()
         if self._turn_s != roster.turn.mono_s:
-            self._turn_s, self._due_s = roster.turn.mono_s, now_s + roster.settings.heartbeat_s
-        elif now_s >= self._due_s:
+            self._turn_s = roster.turn.mono_s
+            self._due_s = self._turn_s + roster.settings.heartbeat_s
+        if now_s >= self._due_s:
             self._due_s = now_s + roster.settings.heartbeat_s
             roster.say_busy(now_s)
         return self.cpu_s()

@@ -103,7 +103,7 @@ class Machine:
     _started_s: float | None = field(init=False, default=None)
     """The `clock` at the first check of this run."""
     _look_s: float = field(init=False, default=0.0)
-    """The `quick_clock` from which a command causes a check."""
+    """The `quick_clock` after which a command causes a check, also the first of a later run."""
 
     @memory_max.validator
     def _check_memory(self, _: Any, value: int) -> None:
@@ -158,7 +158,7 @@ class Machine:
         `call`.
         """
         self._call, self._resp = call, 2
-        self._seconds, self._started_s, self._look_s = seconds, None, self.quick_clock() + _LOOK_S
+        self._seconds, self._started_s = seconds, None
         try:
             if len(args) <= _FEW and self._has_room(sum(map(len, args))):
                 reply: bytes = self._run_few(name, client, seconds, count, *args)
@@ -285,7 +285,7 @@ class Machine:
     def _reply(self, args: list[bytes]) -> bytes:
         """Run a command."""
         try:
-            if self.quick_clock() >= self._look_s and self._is_late(self._seconds):
+            if self.quick_clock() > self._look_s and self._is_late(self._seconds):
                 return stop(_TOO_SLOW)
             return self._call(args, self._resp)
         except BaseException as failure:

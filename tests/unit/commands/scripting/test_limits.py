@@ -83,6 +83,16 @@ def test_a_script_of_few_slow_commands_is_stopped_in_time(
     assert node.eval(f"for i = 1, 7 do {call}('incr', 'k') end return 1") == b":1\r\n"
 
 
+def test_the_time_of_a_slow_first_command_counts(make_node: Callable[..., Node], clock: Clock) -> None:
+    def take_time(*_: object) -> None:
+        clock.now_s += 3
+
+    node = make_node({"runs": take_time}, time_max_s=2.0, quick_clock=clock)
+    clock.now_s = 1.0
+
+    assert SLOW in node.eval("redis.call('incr', 'k') redis.call('incr', 'k')")
+
+
 @pytest.mark.parametrize("script", ["return 1", "return ARGV"])
 def test_a_futile_run_with_many_arguments_or_results_leaves_lua_usable(node: Node, script: str) -> None:
     reply = node.eval(script, *["a"] * 2000)
