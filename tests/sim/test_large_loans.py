@@ -101,6 +101,19 @@ def test_script_ends_with_the_connection_once_its_first_deadline_has_passed() ->
     assert cluster.client(cluster.borrower)("LLEN jobs") == JOBS
 
 
+def test_script_that_ends_at_the_first_job_does_not_borrow_its_whole_queue() -> None:
+    cluster, client = with_jobs([2, 2, 2])
+    client(["RPUSH", "jobs", *map(str, range(JOBS, 5000))], "DEL job:0")
+    script = """for _, id in ipairs(redis.call('LRANGE', KEYS[1], 0, -1)) do
+        if redis.call('EXISTS', 'job:' .. id) == 1 then return id end
+    end"""
+    for node in cluster.simulation.nodes.values():
+        node.front.scripts.clock = lambda: 0.0
+
+    assert client(["EVAL", script, "1", "jobs"]) == b"1"
+    assert cluster.count("borrowed") < copies.SAMPLE.stop
+
+
 def holding_loans(cluster: Cluster, name: str) -> Callable[[], None]:
     """Keep a borrower busy, and waiting for its own keys. Return what lends them."""
     node = cluster.simulation.nodes[name]

@@ -27,7 +27,7 @@ from trio_dynomite.cluster.peers.acceptor import Answer
 from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.cluster.peers.clocks import PROMPT_S
 from trio_dynomite.coordinator.limits.eviction import refusal_when_full
-from trio_dynomite.coordinator.loans.copies import KEYS_MAX, Copies, Draw, Run
+from trio_dynomite.coordinator.loans.copies import KEYS_MAX, SAMPLE, Copies, Draw, Run
 from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.coordinator.loans.ledger import Ledger
 from trio_dynomite.coordinator.loans.messages import WINDOW, level_on, may_write
@@ -412,7 +412,8 @@ class Borrower:
 
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
         eviction.lenders_are_full = is_full
-        run = ledger.copies.run((row, args), job.resp, job.draw, are_lent, look_ahead)
+        is_small = known < SAMPLE.start
+        run = ledger.copies.run((row, args), job.resp, job.draw, are_lent, look_ahead, wants_sample=is_small)
         if run is None:
             run = self._run_at_earlier_time(ledger, job)
         eviction.lenders_are_full = None

@@ -3,7 +3,8 @@
 They are in a store of their own, in memory, so nothing else on this node can see what is not committed. A
 script may use keys that it has not declared. Those that are not borrowed count as absent, and the run is a
 **trial**: it is undone, and has found the keys to borrow. Without their values it might never end, so it is
-stopped when it finds no more.
+stopped when it finds no more. It may also search until it finds a key that exists, such as the first job
+that was not deleted. So the first trial with very many keys is stopped at a **sample**, which is borrowed.
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ import xxhash
 from attrs import define, field
 
 from trio_dynomite.coordinator.execute import Executor
+from trio_dynomite.coordinator.loans.messages import WINDOW
 from trio_dynomite.coordinator.requests.internal_commands import Reach
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, PATCH, Flat, record_effect, unpack_record
@@ -40,6 +42,8 @@ KEYS_MAX = 100_000
 KEPT_S = 30.0
 _KEPT_BYTES = 256 << 20
 """How long the copy of a large value stays after its loan, and how much memory all of these take at most."""
+SAMPLE = range(WINDOW // 2, WINDOW)
+"""The number of keys in a sample. More would have to be collected."""
 _GUESS_S = 0.02
 """How long a script may run on wrong values without use."""
 
@@ -89,6 +93,7 @@ class Watch:
 
     run: Run
     are_lent: Callable[[Iterable[bytes]], bool]
+    wants_sample: bool
     _keys: int = 0
     _found_s: float = 0.0
     """How long the script had run when it was last seen with a new key."""
@@ -96,12 +101,13 @@ class Watch:
     """How many keys it had when all of them were known to be lent."""
 
     def is_futile(self, seconds: float) -> bool:
-        """Whether it lacks keys, and has found no new one in the second half of its time; or has too many."""
+        """Whether it has too many keys; or lacks some, and has its sample or found none for half its time."""
         if (keys := len(self.run.keys)) > KEYS_MAX:
             return True
         if keys != self._keys:
             self._keys, self._found_s = keys, seconds
-        if keys == self._checked or seconds < self._found_s + max(self._found_s, _GUESS_S):
+        is_finding = seconds < self._found_s + max(self._found_s, _GUESS_S)
+        if keys == self._checked or (is_finding and not (self.wants_sample and keys in SAMPLE)):
             return False
         if not self.are_lent(self.run.keys):
             return True
@@ -253,6 +259,8 @@ class Copies:
         draw: Draw | None,
         are_lent: Callable[[Iterable[bytes]], bool],
         on_trial: Callable[[], None],
+        *,
+        wants_sample: bool = False,
     ) -> Run | bytes | None:
         """Run a request. If it has lacked keys, call `on_trial`, undo it and return None.
 
@@ -270,7 +278,7 @@ class Copies:
         undo.keep(row.keys(args))
         keyspace.reach = reach = Reach(set())
         with nullcontext() if draw is None else self._repeating(draw, run):
-            run.reply = self._execute(row, args, resp, Watch(run, are_lent).is_futile)
+            run.reply = self._execute(row, args, resp, Watch(run, are_lent, wants_sample).is_futile)
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
         if not are_lent(run.keys):
             on_trial()
