@@ -23,7 +23,9 @@ ENDLESS = b"redis.call('INCR', KEYS[1]) while true do end"
 
 
 def start(
-    meanwhile: Callable[[Simulation], None] = lambda cluster: None, racks: tuple[int, ...] = (1, 1, 1)
+    meanwhile: Callable[[Simulation], None] = lambda cluster: None,
+    racks: tuple[int, ...] = (1, 1, 1),
+    look_s: float = LOOK_S,
 ) -> tuple[Simulation, str]:
     """Return a cluster in which time passes during scripts, and the primary of `k`."""
     cluster = Simulation(layout(racks), 1)
@@ -32,8 +34,8 @@ def start(
     assert node.name != OTHER
 
     def look() -> float:
-        node.keep_busy(LOOK_S + 1e-3)
-        cluster.run_for(LOOK_S)
+        node.keep_busy(look_s + 1e-3)
+        cluster.run_for(look_s)
         meanwhile(cluster)
         return cluster.timeline.now_s
 
@@ -263,6 +265,18 @@ def test_the_first_look_sends_a_heartbeat_if_the_turn_was_long() -> None:
     cluster.nodes[primary].turn(ScriptClock(roster, mono_s=lambda: now_s).read)
 
     assert roster.busy_s == now_s
+
+
+def test_gossip_waits_for_a_script_of_slow_commands() -> None:
+    cluster, primary = start(racks=(2, 2, 2), look_s=0.75)
+    run_for(cluster, 1)
+    cluster.notes.clear()
+
+    replies = send(cluster, primary, Level.DC_ONE, [b"EVAL", b"for i = 1, 8000 do end return 1", b"1", b"k"])
+
+    run_for(cluster, 1)
+    assert replies == [1]
+    assert [note for note in cluster.notes if "gossip.died" in note or "peer.down" in note] == []
 
 
 def test_gossip_does_not_suspect_the_node_of_a_long_script() -> None:

@@ -214,7 +214,9 @@ class Gossip:
         """Declare a suspect dead when it has not refuted in time. Shortly before, ping it a last time."""
         if now_s < suspicion.due_s(self.settings.probe_timeout_s):
             return
-        if suspicion.asked_s is None:
+        if self.prober.is_busy(name):  # it cannot refute before its script ends
+            suspicion.earliest_s = now_s + 2 * self.settings.interval_s
+        elif suspicion.asked_s is None:
             suspicion.asked_s = now_s
             self.check(name)
         else:

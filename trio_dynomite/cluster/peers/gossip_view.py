@@ -86,15 +86,13 @@ class GossipView(NoGossip):
         peer = self.roster.peers.get(name)
         if peer is None or peer.link is None or not peer.link.is_open:
             return False
-        return self._is_recent(peer.link.heard_s)
+        late_s = max(self.gossip.settings.interval_s, 1.5 * self.roster.settings.heartbeat_s)
+        return self.roster.turn.mono_s - peer.link.heard_s <= late_s
 
     def _is_busy(self, name: str) -> bool:
-        peer = self.roster.peers.get(name)
-        return peer is not None and self._is_recent(peer.busy_s)
-
-    def _is_recent(self, at_s: float) -> bool:
-        late_s = max(self.gossip.settings.interval_s, 1.5 * self.roster.settings.heartbeat_s)
-        return self.roster.turn.mono_s - at_s <= late_s
+        """Whether the peer runs a long script. A slow command of that delays the next heartbeat."""
+        peer, roster = self.roster.peers.get(name), self.roster
+        return peer is not None and roster.turn.mono_s - peer.busy_s <= roster.settings.down_after_s
 
     def is_alive(self, peer: Peer) -> bool:
         """Whether the peer has answered a datagram recently."""
