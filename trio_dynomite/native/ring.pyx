@@ -8,7 +8,7 @@ from libc.stdint cimport int8_t, uint8_t, uint16_t, uint32_t
 from libc.string cimport memchr, memcpy
 
 from trio_dynomite.native.buffers cimport add, release
-from trio_dynomite.native.keys cimport mark_size
+from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size
 
 cdef struct Range:
     uint32_t last
@@ -158,6 +158,8 @@ cdef class Ring:
         else:
             if size and name[0] == 0xFF:
                 marked = mark_size(name, size)
+                if marked == HIDDEN_MARK:  # its key is a name, too
+                    marked += mark_size(name + marked, size - marked)
                 name += marked
                 size -= marked
             start = <const uint8_t*>memchr(name, self.opening, size) if self.has_tags else NULL
