@@ -68,6 +68,29 @@ def test_function_that_no_node_can_store_is_refused() -> None:
     assert say(simulation, A, "FUNCTION", "LIST") == []
 
 
+@pytest.mark.parametrize("change", [("FLUSH",), ("DELETE", "old")])
+def test_change_of_functions_needs_the_level_of_writes(change: tuple[str, ...]) -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.start()
+    simulation.crash(C)
+    assert load(simulation, "old") == b"old"
+    simulation.crash(B)
+    simulation.run_for(1.0)
+    assert str(load(simulation, "new")).startswith("NOREPLICAS DC_QUORUM needs 2 replicas")
+    assert str(say(simulation, A, "FUNCTION", *change)).startswith("NOREPLICAS")
+    assert [library[1] for library in say(simulation, A, "FUNCTION", "LIST")] == [b"old"]
+
+
+def test_change_of_functions_that_no_peer_answers_has_an_unknown_outcome() -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.start()
+    simulation.isolate([A])
+    replies: list[Any] = []
+    Connection.open(simulation.nodes[A], Level.DC_QUORUM).send([[b"FUNCTION", b"FLUSH"]], [replies.append])
+    simulation.run_for(5.0)
+    assert str(replies[0]).startswith("UNKNOWN")
+
+
 def access(password: str | None) -> Access:
     """A file in which `shop` has this password, or is absent."""
     if password is None:

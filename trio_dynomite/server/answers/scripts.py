@@ -1,44 +1,70 @@
 """SCRIPT and FUNCTION: manage the scripts and libraries of all nodes.
 
 The reply to a change is sent once all connected nodes have it (https://valkey.io/commands/script-load).
+Libraries are data, so these nodes must be enough for the level of writes.
 """
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
+from functools import partial
 from typing import TYPE_CHECKING
 
+from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.commands.scripting.function_commands import function_command, repeated
 from trio_dynomite.commands.scripting.script_commands import script_command
 from trio_dynomite.commands.scripting.shared import Change
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.replies import error
 from trio_dynomite.server import lua
 from trio_dynomite.server.answers.answer import Answer
 
 if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.server.session import Session
 
 
 def script(session: Session, args: list[bytes]) -> bytes | None:
     """SCRIPT and its subcommands."""
-    return _shared(session, *script_command(session.server.scripts, args))
+    reply, change = script_command(session.server.scripts, args)
+    if not change:
+        return reply
+    _share(session, change, lambda: reply)
+    return None
 
 
 def function(session: Session, args: list[bytes]) -> bytes | None:
     """FUNCTION and its subcommands."""
+    engine, level = session.server.engine, session.write_level
     if session.share is not None and (reply := repeated(session.server.scripts, args)) is not None:
-        return reply
+        return _confirmed(engine, level, reply)
     reply, change = function_command(session.server.scripts, args, session.resp)
-    if change and (refusal := session.server.engine.disk.refusal_of_shared()) is not None:
-        return refusal
-    return _shared(session, reply, change)
-
-
-def _shared(session: Session, reply: bytes, change: Change) -> bytes | None:
     if not change:
         return reply
-    place = session.stall()
-    lua.share(session.server, change, lambda: place.done(reply))
+    if (refusal := engine.disk.refusal_of_shared()) is not None:
+        return refusal
+    if (reason := _shortfall(engine, level)) is not None:
+        engine.counters.refused += 1
+        return nothing_done(reason)
+    _share(session, change, partial(_confirmed, engine, level, reply))
     return None
+
+
+def _shortfall(engine: Engine, level: Level) -> str | None:
+    """Return why too few nodes can store a library. All get it, so the replicas of any range are enough."""
+    reasons = [route.write_shortfall[level] for route in engine.table.routes]
+    return reasons[0] if all(reasons) else None
+
+
+def _confirmed(engine: Engine, level: Level, reply: bytes) -> bytes:
+    """Return the reply to a change that was sent. A peer that has not answered is no longer up."""
+    reason = _shortfall(engine, level)
+    return reply if reason is None else error(f"UNKNOWN {reason}; the write may be kept")
+
+
+def _share(session: Session, change: Change, reply: Callable[[], bytes]) -> None:
+    place = session.stall()
+    lua.share(session.server, change, lambda: place.done(reply()))
 
 
 _SCRIPT = ("debug", "exists", "flush", "help", "kill", "load", "show")
