@@ -29,6 +29,8 @@ class Saved(NamedTuple):
     failure: str = ""
     """Why the backup failed; empty if it succeeded."""
     seconds: float = 0.0
+    engine: str = ""
+    """As the node itself says: the one that describes the cluster may have no report of it yet."""
 
 
 def save(node: Document, login: Login) -> Saved:
@@ -55,7 +57,7 @@ def save(node: Document, login: Login) -> Saved:
         return Saved(name, str(error).removeprefix("ERR "))
     is_made = after["rdb_saves"] != before["rdb_saves"]
     why = "" if is_made else "the log of the node says why: backup.failed or snapshot.failed"
-    return Saved(name, why, time.monotonic() - began_s)
+    return Saved(name, why, time.monotonic() - began_s, after["storage_engine"])
 
 
 def _facts(db: "Dynomite[str]") -> dict[str, str]:

@@ -13,7 +13,8 @@ from trio_dynomite.cli._saving import Login, Saved
 from trio_dynomite.cli._style import PLAIN
 from trio_dynomite.client.errors import AuthenticationError
 
-NODES = node("n0"), node("n1", rack="b", engine="rocksdb"), down("n2", rack="c")
+NODES = node("n0"), node("n1", rack="b", engine=None), down("n2", rack="c")
+"""The report of n1 has not arrived yet."""
 
 
 def test_each_node_says_where_its_backup_is(
@@ -23,7 +24,7 @@ def test_each_node_says_where_its_backup_is(
 
     def save(it: backup.Document, login: Login) -> Saved:
         logins.add(login)
-        return Saved(it["name"], "", 2.04)
+        return Saved(it["name"], "", 2.04, "rocksdb" if it["name"] == "n1" else "memory")
 
     monkeypatch.setattr(backup, "save", save)
     monkeypatch.delenv(backup.PASSWORD, raising=False)
