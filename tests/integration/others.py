@@ -19,7 +19,7 @@ _BRIEF = ("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC")
 
 def command_for(script: str) -> list[str]:
     """How `script`, a path below this folder, is run: with the clients' Python, or with Node.js."""
-    return [_node() if script.endswith(".mjs") else _python(), str(HERE / script)]
+    return [_node() if script.endswith(".mjs") else python(), str(HERE / script)]
 
 
 def run(
@@ -65,7 +65,7 @@ def java(config: pytest.Config, program: str, *arguments: str, **variables: str)
     return ended.stdout
 
 
-def _python() -> str:
+def python() -> str:
     if not _PYTHON.exists():
         _missing("the clients in Python are not installed")
     return str(_PYTHON)

@@ -1,5 +1,6 @@
 """The first minute of a new user: `init` or `./run`, and the commands and programs that the docs offer."""
 
+import json
 import os
 import re
 import select
@@ -9,16 +10,21 @@ import signal
 import subprocess
 import sys
 import time
+import tomllib
 from collections.abc import Iterator
-from contextlib import closing
+from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 from pathlib import Path
 
 import pytest
+import redis
 
+from tests import servers
+from tests.integration import others
+from tests.integration.manual import ON_ONE_MACHINE, ON_THREE_MACHINES, Reader
 from tests.servers import HoldPorts
 from tests.tidy.pages import blocks
-from trio_dynomite.testing.local import PATIENCE_S
+from trio_dynomite.testing.local import HOST, PATIENCE_S, wait_until
 
 pytestmark = pytest.mark.integration
 
@@ -126,47 +132,37 @@ def test_a_new_user_starts_reads_writes_kills_and_stops(
     )
 
 
-class Checkout:
-    """`./run` and `cluster.toml` in a directory, on other ports, with this Python as its `.venv`."""
-
-    def __init__(self, path: Path, first_port: int) -> None:
-        self.path = path
-        usual = (8102, 8101, 22222, 8202, 8201, 22322, 8302, 8301, 22422)
-        self._ports = {str(port): str(first_port + at) for at, port in enumerate(usual)}
-        for folder in ("scripts", ".venv/bin", "elsewhere"):
-            (path / folder).mkdir(parents=True)
-        shutil.copy(TOP / "run", path)
-        (path / "cluster.toml").write_text(self.adapted((TOP / "cluster.toml").read_text(encoding="utf-8")))
-        (path / "scripts/venv.sh").touch()
-        (path / ".venv/bin/python").write_text(f'#!/bin/sh\nexec {shlex.quote(sys.executable)} "$@"\n')
-        (path / ".venv/bin/python").chmod(0o755)
-
-    def adapted(self, text: str) -> str:
-        """`text` with this cluster's ports, and its address in the place of the docs' hosts."""
-        text = text.replace("db1,db2", "127.0.0.1:8102").replace('"db1"', '"127.0.0.1", 8102')
-        return re.sub(r"\b\d{4,5}\b", lambda found: self._ports.get(found[0], found[0]), text)
-
-    def start(self, folder: str) -> Terminal:
-        command = f"PATH={os.defpath} exec {shlex.quote(str(self.path / 'run'))}"
-        return Terminal(self.path / folder, "/bin/sh", "-c", command)
-
-    def shell(self, line: str, folder: str = ".", given: str = "") -> str:
-        """The output of a command, which must succeed."""
-        done = subprocess.run(
-            ["/bin/sh", "-c", self.adapted(line)],
-            cwd=self.path / folder,
-            env=environment() | {"PATH": os.defpath},
-            input=self.adapted(given),
-            capture_output=True,
-            text=True,
-            timeout=PATIENCE_S,
-        )
-        assert done.returncode == 0, f"{line}\n{given}\n{done.stdout}{done.stderr}"
-        return done.stdout
+def checkout(path: Path, ports: list[int]) -> Reader:
+    """A directory with `./run` and `cluster.toml`, whose nodes have these nine ports."""
+    usual = ("8102", "8101", "22222", "8202", "8201", "22322", "8302", "8301", "22422")
+    first = f"{HOST}:{ports[0]}"
+    hosts = {"db1": HOST, "db1,db2": first, '"db1"': f'"{HOST}", {ports[0]}', "ADMIN_PORT": ports[2]}
+    reader = Reader(path, ON_ONE_MACHINE, dict(zip(usual, ports, strict=True)) | hosts)
+    for folder in ("scripts", "elsewhere"):
+        (path / folder).mkdir()
+    shutil.copy(TOP / "run", path)
+    (path / "cluster.toml").write_text(reader.adapted((TOP / "cluster.toml").read_text(encoding="utf-8")))
+    (path / "scripts/venv.sh").touch()
+    return reader
 
 
-NOT_RUN = re.compile(r"import (coredis|glide)|rq\.Queue|dyno\+http|ssl=True")
-"""Programs that need other packages or servers. The tests of clients and of TLS do the same."""
+def start_run(reader: Reader, folder: str, line: str, terminals: list[Terminal]) -> Terminal:
+    """Type `./run …` as `../run …` in a folder of the checkout, and wait until its nodes are ready."""
+    terminals.append(
+        terminal := Terminal(reader.path / folder, "/bin/sh", "-c", f"PATH={os.defpath} exec .{line}")
+    )
+    terminal.wait_for(r"Stop: +Ctrl-C\n")
+    return terminal
+
+
+def wait_open(*admin_ports: int) -> None:
+    """On a busy machine, admin ports open later than commands wait."""
+    for port in admin_ports:
+        with closing(HTTPConnection(HOST, port, timeout=PATIENCE_S)) as admin:
+            admin.request("GET", "/")
+            admin.getresponse().read()
+
+
 IN_TRIO = """
 import ast, sys, trio
 names = {}
@@ -178,46 +174,187 @@ for text in sys.stdin.read().split("\\0"):
 """Runs the programs on standard input, one after the other. They may `await` outside of a function."""
 
 
-def follow_the_readme(checkout: Checkout) -> None:
-    first, *others = blocks(TOP / "README.md", "")
-    commands = [line for line in first.splitlines() if line.startswith("./run cli")]
-    assert [checkout.shell(line) for line in commands] == ["OK\n", "hello\n"]
-    steps = [
-        step for block in others for step in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", block, re.MULTILINE)
-    ]
-    assert steps
-    for line, shown in steps:
-        assert checkout.shell(line) == shown.replace('"', "")  # only a terminal gets the quotes
+def follow_the_readme(reader: Reader) -> None:
+    assert [reader.run(part) for part in ("set greeting hello", "8302 get greeting")] == ["OK\n", "hello\n"]
+    reader.run("./run status")
+    text = "".join(blocks(TOP / "README.md", "")[1:])
+    for line, shown in re.findall(r"^\$ (.*)\n((?:[^$].*\n)*)", text, re.MULTILINE):
+        assert reader.run(line) == shown.replace('"', "")  # only a terminal gets the quotes
 
 
-def run_the_programs(checkout: Checkout) -> None:
-    pages = [TOP / "README.md", *sorted((TOP / "docs").glob("*.md"))]
-    programs = [text for page in pages for text in blocks(page, "python") if not NOT_RUN.search(text)]
-    (checkout.path / "users.csv").write_text("id,name\n7,Ada\n")
-    checkout.shell(f".venv/bin/python -c {shlex.quote(IN_TRIO)}", given="\0".join(programs))
+def run_the_programs(reader: Reader) -> None:
+    """Except for those that need another cluster or another Python."""
+    programs = [text for page in ON_ONE_MACHINE for text in blocks(page, "python")]
+    given = "\0".join(reader.take(text) for text in programs if not re.search(r"rq\.Queue|dyno\+http", text))
+    (reader.path / "users.csv").write_text("id,name\n7,Ada\n")
+    reader.shell(f"python -c {shlex.quote(IN_TRIO)}", given=given)
 
 
-def type_the_first_commands(checkout: Checkout) -> None:
+def type_the_first_commands(reader: Reader, terminals: list[Terminal]) -> None:
     """Those in the first table of the page, from another directory."""
     table = (TOP / "docs/command-line.md").read_text(encoding="utf-8").partition("| To | Type |")[2]
-    commands = re.findall(r"`trio-dynomite (?!top)(.*?)`", table.partition("\n\n")[0])
-    assert {"repair now", "drain node2", "backup"} <= {*commands}
-    for command in [*commands, "drain node2 --undo"]:
-        checkout.shell(f"../run {command}", "elsewhere")
-    checkout.shell("../run export dump.rdb", "elsewhere")
-    assert [path.name for path in (checkout.path / "elsewhere").iterdir()] == ["dump.rdb"]
+    commands = re.findall(r"`(trio-dynomite (?!top).*?)`", table.partition("\n\n")[0])
+    for command in [*map(reader.take, commands), "trio-dynomite drain node2 --undo"]:
+        reader.shell(command.replace("trio-dynomite", "../run"), folder="elsewhere")
+    reader.shell(reader.take("export dump.rdb").replace("trio-dynomite", "../run"), folder="elsewhere")
+    assert [path.name for path in (reader.path / "elsewhere").iterdir()] == ["dump.rdb"]
+
+    terminals.append(top := Terminal(reader.path, *program(*reader.take("trio-dynomite top").split()[1:])))
+    top.wait_for("(?i)every key can be read and written")
+    top.end()
+    terminals.remove(top)
+    assert "node1" in reader.run("where KEY")
+    assert reader.run("python -m trio_dynomite", "--version").startswith("trio-dynomite ")
 
 
-def test_the_commands_and_programs_of_the_docs_work_on_the_cluster_of_run(
+def ask_the_admin_port(reader: Reader) -> None:
+    reader.changes["TOKEN"] = (reader.path / "cluster.token").read_text()
+    for part in ("22222/readyz", "ADMIN_PORT/readyz", "api/log-level"):
+        reader.run(part, "--fail")
+
+
+def copy_data_in_and_out(reader: Reader, source: redis.Redis, target: redis.Redis, port: int) -> None:
+    """`source` is the server at `port`, with its files in `redis/`."""
+    reader.changes |= dict.fromkeys(("10.0.0.5", "10.0.1.1 10.0.1.2 10.0.1.3"), HOST)
+    reader.changes |= {"6379": port, "22122": port, "/var/lib/redis": "redis"}
+    source.set("old", "value")
+    source.save()
+    by_redis_cli = reader.adapted(f"db1:8102 --cluster-from {HOST}:6379 --cluster-copy")
+    for part, more in (
+        *((part, "") for part in ("import 10.0.0.5", "redis/dump.rdb", "appendonlydir", "for server in")),
+        ("redis-cli --cluster import", by_redis_cli),
+    ):
+        reader.run(part, more)
+        assert target.getdel("old") == b"value", part
+    with reader.running(reader.take("import --follow")) as follower:
+        next(line for line in follower.stdout if line.startswith("The cluster is up to date"))
+        source.set("new", "value")
+        wait_until(lambda: target.get("new"), "the change is copied")
+    reader.run("--rdb dump.rdb")
+    assert b"greeting" in (reader.path / "dump.rdb").read_bytes()
+
+
+def convert_a_redis(reader: Reader, ports: list[int]) -> None:
+    (reader.path / "redis.conf").write_text(f"port {ports[0]}\nappendonly yes\n")
+    reader.changes["/etc/redis"] = ".."
+    reader.run("redis.conf", folder="converted")
+    file = reader.path / "converted/cluster.toml"
+    file.write_text(file.read_text().replace("= 8101", f"= {ports[1]}").replace("= 22222", f"= {ports[2]}"))
+    reader.run("trio-dynomite check", folder="converted")
+    with reader.running(reader.take("trio-dynomite run"), "converted") as nodes:
+        next(line for line in nodes.stdout if line.startswith("Stop:"))
+        line = reader.take("data/node3/redis/socket").replace("node3", "node1")
+        assert reader.shell(line, folder="converted", given="ping\n") == "PONG\n"
+
+
+def convert_a_dynomite(reader: Reader, ports: list[int]) -> None:
+    """And read the token map of the result, which the other clusters do not have."""
+    client, peer, admin = (f"{HOST}:{port}" for port in ports)
+    (reader.path / "dynomite.yml").write_text(
+        f"dyn_o_mite:\n  listen: {client}\n  dyn_listen: {peer}\n  stats_listen: {admin}\n  tokens: 5\n"
+    )
+    path = "/REST/v1/admin/cluster_describe"
+    reader.changes |= {"/etc/dynomite": "..", f"db1,db2:8080{path}": f"{admin}{path}?node_port={ports[0]}"}
+    reader.run("dynomite.yml", folder="dynomite")
+    reader.run("trio-dynomite check", folder="dynomite")
+    (name,) = [
+        node["name"] for node in tomllib.loads((reader.path / "dynomite/cluster.toml").read_text())["nodes"]
+    ]
+    with reader.running(f"trio-dynomite --node {name}", "dynomite"):
+        reader.wait_well("dynomite")
+        text = f"from trio_dynomite.client.sync import Dynomite\n{reader.take('dyno+http')}"
+        reader.shell("python", given=f"{text}with db: assert db.set('k', 'v')")
+
+
+def restore_a_backup(reader: Reader, port: int, terminals: list[Terminal]) -> None:
+    """Of a new node on RocksDB: into that node, and into the cluster of the checkout."""
+    reader.run("trio-dynomite init", f"--nodes 1 --port {port}", folder="rocks")
+    file = reader.path / "rocks/cluster.toml"
+    file.write_text(file.read_text().replace('= "memory"', '= "rocksdb"').replace('= "1m"', "= 0"))
+    with reader.running("trio-dynomite --node node1", "rocks"):
+        reader.wait_well("rocks")
+        reader.shell("trio-dynomite cli set saved value", folder="rocks")
+        reader.run("trio-dynomite backup", folder="rocks")
+    shutil.rmtree(reader.path / "rocks/data/node1")
+    reader.changes["NAME"] = "node1"
+    reader.run("restore --node", folder="rocks")
+    terminal = start_run(reader, "rocks", reader.take("./run --set"), terminals)
+    reader.run("import backups", folder="rocks")
+    for folder in ("rocks", "."):
+        assert reader.shell("trio-dynomite cli get saved", folder=folder) == "value\n"
+    terminal.press(b"\x03")
+    assert terminal.wait_end() == 0
+
+
+def keep_a_redis_below_a_node(reader: Reader, port: int) -> None:
+    reader.run("trio-dynomite init", f"--nodes 1 --port {port}", folder="above")
+    file = reader.path / "above/cluster.toml"
+    settings = reader.adapted('storage = "redis"\nstorage_address = "127.0.0.1:6379"\n')
+    file.write_text(file.read_text().replace('= "1m"', "= 0") + settings)
+    with reader.running("trio-dynomite --node node1", "above"):
+        reader.wait_well("above")
+        reader.run("import 127.0.0.1:6379", folder="above")
+        assert reader.shell("trio-dynomite cli keys old", folder="above") == "old\n"
+
+
+def test_guides_work_on_the_cluster_of_run(
     tmp_path: Path, terminals: list[Terminal], hold_ports: HoldPorts
 ) -> None:
-    checkout = Checkout(tmp_path, hold_ports(9)[0])
-    terminals.append(terminal := checkout.start("elsewhere"))
-    terminal.wait_for(r"Stop: +Ctrl-C\n")
-    run_the_programs(checkout)
-    for port in ("22222", "22322", "22422"):  # on a busy machine, admin ports open later than commands wait
-        with closing(HTTPConnection("127.0.0.1", int(checkout.adapted(port)), timeout=PATIENCE_S)) as admin:
-            admin.request("GET", "/")
-            admin.getresponse().read()
-    type_the_first_commands(checkout)
-    follow_the_readme(checkout)
+    ports, (source_port,) = hold_ports(9), hold_ports(1)
+    reader = checkout(tmp_path, ports)
+    (tmp_path / "redis").mkdir()
+    options = ("--bind", HOST, "--port", str(source_port), "--appendonly", "yes", "--appendfsync", "always")
+    with (
+        servers.started(servers.REDIS, tmp_path / "redis", *options, "--repl-diskless-sync-delay", "0"),
+        redis.Redis(HOST, source_port) as source,
+        redis.Redis(HOST, ports[0]) as target,
+    ):
+        start_run(reader, "elsewhere", reader.take("./run"), terminals)
+        run_the_programs(reader)
+        wait_open(*ports[2::3])
+        type_the_first_commands(reader, terminals)
+        ask_the_admin_port(reader)
+        copy_data_in_and_out(reader, source, target, source_port)
+        keep_a_redis_below_a_node(reader, hold_ports(10)[0])
+    convert_a_redis(reader, hold_ports(3))
+    convert_a_dynomite(reader, hold_ports(3))
+    restore_a_backup(reader, hold_ports(10)[0], terminals)
+    follow_the_readme(reader)
+    queue = f"import rq\n{reader.take('rq.Queue')}queue.enqueue('os.getpid')\nassert len(queue) == 1"
+    assert not reader.left
+    reader.shell(shlex.quote(others.python()), given=queue)  # last, since it may skip the test
+
+
+def wait_own(reader: Reader, *names: str) -> None:
+    """Wait until new nodes have got their shares."""
+
+    def own() -> bool:
+        plan = json.loads(reader.run("rebalance --wait", "--json"))
+        return {*names} <= {node["name"] for node in plan["nodes"] if node["slots"]}
+
+    wait_until(own, "the new nodes have slots")
+
+
+def test_guides_deploy_grow_and_shrink_a_cluster(tmp_path: Path, hold_ports: HoldPorts) -> None:
+    port = hold_ports(50)[0]
+    changes = {f"10.0.0.{1 + at}": HOST for at in range(3)} | {
+        str(7100 + at): str(port + at) for at in range(3)
+    }
+    reader = Reader(tmp_path, ON_THREE_MACHINES, changes | {"node4 node5 node6": "node4"})
+    reader.run("openssl rand")
+    (tmp_path / "cluster.toml").write_text(reader.adapted(blocks(TOP / "docs/deployment.md", "toml")[0]))
+    reader.run("trio-dynomite check")
+    with ExitStack() as stack:
+        for name in ("node1", "node2", "node3"):  # one for each machine
+            stack.enter_context(reader.running(f"{reader.take('trio-dynomite')} --node {name}"))
+        reader.wait_well()
+        for part in ("status --at", "trio-dynomite status", "--adopt", "--primaries spread", "--cancel"):
+            reader.run(part)
+        for part, name, first in (("join", "node4", port + 30), ("replace", "node5", port + 40)):
+            stack.enter_context(reader.running(f"{reader.take(part)} --name {name} --base-port {first}"))
+        wait_own(reader, "node4", "node5")
+        assert re.search(r"node4\tdc1\track2\t3\t", reader.run("--weight node4", "--no-wait"))
+        left = [line.split()[0] for line in reader.run("remove node4").splitlines()[1:]]
+        assert sorted(left) == ["node1", "node3", "node5"]
+        reader.run("drain node1")
+    assert not reader.left

@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import socket
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -15,7 +16,9 @@ import redis
 
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration import forking
+from tests.integration.manual import WITH_TLS, Reader
 from tests.servers import HoldPorts
+from tests.tidy.pages import blocks
 from trio_dynomite.admin.application import ENDPOINTS
 from trio_dynomite.cli.launch.foreground import READY
 from trio_dynomite.testing.local import HOST, PATIENCE_S, LocalCluster, wait_until
@@ -44,7 +47,7 @@ def run(folder: Path, *words: str) -> subprocess.CompletedProcess[str]:
 
 
 @contextmanager
-def started(folder: Path) -> Iterator[None]:
+def started(folder: Path) -> Iterator[subprocess.Popen[bytes]]:
     """Run node1 of the configuration in `folder`."""
     command = [sys.executable, "-m", "trio_dynomite", "--node", "node1", "--ready-fd", "1"]
     environment = {**os.environ, "PYTHONPATH": str(TOP)}
@@ -53,7 +56,7 @@ def started(folder: Path) -> Iterator[None]:
         assert node.stdout is not None
         assert node.stdout.readline() == READY
         wait_until(lambda: run(folder, "status").returncode != 3, "the admin port answers")
-        yield
+        yield node
     finally:
         node.send_signal(signal.SIGTERM)
         node.communicate(timeout=PATIENCE_S)
@@ -83,11 +86,13 @@ def test_a_converted_redis_conf_starts_with_tls(tmp_path: Path, hold_ports: Hold
 
 def test_a_new_cluster_speaks_tls(tmp_path: Path, hold_ports: HoldPorts) -> None:
     port = hold_ports(10)[0]
-    made = run(tmp_path, "init", "--tls", "--nodes", "1", "--port", str(port), "--json")
-    assert json.loads(made.stdout)["port"] == port
-    for words in (["certs", "init"], ["certs", "node"]):
-        assert run(tmp_path, *words).returncode == 0
-    with started(tmp_path):
+    reader = Reader(tmp_path, WITH_TLS, {"7100": port, "/run/secrets/redis": "password", "NAME": "shop"})
+    assert json.loads(reader.run("init --tls", f"--nodes 1 --port {port} --json"))["port"] == port
+    for command in ("trio-dynomite certs init", "trio-dynomite certs node", "certs client"):
+        reader.run(command)
+    file = tmp_path / "cluster.toml"
+    file.write_text(f"{file.read_text()}memcached_port = {port + 5}\n")
+    with started(tmp_path) as node:
         assert run(tmp_path, "cli", "set", "a", "b").stdout == "OK\n"
         assert run(tmp_path, "cli", f"{HOST}:{port}", "get", "a").stdout == "b\n"
         assert json.loads(run(tmp_path, "status", "--json").stdout)["answered_by"] == "node1"
@@ -99,6 +104,29 @@ def test_a_new_cluster_speaks_tls(tmp_path: Path, hold_ports: HoldPorts) -> None
         assert refused.returncode == 3
         assert "certificate is not trusted" in " ".join(refused.stderr.split())
         assert run(tmp_path / "elsewhere", *at, "--ca", "../certs/ca.pem").returncode == 0
+
+        add_a_password_and_replace_the_ca(reader, node, port + 5)
+    assert not reader.left
+
+
+def add_a_password_and_replace_the_ca(
+    reader: Reader, node: subprocess.Popen[bytes], memcached_port: int
+) -> None:
+    (reader.path / "password").write_text("secret")
+    with (reader.path / "cluster.toml").open("a") as file:
+        file.write(reader.adapted(blocks(TOP / "docs/security.md", "toml")[0]))
+    for command in ("certs init --renew", "certs node --renew"):
+        reader.run(command)
+    authorities = reader.path / "certs/ca.pem"
+    authorities.write_text("".join(authorities.read_text().partition("-----END CERTIFICATE-----\n")[:2]))
+    node.send_signal(signal.SIGHUP)
+    wait_until(lambda: "NOAUTH" in str(run(reader.path, "cli", "ping")), "the new settings are in force")
+    assert reader.run("--askpass", "get a", given="secret\n").split()[-1] == "b"
+
+    (login,) = blocks(TOP / "docs/memcached.md", "text")
+    with socket.create_connection((HOST, memcached_port), PATIENCE_S) as wire, wire.makefile("rb") as replies:
+        wire.sendall(f"{login}get login a\n".replace("\n", "\r\n").encode())
+        assert [replies.readline(), replies.readline()] == [b"STORED\r\n", b"VALUE a 0 1\r\n"]
 
 
 @pytest.fixture

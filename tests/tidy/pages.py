@@ -37,3 +37,22 @@ def blocks(page: Path, language: str) -> list[str]:
         r"^ *```(\w*)\n(.*?)^ *```", page.read_text(encoding="utf-8"), re.DOTALL | re.MULTILINE
     )
     return [textwrap.dedent(text) for mark, text in found if mark == language]
+
+
+_PROGRAM = (
+    r"trio-dynomite|\./\w+|\.venv/\S+|python3?|pip|git|redis-cli|curl|openssl|docker|helm|kubectl|\w+ctl"
+)
+
+
+def commands(page: Path) -> list[str]:
+    """The shell commands of a page, without comments: those in blocks, then those in sentences.
+
+    A block without a language has commands, or a dialogue in which they follow `$`."""
+    found: list[str] = []
+    for block in [*blocks(page, ""), *blocks(page, "sh")]:
+        text = re.sub(r" +# .*| *\\\n *", lambda part: " " * ("\n" in part[0]), block)
+        pattern = r"^\$ (.*)" if text.startswith("$ ") else r"^(for (?s:.*?)^done|[^#\n].*)"
+        found += re.findall(pattern, text, re.MULTILINE)
+    prose = re.sub(r"(?s)```.*?```", "", page.read_text(encoding="utf-8"))
+    spans = [" ".join(span.split()) for span in re.findall(r"`([^`]+)`", prose)]
+    return found + [span for span in spans if re.match(rf"({_PROGRAM}) ", span)]

@@ -1,4 +1,4 @@
-"""The commands and settings in the guides exist. `test_first_minute.py` runs those that need one machine."""
+"""The commands and settings in the guides exist. `tests/integration/manual.py` runs the commands."""
 
 import re
 import shlex
@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.manual import FOLLOWED, to_run
 from tests.tidy.pages import blocks
 from tests.tidy.source import ROOT
 from trio_dynomite.cli import _parsers
@@ -27,6 +28,10 @@ def test_the_commands_of_a_page_are_accepted(page: Path) -> None:
         for given in getattr(options, "set", ()):
             section, *_, key = given.partition("=")[0].split(".")
             assert key in KEYS[section], line
+
+
+def test_a_page_with_commands_is_followed_by_a_test(page: Path) -> None:
+    assert page in FOLLOWED or page.is_relative_to(ROOT / "examples") or not to_run(page)
 
 
 def test_the_settings_of_a_page_exist(page: Path) -> None:
