@@ -20,7 +20,7 @@ import pytest
 import redis
 
 from tests import servers
-from tests.integration import others
+from tests.integration import forking, others
 from tests.integration.manual import ON_ONE_MACHINE, ON_THREE_MACHINES, Reader
 from tests.servers import HoldPorts
 from tests.tidy.pages import blocks
@@ -130,6 +130,29 @@ def test_a_new_user_starts_reads_writes_kills_and_stops(
         terminal.text[before:].split() == ["^C", "Stopped."]
         or terminal.text[before:].strip("^C\n") == "Stopped."
     )
+
+
+def test_advice_works_with_another_file_and_port(tmp_path: Path, hold_ports: HoldPorts) -> None:
+    reader, port = Reader(tmp_path, [], {}), hold_ports(10)[0]
+    reader.environment["DYNOMITE_RUN_AS"] = "trio-dynomite"
+    (tmp_path / "my files").mkdir()
+    (tmp_path / "my files/one.toml").write_text(
+        '[admin]\ntoken = "open sesame"\n[[nodes]]\nname = "a"\nrack = "r"\n'
+    )
+
+    def advice(*words: str) -> str:
+        """The command that is shown, which is indented."""
+        words = (*words, "my files/one.toml", "--port", str(port), "--color", "always")
+        done = forking.run(*words, cwd=tmp_path, env=reader.environment)
+        text = re.sub(r"\x1b\[[\d;]*m|\\\n", "", done.stdout + done.stderr)
+        return "".join(re.findall(r"^    (trio-dynomite .*)", text, re.MULTILINE))
+
+    with reader.running(advice("status")) as nodes:
+        next(line for line in nodes.stdout if line.startswith("Stop:"))
+        wait_open(port + 2)
+        undo = advice("drain", "a", "--force")
+        wait_until(lambda: advice("status") == undo, "status has the same advice")
+        assert "NORMAL" in reader.shell(undo)
 
 
 def checkout(path: Path, ports: list[int]) -> Reader:

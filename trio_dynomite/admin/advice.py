@@ -1,7 +1,9 @@
 """What each trouble that a node reports (`server/report/troubles.py`) means, and what to do about it."""
 
-from collections.abc import Mapping
+import shlex
+from collections.abc import Mapping, Sequence
 from types import MappingProxyType
+from typing import Any
 
 from attrs import astuple, evolve, frozen
 
@@ -13,7 +15,7 @@ _DAYS_TO_ACT = 3
 """A certificate that expires within this many days is critical."""
 _PASSED_OVER = "Until then, its keys can be written only if another replica has room."
 _CHECK_DISK = "Check the free space, permissions and health of its disk."
-_IF_LOST = "If one is lost, take it out of the cluster; `trio-dynomite remove` needs --force for that."
+_IF_LOST = "If one is lost, take it out of the cluster; the command `remove` needs --force for that."
 _LOG = "Its log has the details."
 
 
@@ -25,7 +27,8 @@ class Advice:
     text: str
     detail: str
     advice: str
-    command: str = ""
+    command: str | tuple[str, ...] = ""
+    """A tuple has the arguments of `trio-dynomite`."""
 
 
 ADVICE: Mapping[str, Advice] = MappingProxyType(
@@ -73,8 +76,8 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             WARNING,
             "A certificate of {name} {expires}",
             "Then clients and other nodes refuse to connect to it with TLS.",
-            "`trio-dynomite certs` shows which one. To replace the node's own, without a restart:",
-            "trio-dynomite certs node {name} --renew",
+            "The command `certs` shows which one. To replace the node's own, without a restart:",
+            ("certs", "node", "{name}", "--renew"),
         ),
         "shard_port_closed": Advice(
             WARNING,
@@ -167,7 +170,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{name} cannot write its snapshot",
             "{reason} A restart loses its writes since the last one.",
             f"{_CHECK_DISK} Then try again:",
-            "trio-dynomite backup --node {name}",
+            ("backup", "--node", "{name}"),
         ),
         "snapshot_old": Advice(
             WARNING,
@@ -180,21 +183,21 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{name} could not read a snapshot",
             "It started without that data, and has only what other replicas had.",
             "See snapshot.refused in its log. If no data is missing, delete the file:",
-            "rm {raw_reason}",
+            "rm {path}",
         ),
         "backup_fails": Advice(
             WARNING,
             "The last backup of {name} has failed",
             "{reason}",
             f"{_CHECK_DISK} Then try again:",
-            "trio-dynomite backup --node {name}",
+            ("backup", "--node", "{name}"),
         ),
         "backup_old": Advice(
             WARNING,
             "{name} has made no backup for {span}",
             "That is longer than rocksdb.backup_max_age, or twice rocksdb.backup_every.",
             "See why backups no longer run, and make one:",
-            "trio-dynomite backup --node {name}",
+            ("backup", "--node", "{name}"),
         ),
         # Replicas
         "link_down": Advice(
@@ -232,14 +235,14 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{name} reports that slots are moving",
             "{reason} Their owners serve them until the new ones have copied them.",
             "To follow it (--cancel ends it):",
-            "trio-dynomite rebalance --wait",
+            ("rebalance", "--wait"),
         ),
         "move_stuck": Advice(
             WARNING,
             "{name} reports a stuck move of slots",
             "{raw_reason}.",
             "It goes on by itself afterwards. To leave the slots where they are:",
-            "trio-dynomite rebalance --cancel",
+            ("rebalance", "--cancel"),
         ),
         "share_refused": Advice(
             WARNING,
@@ -274,9 +277,15 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
 def advice_for(name: str, trouble: Trouble) -> Advice:
     """Return the texts for a trouble of the node `name`. Its kind must be in `ADVICE`."""
     facts = _facts(name, trouble)
-    advice = Advice(*[text.format_map(facts) for text in astuple(ADVICE[trouble.kind])])
+    advice = Advice(*[_filled(part, facts) for part in astuple(ADVICE[trouble.kind])])
     is_urgent = trouble.kind == "certificate_expires" and trouble.figure <= _DAYS_TO_ACT
     return evolve(advice, severity=CRITICAL) if is_urgent else advice
+
+
+def _filled(part: str | Sequence[str], facts: Mapping[str, str]) -> Any:
+    return (
+        part.format_map(facts) if isinstance(part, str) else tuple([word.format_map(facts) for word in part])
+    )
 
 
 def _facts(name: str, trouble: Trouble) -> dict[str, str]:
@@ -289,6 +298,7 @@ def _facts(name: str, trouble: Trouble) -> dict[str, str]:
         "are": "is" if is_one else "are",
         "reason": sentence(trouble.reason),
         "raw_reason": trouble.reason,
+        "path": shlex.quote(trouble.reason),
         "count": f"{figure:,.0f}",
         "s": "" if figure == 1 else "s",
         "span": words.span(abs(figure)),

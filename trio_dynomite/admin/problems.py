@@ -5,6 +5,7 @@ They are found in the document and the nodes' reports. Dashboard, command line a
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from math import inf
@@ -86,8 +87,10 @@ def _problem(
     text: str,
     detail: str,
     advice: str = "",
-    command: str = "",
+    command: str | Sequence[str] = "",
 ) -> Problem:
+    """`command` is a text, or arguments of `trio-dynomite`, to which the command line adds options."""
+    is_text = isinstance(command, str)
     return {
         "kind": kind,
         "severity": severity,
@@ -96,7 +99,8 @@ def _problem(
         "text": text,
         "detail": detail,
         "advice": advice,
-        "command": command,
+        "command": command if is_text else shlex.join(["trio-dynomite", *command]),
+        "arguments": [] if is_text else [*command],
     }
 
 
@@ -208,10 +212,10 @@ def _down(document: Document, nodes: Sequence[Mapping[str, Any]], text: str, set
     advice = f"{start} it under the same name, and it syncs with its peers:"
     if len(names) > 1:
         advice = f"{start} them under the same names, and they sync with their peers:"
-    file = "cluster.toml" if names[0] in settings.listed else "FILE"
-    if file == "FILE":
+    command = ["--node", names[0]]
+    if names[0] not in settings.listed:
+        command.insert(0, "FILE")
         advice = f"{advice[:-1]}. FILE is cluster.toml, or the file that join or replace wrote:"
-    command = f"trio-dynomite {file} --node {names[0]}"
     return _problem("node_down", WARNING, names, since, text, " ".join(reasons), advice, command)
 
 
@@ -239,7 +243,7 @@ def _not_serving(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
             detail = "It serves no keys, so each of them has one replica less."
             advice, command = (
                 "If it is not about to stop, let it serve again:",
-                f"trio-dynomite drain {name} --undo",
+                ("drain", name, "--undo"),
             )
             yield _problem(
                 "node_drained", WARNING, [name], since, f"{name} is drained", detail, advice, command

@@ -12,6 +12,7 @@ from typing import Any
 from trio_dynomite.admin import words
 from trio_dynomite.cli._document import Document, address
 from trio_dynomite.cli._nodes import AdminPort, Targets, targets
+from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import FAILED, MISUSE, NO_ANSWER, RefusedError
 
 _NEXT_S = 0.5
@@ -78,7 +79,7 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
                 break
             continue
         if not why and path == "/api/cluster":
-            _name_own_file(answer, asked.command)
+            _suggest_commands(answer, asked.options)
             if _knows_no_peers(answer):
                 last_resort, failures[place] = (place, answer), "starting"
                 continue
@@ -99,12 +100,11 @@ def ask(asked: Targets, path: str) -> tuple[AdminPort, Any]:
     raise NoAnswerError(asked, [(place, failures.get(place, silent)) for place in asked.places])
 
 
-def _name_own_file(document: Document, start: str) -> None:
-    """Let advice to start a node name the user's file and ports, which the answering node cannot know."""
+def _suggest_commands(document: Document, options: Namespace) -> None:
+    """Let advice have the user's program, file and ports, which the answering node cannot know."""
     for problem in document.get("problems", ()):
-        program, _, node = problem["command"].partition(" --node ")
-        if start and program == "trio-dynomite cluster.toml":
-            problem["command"] = f"{start} --node {node}"
+        if arguments := problem.get("arguments"):  # older nodes have none
+            problem["command"] = suggested(options, *arguments)
 
 
 def _knows_no_peers(document: Document) -> bool:

@@ -1,7 +1,6 @@
 """What `join` and `replace` share: write the file of a new node, and run it. It asks for its share."""
 
 import os
-import shlex
 import socket
 import sys
 from argparse import ArgumentParser, Namespace
@@ -58,7 +57,7 @@ def run(options: Namespace, place: tuple[str, str], more: dict[str, Any]) -> int
     }
     path = Path(options.file).with_name(f"{_checked(name)}.toml")
     _write(path, Path(options.file), seeds, node | _ports(found, port) | more)
-    again = f"{_program.typed()} {shlex.quote(str(path))}"
+    again = _program.suggested(options, str(path))
     sys.stderr.write(f"{name} starts, and copies its share. To start it again later:  {again}\n")
     sys.stderr.flush()
     which = ["--node", name] if found.cluster.processes == 1 or "replaces" in more else ["--verbose"]

@@ -1,12 +1,13 @@
 """Lines of text: tables, paragraphs and bars of a given width."""
 
+import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from trio_dynomite.admin import words
-from trio_dynomite.cli._program import as_typed
 from trio_dynomite.cli._style import Style
 
+_SHELL_WORD = re.compile(r"""(?:'[^']*'|"[^"]*"|\S)+""")
 _GAP = 2
 
 
@@ -79,11 +80,19 @@ def item(sign: str, text: str, width: int, style: Style) -> list[str]:
 
 def command(text: str, width: int, style: Style, indent: int = 4) -> list[str]:
     """Wrap a command so that it can still be copied into a shell."""
-    lines = words.wrap(as_typed(text), width - indent - 2)
-    return [
-        " " * indent + style("copy", line) + (" \\" if at < len(lines) else "")
-        for at, line in enumerate(lines, 1)
-    ]
+    room, margin = width - indent - 2, " " * indent
+    lines: list[str] = []
+    for word in _SHELL_WORD.findall(text):
+        if lines and words.columns(f"{lines[-1]} {word}") <= room:
+            lines[-1] += f" {word}"
+        else:
+            lines.append(word)
+    shown = []
+    for line in lines:
+        # Within a long word, a break must add no space. Within quotes, there can be none.
+        parts = [line] if "'" in line else words.wrap(line, room)
+        shown += (margin + "\\\n".join([style("copy", part) for part in parts]) + " \\").split("\n")
+    return [*shown[:-1], *(last.removesuffix(" \\") for last in shown[-1:])]
 
 
 def ends(left: str, right: str, width: int, sign: str, style: Style) -> list[str]:

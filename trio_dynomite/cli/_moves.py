@@ -9,8 +9,9 @@ from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
 from trio_dynomite.cli._document import Document
 from trio_dynomite.cli._http import ConflictError, NoAnswerError, ask, fetch
-from trio_dynomite.cli._lines import Cell, Column, paragraph, table
+from trio_dynomite.cli._lines import Cell, Column, command, paragraph, table
 from trio_dynomite.cli._nodes import targets, token
+from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, NO_ANSWER, RefusedError
 
@@ -27,7 +28,6 @@ _POLL_S, _LOG_S = 0.3, 5.0
 _SILENCE_S = 30.0
 """How long it keeps watching although no node answers."""
 _ATTEMPTS = 3
-_GOES_ON = "Interrupted: the moves go on. `trio-dynomite status` shows them, and --cancel ends them."
 
 
 def add_arguments(
@@ -89,7 +89,10 @@ def _repeated(request: Callable[[], Document]) -> Document:
 def watch(options: Namespace, plan: Document, is_done: Callable[[Document], bool]) -> Document:
     """Show the progress until `is_done`. Return the plan at that time."""
     asked, answered_s = targets(options), time.monotonic()
-    with Progress(_GOES_ON) as progress:
+    status = suggested(options, "status")
+    with Progress(
+        f"Interrupted: the moves go on. `{status}` shows them, and --cancel ends them."
+    ) as progress:
         while not is_done(plan):
             time.sleep(_POLL_S)
             try:
@@ -122,12 +125,14 @@ def show(options: Namespace, plan: Document) -> int:
         _options.write_json(plan)
     elif _options.is_for_people(options):
         width, style = _options.width(), _options.style(options)
+        is_under_way = plan["is_moving"] and not options.plan
         rows = [_cells(node) for node in plan["nodes"]]
         _options.write(
             [
                 *table(_COLUMNS, rows, width, style),
                 "",
                 *paragraph(_verdict(options, plan), width, style=style),
+                *(command(suggested(options, "status"), width, style) if is_under_way else []),
             ]
         )
     else:
@@ -152,5 +157,5 @@ def _verdict(options: Namespace, plan: Document) -> str:
     if options.plan:
         return f"{slots} would move. Nothing was changed."
     if plan["is_moving"]:
-        return f"{slots} still to move. `trio-dynomite status` shows the progress."
+        return f"{slots} still to move. To see the progress:"
     return "No slots are moving."

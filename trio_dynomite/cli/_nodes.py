@@ -5,7 +5,6 @@ nodes are is only read. `trio_dynomite.config` has any other, and all where the 
 """
 
 import os
-import shlex
 from argparse import Namespace
 from collections.abc import Mapping, Sequence
 from functools import partial
@@ -13,7 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from trio_dynomite.cli._document import address
-from trio_dynomite.cli._program import as_typed
+from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import MISUSE, RefusedError
 
 if TYPE_CHECKING:
@@ -51,6 +50,8 @@ class Targets(NamedTuple):
 
     places: Sequence[AdminPort]
     advice: str
+    options: Namespace
+    """Suggested commands must name the same cluster."""
     command: str = ""
 
 
@@ -62,9 +63,8 @@ def targets(options: Namespace) -> Targets:
         typed = options.at.removeprefix("https://")
         has_tls = typed != options.at or options.ca is not None
         access = Access(partial(token, options), _trust(options) if has_tls else None)
-        return Targets(
-            [parse(typed)._replace(access=access)], "Is the node started, and is that its admin_port?"
-        )
+        advice = "Is the node started, and is that its admin_port?"
+        return Targets([parse(typed)._replace(access=access)], advice, options)
     trust = None
     plain = None if options.port is not None or options.ca else _plainly(options.file, os.environ)
     if plain is None:
@@ -83,8 +83,7 @@ def targets(options: Namespace) -> Targets:
         )
     access = Access(partial(token, options), trust)
     places = [place._replace(access=access) for place in reachable(nodes, listens_on)]
-    moved = "" if options.port is None else f" --port {options.port}"
-    return Targets(places, advice, as_typed(f"trio-dynomite {shlex.quote(options.file)}{moved}"))
+    return Targets(places, advice, options, suggested(options))
 
 
 def _trust(options: Namespace, found: "Settings | None" = None) -> "Trust":
@@ -96,7 +95,7 @@ def _trust(options: Namespace, found: "Settings | None" = None) -> "Trust":
     if found is not None:
         own = Trust(found.tls.ca, *shown_certificate(found, can_read))
     elif os.path.exists(options.file) and options.ca is None:
-        found = settings(options.file)
+        found = settings(options.file, base_port=options.port)
         own = Trust(found.tls.ca if os.path.exists(found.tls.ca) else "", *shown_certificate(found, can_read))
     typed = Trust(options.ca or own.ca, options.cert or "")
     return typed if options.cert else typed._replace(cert=own.cert, key=own.key)

@@ -1,19 +1,35 @@
-"""The command that started this program, for use in advice."""
+"""Commands for advice, which work as they are printed."""
 
 import os
 import shlex
 import shutil
 import sys
+from argparse import Namespace
 from pathlib import Path
+
+from trio_dynomite import cli
+from trio_dynomite.cli._options import FILE
 
 _RUN_AS = "DYNOMITE_RUN_AS"
 """Where a script that starts this program says its own name."""
+_FILE_IS_OPTION = ("certs", "cli", "join", "remove", "replace")
+_ASK_NO_ADMIN_PORT = ("", "certs", "cli", "config")
 
 
-def as_typed(command: str) -> str:
-    """A suggested command, with the script that started this program: its users lack `trio-dynomite`."""
-    program, _, words = command.partition(" ")
-    return f"{typed()} {words}" if program == "trio-dynomite" and os.environ.get(_RUN_AS) else command
+def suggested(options: Namespace, *arguments: str) -> str:
+    """The command line with these arguments, for the cluster that `options` name.
+
+    Without the name of a command in front, it starts nodes. With a file there, it starts those."""
+    first = arguments[0] if arguments and not arguments[0].startswith("-") else ""
+    if first and first not in cli.names():
+        return f"{typed()} {shlex.join(arguments)}"
+    words, given = [*arguments], vars(options)
+    if given.get("file") not in (None, FILE, "cluster.toml"):
+        words += ["--file", options.file] if first in _FILE_IS_OPTION else [options.file]
+    for name in ("port", *(() if first in _ASK_NO_ADMIN_PORT else ("at", "ca", "cert", "token_file"))):
+        if given.get(name) is not None:
+            words += [f"--{name.replace('_', '-')}", str(given[name])]
+    return f"{typed()} {shlex.join(words)}".rstrip()
 
 
 def typed() -> str:

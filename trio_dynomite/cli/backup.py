@@ -59,7 +59,7 @@ def run(options: Namespace) -> int:
     if tls:
         chosen = [{**node, "client_port": ports[node["name"]] or node["client_port"]} for node in chosen]
     saved = save_all(chosen, login)
-    paths = folders(options.file, saved)
+    paths = folders(options.file, saved, options.port)
     if options.json:
         _options.write_json({"time": document["time"], "backups": rows(saved, paths)})
     elif _options.is_for_people(options):
@@ -118,11 +118,11 @@ def save_all(nodes: Sequence[Document], login: Login) -> list[Saved]:
     return [done[node["name"]] for node in nodes]
 
 
-def folders(path: str, saved: Sequence[Saved]) -> dict[str, str]:
+def folders(path: str, saved: Sequence[Saved], base_port: int | None) -> dict[str, str]:
     """Where the newest backup of each node is; as much of that as the configuration tells."""
     if not os.path.exists(path):
         return {}
-    found, chosen = {}, settings(path)
+    found, chosen = {}, settings(path, base_port=base_port)
     for each in saved:
         if each.engine == "rocksdb":
             folder = Path(chosen.rocksdb.backup_path, each.node)

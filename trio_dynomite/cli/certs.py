@@ -287,9 +287,8 @@ def _refuse_existing(paths: Sequence[Path], options: Namespace) -> None:
 
 def _again(options: Namespace, what: str) -> str:
     """The same command with another word."""
-    given = [("--file", options.file), ("--folder", options.folder)]
-    shown = [f" {option} {value}" for option, value in given if value not in (None, _options.FILE)]
-    return f"{_program.typed()} certs {what}{''.join(shown)}"
+    folder = [] if options.folder is None else ["--folder", options.folder]
+    return _program.suggested(options, "certs", what, *folder)
 
 
 def _next(options: Namespace, found: Settings | None) -> list[str]:
@@ -299,10 +298,9 @@ def _next(options: Namespace, found: Settings | None) -> list[str]:
     if found is None:
         return []
     if any(found.uses_tls(node.name) for node in found.nodes):
-        file = "" if options.file == _options.FILE else f" {options.file}"
         return [
             "Next, start the nodes. Running nodes use new certificates within seconds:",
-            f"  {_program.typed()}{file}",
+            f"  {_program.suggested(options)}",
         ]
     steps, lines = [], ["[peers]", 'tls = "all"', "[tls]", 'ports = ["client_port", "admin_port"]']
     if found.peers.secret is None:

@@ -35,6 +35,7 @@ def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
     parser.epilog = f"{_EXAMPLE}\n\n{CODES}\nA command that is answered with an error has failed."
     parser.add_argument("--file", metavar="FILE", default=FILE, help=f"default: {FILE}")
+    parser.add_argument("--port", metavar="N", type=int, help="if the nodes were started with --port N")
     parser.add_argument("--user", metavar="NAME", help="log in as NAME; the password is asked for")
     parser.add_argument("--askpass", action="store_true", help="ask for the password; default: REDISCLI_AUTH")
     parser.add_argument("--ca", metavar="PATH", help="use TLS and trust this CA; default: tls.ca")
@@ -88,7 +89,7 @@ def _nodes(options: Namespace, typed: tuple[str, int] | None) -> tuple[list[tupl
     from trio_dynomite.config.reaching import client_ports, shown_certificate
 
     try:
-        settings = load(path, os.environ, needs_secrets=False)
+        settings = load(path, os.environ, base_port=options.port, needs_secrets=False)
     except ConfigError as error:
         if typed is not None:
             return [typed], None

@@ -93,7 +93,7 @@ def chosen(settings: list[Setting], key: str) -> list[Setting]:
 
     sections = {each.name.rpartition(".")[0] for each in settings}
     hint = did_you_mean(key, [*(each.name for each in settings), *sections])
-    raise RefusedError(f"there is no setting {key!r}{hint or '; `trio-dynomite config` lists all'}", MISUSE)
+    raise RefusedError(f"there is no setting {key!r}{hint or '; without a KEY, all are listed'}", MISUSE)
 
 
 def in_force(path: str, overrides: Sequence[str], base_port: int | None = None) -> Iterator[Setting]:

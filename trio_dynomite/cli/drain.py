@@ -11,6 +11,7 @@ from trio_dynomite.cli._document import Document, available_ratio, nodes_by_name
 from trio_dynomite.cli._http import ask, fetch
 from trio_dynomite.cli._lines import command, item
 from trio_dynomite.cli._nodes import AdminPort, targets, token
+from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._progress import Progress
 from trio_dynomite.cli._running import DONE, FAILED, MISUSE, NO_ANSWER, RefusedError
 from trio_dynomite.cli._style import BUSY, DOWN, SERVES, Style
@@ -55,7 +56,7 @@ def run(options: Namespace) -> int:
     path, body = ("/api/state", {"state": _SERVING}) if options.undo else ("/api/drain", {})
     request = BackgroundRequest(place, path, body, token(options))
     wanted = _SERVING if options.undo else _DRAINED
-    goes_on = f"Interrupted: {options.node} continues. `trio-dynomite status` shows its state."
+    goes_on = f"Interrupted: {options.node} continues. `{suggested(options, 'status')}` shows its state."
     with Progress(goes_on) as progress:
         while True:
             is_over = request.is_over()
@@ -153,7 +154,8 @@ def _show(options: Namespace, document: Document, unsent_to: Sequence[str]) -> i
     if options.json:
         _options.write_json({"time": document["time"], **facts})
     elif _options.is_for_people(options):
-        said = served(options.node) if options.undo else drained(document, options.node, unsent_to)
+        undo = suggested(options, "drain", options.node, "--undo")
+        said = served(options.node) if options.undo else drained(document, options.node, undo, unsent_to)
         _options.write(lines(said, _options.width(), _options.style(options)))
     else:
         _options.write_table(FIELDS, [facts])
@@ -170,9 +172,8 @@ def lacking(name: str, peers: Sequence[str]) -> str:
     return f"{name} may have the only copy of data that has not reached {', '.join(peers)}"
 
 
-def drained(document: Document, name: str, unsent_to: Sequence[str] = ()) -> Sequence[str]:
+def drained(document: Document, name: str, undo: str, unsent_to: Sequence[str] = ()) -> Sequence[str]:
     """The sign, message and next command after a drain."""
-    undo = f"trio-dynomite drain {name} --undo"
     if unsent_to:
         return BUSY, f"{lacking(name, unsent_to)}. Return it to service, and drain it again:", undo
     if is_safe(document, name):

@@ -3,15 +3,14 @@
 import json
 import os
 import secrets
-import shlex
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
 from collections.abc import Iterator
 from pathlib import Path
 
 from trio_dynomite.admin.words import many
-from trio_dynomite.cli import _program
 from trio_dynomite.cli._ports import FIRST_PORT, are_free
+from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError
 
 SUMMARY = "write a commented cluster.toml that can be started as it is"
@@ -102,7 +101,8 @@ def run(options: Namespace) -> int:
         raise RefusedError(
             f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for {many(options.nodes, 'node')}", MISUSE
         )
-    start = _program.typed() + ("" if options.file == _FILE else f" {shlex.quote(options.file)}")
+    written = Namespace(file=options.file)  # it has the ports
+    start = suggested(written)
     if path.exists():
         raise RefusedError(f"{path} exists, and stays as it is. Give another name.", FAILED)
     secret = path.with_suffix(".secret")
@@ -121,7 +121,7 @@ def run(options: Namespace) -> int:
         result = {"file": str(path), "nodes": options.nodes, "port": port, "start": start}
         sys.stdout.write(json.dumps(result | {"secret": str(secret), "is_new_secret": is_new}) + "\n")
         return DONE
-    first = [f"  {_program.typed()} certs {what}{_file(options.file)}\n" for what in ("init", "node")]
+    first = [f"  {suggested(written, 'certs', what)}\n" for what in ("init", "node")]
     kept = "" if is_new else "was there before, and stays. It "
     sys.stdout.write(
         f"{path} has {many(options.nodes, 'node')}, from port {port} on. To start:\n"
@@ -141,10 +141,6 @@ def _note_alone(folder: Path) -> None:
     if not folder.exists():
         folder.mkdir(parents=True)
         write_members(folder / MEMBERS, encode_members("demo", folder.name, []))
-
-
-def _file(typed: str) -> str:
-    return "" if typed == _FILE else f" --file {shlex.quote(typed)}"
 
 
 def _keep_or_make(path: Path) -> bool:

@@ -32,7 +32,7 @@ def run(options: Namespace) -> int:
 def _place(options: Namespace) -> tuple[str, str]:
     """The datacenter and rack of OLD. With a mistyped name, the new node would only join."""
     typed = None if options.rack is None else (_joining.datacenter(options), options.rack)
-    for node in settings(options.file).nodes:
+    for node in settings(options.file, base_port=options.port).nodes:
         if node.name == options.old:
             return typed or node.place
     try:

@@ -28,6 +28,8 @@ KEYS = {section.name: _keys(section) for section in attrs.fields(Settings)}
 """The sections, and what can be set in each."""
 _CHECKOUT = "DYNOMITE_RUN_IN"
 """`./run` names its checkout in this variable if it is called from elsewhere."""
+_SCRIPT = "DYNOMITE_RUN_AS"
+"""How `./run` was typed."""
 
 
 def load(
@@ -54,7 +56,8 @@ def load(
     Raises:
         ConfigError: The file cannot be read or anything in it is wrong; it holds every mistake.
     """
-    tree, folder = sources.read_file(Path(path)), Path(path).parent if folder is None else folder
+    tree = sources.read_file(Path(path), env.get(_SCRIPT, "trio-dynomite"))
+    folder = Path(path).parent if folder is None else folder
     overrides = list(overrides)
     problems = sources.apply(tree, env, overrides, KEYS, remark)
     origins = processes.multiply(tree, problems)

@@ -4,6 +4,7 @@ The result is one tree of tables. Values from outside the file are `Text`, which
 messages.
 """
 
+import shlex
 import unicodedata
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from pathlib import Path
@@ -30,7 +31,7 @@ def ignore(remark: str) -> None:
     """Ignore a remark."""
 
 
-def read_file(path: Path) -> dict[str, Any]:
+def read_file(path: Path, program: str = "trio-dynomite") -> dict[str, Any]:
     """Read the file. Raises ConfigError if it cannot be read or is not TOML."""
     try:
         return tomli.loads(read_text(path))
@@ -44,7 +45,7 @@ def read_file(path: Path) -> dict[str, Any]:
         why = "cannot be read: a number has thousands of digits, or hundreds of brackets stand in each other"
         raise ConfigError(str(path), (ConfigProblem("", why),)) from None
     except FileNotFoundError as error:
-        why = f"cannot be read: {error.strerror}; to write one: trio-dynomite init {path}"
+        why = f"cannot be read: {error.strerror}; to write one: {shlex.join([program, 'init', str(path)])}"
         raise ConfigError(str(path), (ConfigProblem("", why),)) from None
     except OSError as error:
         raise ConfigError(str(path), (ConfigProblem("", f"cannot be read: {error.strerror}"),)) from None

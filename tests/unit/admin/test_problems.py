@@ -73,6 +73,7 @@ def test_keys_out_of_reach_come_first_and_say_what_fails() -> None:
         "detail": "4,009 requests a second. DC_QUORUM needs 2 of 3 replicas.",
         "advice": "Start b1 or c1. Or accept a single replica until then, on every node there:",
         "command": "CONFIG SET read-consistency DC_ONE write-consistency DC_ONE",
+        "arguments": [],
     }
 
 
@@ -96,7 +97,8 @@ def test_a_node_that_is_down_and_what_is_kept_for_it() -> None:
     problem = only(find_problems(told, {}, SETTINGS), "node_down")
     assert problem["text"] == "b1 is down"
     assert problem["detail"] == "Connection refused. 33,688 hints are kept for it until 05:11."
-    assert problem["command"] == "trio-dynomite cluster.toml --node b1"
+    assert problem["command"] == "trio-dynomite --node b1"
+    assert problem["arguments"] == ["--node", "b1"]
     assert status_of([problem]) == "warning"
 
 

@@ -105,7 +105,7 @@ def test_refusals_are_said(typed: Typed) -> None:
     "told", [document(), document(node("n1")), document(node("node1"), down("n2", rack="b"))]
 )
 def test_output_of_drain_fits_the_terminal(told: Any) -> None:
-    for said in (drain.served("a" * 90), drain.drained(told, "node1")):
+    for said in (drain.served("a" * 90), drain.drained(told, "node1", "trio-dynomite drain node1 --undo")):
         assert max(map(columns, drain.lines(said, 50, PLAIN))) <= 50
 
 

@@ -1,10 +1,13 @@
-"""Which node's answer counts."""
+"""Which node's answer counts, and the commands that it suggests."""
 
+import shlex
+from argparse import Namespace
 from unittest.mock import Mock
 
 import pytest
 
-from trio_dynomite.cli import _http
+from trio_dynomite.admin.advice import ADVICE
+from trio_dynomite.cli import _http, _parsers
 
 
 @pytest.mark.parametrize(
@@ -20,12 +23,42 @@ def test_node_that_waits_for_its_storage_is_the_last_resort(
     assert _http.ask(Mock(places=list(states)), "/api/cluster")[1]["answered_by"] == chosen
 
 
-@pytest.mark.parametrize("start", ["../run ../cluster.toml --port 7100", ""])
-def test_advice_to_start_a_node_names_the_file_that_was_used(
-    monkeypatch: pytest.MonkeyPatch, start: str
+def advised(monkeypatch: pytest.MonkeyPatch, problem: dict[str, object], **options: object) -> str:
+    monkeypatch.setenv("DYNOMITE_RUN_AS", "../run")
+    monkeypatch.setattr(_http, "_fetch", lambda *_: {"problems": [problem]})
+    _, document = _http.ask(Mock(places=["a"], options=Namespace(**options)), "/api/cluster")
+    return str(document["problems"][0]["command"])
+
+
+@pytest.mark.parametrize(
+    ("problem", "expected"),
+    [
+        ({"arguments": ["--node", "b"]}, "../run --node b ../my.toml --port 7100"),
+        ({"arguments": ["FILE", "--node", "d"]}, "../run FILE --node d"),
+        ({"arguments": [], "command": "ACL LIST"}, "ACL LIST"),
+        ({"command": "trio-dynomite backup"}, "trio-dynomite backup"),
+    ],
+)
+def test_advice_names_the_file_that_was_used(
+    monkeypatch: pytest.MonkeyPatch, problem: dict[str, object], expected: str
 ) -> None:
-    commands = ["trio-dynomite cluster.toml --node b", "trio-dynomite FILE --node d", ""]
-    monkeypatch.setattr(_http, "_fetch", lambda *_: {"problems": [{"command": one} for one in commands]})
-    problems = _http.ask(Mock(places=["a"], command=start), "/api/cluster")[1]["problems"]
-    expected = [f"{start or 'trio-dynomite cluster.toml'} --node b", *commands[1:]]
-    assert [problem["command"] for problem in problems] == expected
+    assert advised(monkeypatch, problem, file="../my.toml", port=7100) == expected
+
+
+@pytest.mark.parametrize(
+    "arguments",
+    [
+        *sorted({one.command for one in ADVICE.values() if isinstance(one.command, tuple)}),
+        *(("--node", "b"), ("drain", "b", "--undo"), ("status",), ("cli",), ("remove", "b")),
+    ],
+    ids=" ".join,
+)
+def test_advised_command_gets_the_options_that_it_takes(
+    monkeypatch: pytest.MonkeyPatch, arguments: tuple[str, ...]
+) -> None:
+    given = {"file": "a b/my.toml", "port": 7100, "at": "db1:7102", "token_file": "token"}
+    _, *words = shlex.split(advised(monkeypatch, {"arguments": arguments}, **given))
+    name = "" if words[0] == "--node" else words.pop(0)
+    parsed = vars(_parsers.parser_of(name).parse_args(words))
+    assert {"file", "port"} <= {*parsed}
+    assert {key: parsed.get(key, value) for key, value in given.items()} == given

@@ -3,6 +3,7 @@
 import json
 import os
 import re
+import shlex
 import subprocess
 import sys
 from pathlib import Path
@@ -185,12 +186,18 @@ def test_suggested_commands_start_as_the_user_did(
     typed: Typed, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setenv("DYNOMITE_RUN_AS", "./run")
-    assert command("trio-dynomite drain n2 --undo", 80, PLAIN) == ["    ./run drain n2 --undo"]
     file = tmp_path / "cluster.toml"
     with serving({}) as stopped:
         file.write_text(toml(stopped.port), encoding="utf-8")
     port = str(stopped.port - 2)
     assert typed("status", str(file), "--port", port)[2].split()[-4:] == ["./run", str(file), "--port", port]
+
+
+def test_wrapped_command_keeps_its_words() -> None:
+    words = ["./run", "drain", "n2", "/long" * 10, "a file's name with spaces.toml", "--port", "7100"]
+    lines = command(shlex.join(words), 30, PLAIN)
+    assert len(lines) > 1
+    assert shlex.split("\n".join(lines).replace("\\\n", "")) == words
 
 
 def test_a_node_that_refuses_has_answered(typed: Typed, tmp_path: Path) -> None:

@@ -157,9 +157,9 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
 
     def greet(pids: Mapping[str, int]) -> None:
         has_redis_cli = shutil.which("redis-cli") is not None
-        print(
-            welcome(settings, local, pids, program=program.typed(), has_redis_cli=has_redis_cli), flush=True
-        )
+        needs_file = "client_port" in settings.tls.ports  # for the certificates
+        cli = program.suggested(options if needs_file else argparse.Namespace(), "cli")
+        print(welcome(settings, local, pids, cli=cli, has_redis_cli=has_redis_cli), flush=True)
 
     supervisor = Supervisor(
         commands={node.name: child_command(options, node.name) for node in local},

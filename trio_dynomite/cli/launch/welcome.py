@@ -12,12 +12,12 @@ def welcome(
     local: Sequence[NodeSettings],
     pids: Mapping[str, int],
     *,
-    program: str = "trio-dynomite",
+    cli: str = "trio-dynomite cli",
     has_redis_cli: bool = True,
 ) -> str:
     """Return a short guide for the first use of a cluster.
 
-    `program` is the command that started it. All commands in the text work in the same directory.
+    `cli` runs our own client. All commands in the text work in the same directory.
     """
 
     def client(node: NodeSettings) -> str:
@@ -27,7 +27,7 @@ def welcome(
             has_tls = "client_port" in settings.tls.ports
             tls = f" --tls --cacert {shlex.quote(settings.tls.ca)}" if has_tls else ""
             return f"redis-cli{tls}{password}{host} -p {node.client_port}"
-        return f"{program} cli {_address(node)}:{node.client_port}"
+        return f"{cli} {_address(node)}:{node.client_port}"
 
     first, last = local[0], local[-1]
     width = max(len(node.name) for node in local)

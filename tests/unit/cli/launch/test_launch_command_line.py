@@ -127,7 +127,7 @@ PIDS = {"node1": 71, "node2": 72, "node3": 73}
 def test_the_welcome_says_what_to_type() -> None:
     settings = load(CLUSTER_TOML, {}, ["storage.snapshot_every=0"])
 
-    told = welcome(settings, settings.nodes, PIDS, program="./run")
+    told = welcome(settings, settings.nodes, PIDS, cli="./run cli")
 
     for line in (
         "redis-cli -p 8102 set greeting hello\n",
@@ -143,7 +143,7 @@ def test_the_welcome_says_what_to_type() -> None:
 def test_the_welcome_needs_no_redis_cli() -> None:
     settings = load(CLUSTER_TOML, {})
 
-    told = welcome(settings, settings.nodes, PIDS, program="./run", has_redis_cli=False)
+    told = welcome(settings, settings.nodes, PIDS, cli="./run cli", has_redis_cli=False)
 
     assert "./run cli 127.0.0.1:8102 set greeting hello\n" in told
     assert "redis-cli" not in told
