@@ -158,7 +158,7 @@ BESIDE: dict[str, Act] = {
 
 @pytest.mark.parametrize("kind", EFFECTS)
 @pytest.mark.parametrize("is_alive", [False, True])
-def test_an_effect_that_comes_once_more_after_a_collection_does_nothing(
+def test_effect_repeated_after_tombstone_collection_is_ignored(
     here: Replica, there: Replica, kind: str, is_alive: bool
 ) -> None:
     add, take = EFFECTS[kind]
@@ -201,7 +201,7 @@ def test_a_store_that_has_collected_less_sends_its_tombstones(
 
 @pytest.mark.parametrize("kind", BESIDE)
 @pytest.mark.parametrize("has_collected", [False, True])
-def test_of_a_record_that_is_partly_older_than_a_flush_only_the_rest_is_believed(
+def test_flush_drops_only_the_older_parts_of_a_record(
     here: Replica, there: Replica, kind: str, has_collected: bool
 ) -> None:
     there.run(EFFECTS[kind][0], 1)

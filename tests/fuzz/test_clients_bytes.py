@@ -50,7 +50,7 @@ def said(subject: NativeSubject, wire: socket.socket, pieces: list[bytes]) -> by
 
 @pytest.mark.usefixtures("few_slots")
 @pytest.mark.parametrize("of_memcached", [False, True])
-def test_nonsense_from_clients_is_taken_alike_with_the_core_and_without(of_memcached: bool) -> None:
+def test_invalid_input_gets_equal_replies_with_and_without_core(of_memcached: bool) -> None:
     with_core, without = NativeSubject(True), NativeSubject(False)
     requests = ITEMS if of_memcached else [encoded(request) for request in REQUESTS]
     try:

@@ -38,5 +38,5 @@ def test_six_nodes_under_all_faults_keep_their_promises(tmp_path: Path) -> None:
 
 
 @pytest.mark.ends_within(SECONDS + AROUND_S + 10)
-def test_so_do_six_nodes_behind_a_relay_on_a_machine_that_has_far_too_much_to_do() -> None:
+def test_six_nodes_survive_faults_on_an_overloaded_machine() -> None:
     torment(max(SECONDS - 4, 8), "--relay", "--hogs", str(LOAD))

@@ -52,7 +52,7 @@ def catches_signals(node: LocalNode) -> bool:
     return bool(int(caught, 16) & 1 << signal.SIGTERM - 1)
 
 
-def test_nodes_stop_in_order_under_load_and_next_to_nothing_is_uncertain(make_cluster: MakeCluster) -> None:
+def test_clean_stop_under_load_leaves_few_outcomes_unknown(make_cluster: MakeCluster) -> None:
     cluster = make_cluster()
     leaving = cluster["node1"]
     with Writers([cluster["node2"], cluster["node3"]] * 2, QUORUM) as writers:
@@ -95,7 +95,7 @@ def test_all_nodes_stop_at_once_under_load(make_cluster: MakeCluster) -> None:
 
 
 @pytest.mark.parametrize("is_interrupted", [False, True])
-def test_the_last_node_of_a_frozen_cluster_stops_and_fails_for_its_unsent_writes(
+def test_last_node_of_frozen_cluster_reports_unsent_writes(
     make_cluster: MakeCluster, is_interrupted: bool
 ) -> None:
     timeouts = {**NO_TIMEOUTS["timeouts"], "stop": "1h" if is_interrupted else "1s"}

@@ -58,7 +58,7 @@ def test_rewritten_settings_survive_a_restart(make_cluster: MakeCluster) -> None
     assert node.command("ACL", "LIST") == users
 
 
-def test_user_that_was_written_and_then_removed_ends_with_a_rolling_restart(
+def test_rewritten_then_removed_user_ends_with_rolling_restart(
     make_cluster: MakeCluster,
 ) -> None:
     cluster = make_cluster({"dc1": [1, 1]})

@@ -85,7 +85,7 @@ def test_a_frozen_primary_is_replaced_and_comes_back(make_cluster: MakeCluster) 
     wait_converged(cluster, writers)
 
 
-def test_too_few_replicas_refuse_a_quorum_write_at_once_and_keep_nothing(make_cluster: MakeCluster) -> None:
+def test_refused_quorum_write_fails_at_once_and_stores_nothing(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections=NO_TIMEOUTS)
     last = cluster["node1"]
     with client(last, QUORUM) as connected:

@@ -270,7 +270,7 @@ def test_unfinished_handshakes_cost_little_and_block_no_client(subject: Subject)
     wait_until(lambda: files_of(node) <= files + 5, "nothing stays open")
 
 
-def test_a_record_that_breaks_off_or_is_changed_costs_its_connection_only(subject: Subject) -> None:
+def test_truncated_or_changed_record_closes_only_its_connection(subject: Subject) -> None:
     node, cluster = subject.node, subject.cluster
     led = [command(b"SET", key_led_by(cluster, each).encode(), b"x") for each in cluster]
     with subject.unharmed():
@@ -286,7 +286,7 @@ def test_a_record_that_breaks_off_or_is_changed_costs_its_connection_only(subjec
                 heard(changed.sock)
 
 
-def test_a_changed_record_is_not_blamed_on_whoever_is_served_next(subject: Subject) -> None:
+def test_changed_record_does_not_fail_the_next_client(subject: Subject) -> None:
     node = subject.node
     with closing(Wire(call(node), subject.context).agree()) as good:
         for _ in range(3):

@@ -131,9 +131,7 @@ def test_a_second_signal_cancels_at_once(launch: Launch) -> None:
 
 
 @pytest.mark.parametrize("after_s", [0.05, 0.1, 0.15, 0.2, 0.25, 0.3, 0.4])
-def test_a_node_stops_without_a_word_of_python_at_any_moment_of_its_start(
-    launch: Launch, after_s: float
-) -> None:
+def test_stop_during_start_prints_no_traceback(launch: Launch, after_s: float) -> None:
     node = launch("node", "0.2", "n1", "starts")
     time.sleep(after_s)  # the moment is the test: the interpreter, the imports, the start-up
 
@@ -195,7 +193,7 @@ def test_a_node_that_crashes_once_gets_its_second_chance(launch: Launch) -> None
     assert supervisor.stop() == 0
 
 
-def test_a_node_that_keeps_crashing_is_given_up_and_the_others_serve_on(launch: Launch) -> None:
+def test_supervisor_gives_up_only_the_node_that_keeps_crashing(launch: Launch) -> None:
     supervisor = launch("supervise", "5", "n1=crashes", "n2=serves")
 
     supervisor.wait_for("given up child=n1 crashes=3")

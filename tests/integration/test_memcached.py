@@ -266,7 +266,7 @@ def test_quorum_writes_survive_a_kill(make_cluster: MakeCluster) -> None:
     assert sure <= count <= sure + sum(one.uncertain for one in writing)
 
 
-def test_a_level_that_cannot_be_reached_is_an_error_of_the_server(make_cluster: MakeCluster) -> None:
+def test_unreachable_level_gives_a_server_error(make_cluster: MakeCluster) -> None:
     cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
     first, *others = cluster
     key = key_led_by(cluster, first)

@@ -81,9 +81,7 @@ def test_returning_node_with_empty_memcached_hides_no_keys(cluster: LocalCluster
         ]
 
 
-def test_a_cache_that_lost_everything_is_filled_from_others_as_it_is_used(
-    make_cluster: MakeCluster, tmp_path: Path
-) -> None:
+def test_emptied_cache_refills_from_peers_on_use(make_cluster: MakeCluster, tmp_path: Path) -> None:
     sections: dict[str, dict[str, object]] = {"storage": {"engine": "memcached", "path": str(tmp_path)}}
     cluster = make_cluster(sections=sections)
     first, second, third = cluster

@@ -288,7 +288,7 @@ class Adders:
             thread.join()
 
 
-def test_nothing_acknowledged_is_lost_when_servers_and_nodes_are_killed(own_cluster: LocalCluster) -> None:
+def test_acknowledged_writes_survive_killed_servers_and_nodes(own_cluster: LocalCluster) -> None:
     cluster = own_cluster
     keys = [key_led_by(cluster, node, "added") for node in cluster]
     adders = Adders(cluster, keys)

@@ -48,7 +48,7 @@ def test_a_command_on_all_keys_sees_what_was_asked_before_it(node: LocalNode) ->
         assert pipeline.execute() == [True, 1, 1, b"1", True, []] * rounds
 
 
-def test_nothing_overtakes_a_command_that_waits_for_one_of_its_keys(tmp_path: Path) -> None:
+def test_commands_do_not_overtake_one_that_waits_for_a_key(tmp_path: Path) -> None:
     with PatientCluster({"dc1": [2]}, {"storage": {"engine": "redis", "path": str(tmp_path)}}) as cluster:
         cluster.wait_stable()
         for node in cluster:  # one of them forwards
@@ -103,7 +103,7 @@ def some_command(rng, client):
     )
 
 
-def test_the_core_answers_as_in_memory_with_a_tiny_cache_and_the_server_has_it_all(tmp_path: Path) -> None:
+def test_core_with_tiny_cache_matches_the_memory_engine(tmp_path: Path) -> None:
     def converse(port, number):
         rng, replies = Random(number), []
         with redis.Redis(port=port, db=number % 2) as client:

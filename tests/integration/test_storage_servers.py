@@ -293,7 +293,7 @@ for number in range(100):
 """
 
 
-async def test_a_server_is_ready_when_it_has_loaded_and_is_killed_when_it_does_not_stop(
+async def test_server_is_ready_after_loading_and_killed_if_stuck(
     tmp_path: Path,
 ) -> None:
     pretender = tmp_path / "redis-server"

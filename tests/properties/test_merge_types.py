@@ -72,7 +72,7 @@ def test_strings_with_client_flags_converge(make_store: MakeStore) -> None:
     check()
 
 
-def test_the_version_of_a_value_grows_with_it_and_with_nothing_else(make_store: MakeStore) -> None:
+def test_value_version_grows_only_when_the_value_changes(make_store: MakeStore) -> None:
     @examples(make_store, 100)
     @given(seeds)
     def check(seed: int) -> None:

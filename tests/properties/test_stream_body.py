@@ -101,7 +101,7 @@ def check_owners(body: StreamBody) -> None:
 
 @settings(max_examples=200, deadline=None)
 @given(operations=st.lists(OPERATIONS, max_size=30))
-def test_a_body_that_was_packed_and_unpacked_goes_on_like_the_other(operations: list[list[Any]]) -> None:
+def test_repacked_body_behaves_like_the_original(operations: list[list[Any]]) -> None:
     body = StreamBody()
     for operation in operations:
         other = StreamBody.unpack(wired(body.pack()), NarrowShelf())

@@ -245,7 +245,7 @@ def test_a_write_older_than_an_expired_one_does_not_come_back(reader: str) -> No
 # A request on several keys of which a part cannot be done
 
 
-def test_a_part_that_cannot_be_done_is_never_passed_over_in_silence() -> None:
+def test_failed_part_of_a_request_is_always_reported() -> None:
     simulation = a_cluster([2])
     left, gone = sorted(simulation.nodes)
     keys = [b"key:%d" % number for number in range(30)]

@@ -101,7 +101,7 @@ def test_a_digest_that_drifted_is_found_and_mended() -> None:
     assert node.engine.repair.drifted == 1
 
 
-def test_a_repair_that_is_asked_for_is_made_at_once_on_every_node() -> None:
+def test_requested_repair_starts_at_once_on_every_node() -> None:
     simulation = a_cluster([1, 1, 1], interval_s=0)
     fill(simulation)
     before = {name: holds(node) for name, node in simulation.nodes.items()}
@@ -119,7 +119,7 @@ def test_a_repair_that_is_asked_for_is_made_at_once_on_every_node() -> None:
 
 
 @pytest.mark.usefixtures("all_slots")
-def test_a_repair_of_some_slots_leaves_the_others_and_counts_as_no_agreement() -> None:
+def test_partial_repair_skips_other_slots_and_is_no_agreement() -> None:
     simulation = a_cluster([1, 1, 1], interval_s=0)
     fill(simulation)
     first, *_ = simulation.nodes.values()

@@ -121,7 +121,7 @@ def test_corrected_clock_gives_present_timestamps() -> None:
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-def test_a_clock_that_was_ahead_for_a_while_has_let_nothing_expire(restarts: bool) -> None:
+def test_temporarily_fast_clock_expires_no_keys(restarts: bool) -> None:
     """An expired record has the digest of a living one: nobody would ever tell what it was."""
     simulation = Simulation(layout([1, 1, 1], drift_s=1.0), seed=3)
     simulation.give_disks()

@@ -92,7 +92,7 @@ def test_an_emptied_collection_is_forgotten_before_its_expiry_time(racks: tuple[
         assert int(simulation.ask(name, Level.DC_ONE, b"TTL", b"kept")[1:]) > 8000
 
 
-def test_ending_the_expiry_time_of_an_emptied_collection_aborts_no_transaction() -> None:
+def test_expiry_of_an_emptied_collection_aborts_no_transaction() -> None:
     simulation, replies = a_cluster([1]), list[Any]()
     do(simulation, [b"SADD", b"s", b"a"], [b"EXPIRE", b"s", b"9000"], [b"SREM", b"s", b"a"])
     (node,) = simulation.nodes.values()

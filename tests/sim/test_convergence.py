@@ -71,7 +71,7 @@ class Parted:
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_two_parted_datacenters_write_every_type_and_end_with_equal_records_all_elements_and_exact_counters(
+def test_partitioned_datacenters_converge_for_every_type(
     seed: int,
 ) -> None:
     parted = Parted(seed)
@@ -99,7 +99,7 @@ def test_two_parted_datacenters_write_every_type_and_end_with_equal_records_all_
 
 
 @pytest.mark.parametrize("seed", range(3))
-def test_a_string_a_list_or_a_stream_is_that_of_the_datacenter_that_wrote_last(seed: int) -> None:
+def test_last_writing_datacenter_wins_strings_lists_and_streams(seed: int) -> None:
     parted = Parted(seed)
     parted.part()
 

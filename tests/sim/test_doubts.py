@@ -401,7 +401,7 @@ def test_tombstones_of_a_doubt_are_collected_only_after_it(is_overruled: bool) -
     assert len(records) == 3
 
 
-def test_a_transaction_is_withdrawn_if_tombstones_were_collected_without_its_primary() -> None:
+def test_transaction_is_withdrawn_after_a_missed_collection() -> None:
     limits = Limits(max_memory=24_000, max_memory_policy="volatile-lru")
     simulation = Simulation(evolve(layout([1, 1, 1]), limits=limits), 3)
     simulation.start()
@@ -460,7 +460,7 @@ def test_a_stored_write_at_dc_one_is_not_withdrawn_after_a_crash() -> None:
     assert cluster.held("sb") == [{b"acknowledged", b"unknown", b"other"}, b"100"]
 
 
-def test_a_replica_that_looks_for_a_missed_element_merges_all_of_each_transaction_or_nothing(
+def test_replica_fetching_an_element_merges_whole_transactions(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     cluster = started()

@@ -99,7 +99,7 @@ def test_a_drain_waits_for_the_new_owner_of_slots_if_no_other_has_them(racks: st
 
 
 @pytest.mark.parametrize(("racks", "ends"), [([1, 1, 1], True), ([1, 1], False)])
-def test_an_endless_comparison_holds_up_a_drain_only_for_the_last_copy(racks: list[int], ends: bool) -> None:
+def test_endless_comparison_delays_drain_only_for_the_last_copy(racks: list[int], ends: bool) -> None:
     simulation = with_keys(racks)
     engine, there = simulation.nodes[min(simulation.nodes)].engine, max(simulation.nodes)
     simulation.run_for(0.1)
@@ -130,7 +130,7 @@ def test_an_unreachable_peer_is_left_behind_unless_it_has_ended(has_ended: bool)
 
 
 @pytest.mark.parametrize("has_ended", [False, True])
-def test_a_peer_is_not_left_behind_only_because_its_next_call_is_not_due(has_ended: bool) -> None:
+def test_drain_does_not_skip_a_peer_whose_reconnect_is_not_due(has_ended: bool) -> None:
     simulation = with_keys([1], [1])
     here, there = simulation.nodes
     simulation.isolate([there])

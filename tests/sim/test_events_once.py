@@ -42,7 +42,7 @@ def test_every_datacenter_hears_of_an_expiry_once() -> None:
     assert heard("$b") == {"new expire expired"}
 
 
-def test_every_datacenter_hears_of_an_expiry_that_a_write_has_found() -> None:
+def test_expiry_found_by_a_write_notifies_every_datacenter() -> None:
     cluster = started([1, 1], [1, 1])
     heard, client = listen(cluster), cluster.client()
     for _ in range(5):

@@ -102,7 +102,7 @@ def test_the_slot_of_a_key_that_is_always_lent_is_collected() -> None:
 @pytest.mark.parametrize(
     ("owner", "step", "count"), [(EarlyCollection, "_step", 300), (TombstoneCollection, "_go_on", 1100)]
 )
-def test_a_partial_cutoff_deletes_no_count_on_a_key_that_was_lent_during_the_round(
+def test_partial_cutoff_keeps_counts_of_a_key_lent_meanwhile(
     owner: type, step: str, count: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = Cluster(made := cache(3, "allkeys-lru"))
@@ -244,7 +244,7 @@ def test_a_primary_without_keys_that_expire_lets_the_others_evict() -> None:
     assert all([node.engine.eviction.used < 1.3 * LIMIT for node in made.nodes.values()])
 
 
-def test_noeviction_collects_early_and_waits_for_a_replica_without_refusing() -> None:
+def test_noeviction_collects_early_and_waits_without_refusing() -> None:
     made = cache(3, "noeviction")
     assert churn(made, A, *SET_AND_DELETE) < FEW
     made.crash(C)
@@ -279,7 +279,7 @@ def test_a_replica_that_was_left_out_copies_afresh(fault: str) -> None:
 
 
 @pytest.mark.parametrize("successor", ["native", "python", "on a server", "lending"])
-def test_a_cutoff_that_only_a_cut_off_primary_has_deletes_no_new_counter(
+def test_cutoff_of_an_isolated_primary_deletes_no_new_counter(
     successor: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     if successor == "python":

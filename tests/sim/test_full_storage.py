@@ -61,14 +61,14 @@ def test_primary_says_why_if_no_replica_can_write() -> None:
     assert simulation.ask(A, Level.DC_QUORUM, b"DEL", b"k1") == b":0\r\n"
 
 
-def test_quorum_of_replicas_that_acknowledge_nothing_is_refused_before_the_write() -> None:
+def test_quorum_write_is_refused_early_if_replicas_cannot_write() -> None:
     simulation = started()
     become(simulation, "failing", [A, B])
     assert outcomes(simulation) == {b"-NOREPLICAS"}
     assert outcomes(simulation, Level.DC_ONE) == {b"+OK"}
 
 
-def test_full_node_stays_primary_while_an_older_node_would_not_pass_it_over() -> None:
+def test_full_node_stays_primary_beside_an_older_version() -> None:
     simulation = started()
     simulation.nodes[C].engine.own.abilities &= ~int(Ability.PASSES_OVER)
     become(simulation, "full", [A])

@@ -54,7 +54,7 @@ def test_a_thousand_nodes_know_of_a_death() -> None:
     assert made.count(EventKind.DIED, but=["node1"]) == 0
 
 
-def test_with_every_fifth_datagram_lost_a_wrong_death_is_rare_and_put_right() -> None:
+def test_false_deaths_are_rare_and_refuted_at_20_percent_loss() -> None:
     made = world(10, loss=0.2)
     made.run_for(60.0)
     assert made.count(EventKind.DIED) <= 20
@@ -213,7 +213,7 @@ def twin(made: GossipWorld, number: int) -> GossipNode:
     return made.start(again, seeds=[CONTACT], label="twin")
 
 
-def test_of_two_with_one_name_the_newcomer_is_refused_and_it_is_said() -> None:
+def test_newcomer_with_a_duplicate_name_is_refused_and_reported() -> None:
     made = world(5, settle_s=15.0)
     second = twin(made, 3)
     made.run_for(10.0)

@@ -45,7 +45,7 @@ def test_a_successor_overrules_what_its_predecessor_did_unheard(skew_ms: int) ->
 
 
 @pytest.mark.parametrize("level", [Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
-def test_a_write_that_its_successor_never_heard_of_is_not_acknowledged_later(level: Level) -> None:
+def test_write_unknown_to_the_successor_is_never_acknowledged(level: Level) -> None:
     simulation, primary, successor = a_cluster()
     assert push(simulation, primary, b"before") == b":1\r\n"
 
@@ -63,7 +63,7 @@ def test_a_write_that_its_successor_never_heard_of_is_not_acknowledged_later(lev
     assert late[0].startswith(b"-UNKNOWN")
 
 
-def test_a_clock_that_leaps_holds_a_primary_up_until_the_others_have_heard() -> None:
+def test_clock_jump_holds_the_primary_until_peers_know_of_it() -> None:
     simulation, primary, successor = a_cluster()
     simulation.run_for(1.0)
     assert push(simulation, primary, b"before") == b":1\r\n"
@@ -79,7 +79,7 @@ def test_a_clock_that_leaps_holds_a_primary_up_until_the_others_have_heard() -> 
     assert simulation.ask(primary, Level.DC_QUORUM, b"LINDEX", KEY, b"1") == b"$5\r\nafter\r\n"
 
 
-def test_a_clock_that_leaps_does_not_outrun_every_clock_that_the_others_know() -> None:
+def test_clock_jump_does_not_outrun_the_clocks_that_peers_know() -> None:
     simulation, primary, _ = a_cluster()
     node = simulation.nodes[primary]
     node.skew_ms = -3000

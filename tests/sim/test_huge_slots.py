@@ -144,7 +144,7 @@ def test_an_outdated_copy_loses_its_deleted_keys_in_steps(
 
 @pytest.mark.usefixtures("simulation")
 @pytest.mark.parametrize("has_parts", [True, False], ids=["in parts", "in one turn"])
-def test_an_outdated_copy_keeps_its_live_keys_if_two_peers_have_different_cutoffs(has_parts: bool) -> None:
+def test_outdated_copy_keeps_live_keys_if_peer_cutoffs_differ(has_parts: bool) -> None:
     simulation = Simulation(layout([1, 1, 1], repair=Repair(interval=0)), seed=1)
     simulation.start()
     write(simulation, b"MSET", *[word for key in KEYS for word in (key, b"v")])

@@ -75,7 +75,7 @@ def test_a_minority_founds_nothing_and_joins() -> None:
     assert simulation.ask(others[-1].name, Level.DC_ONE, b"GET", b"early") == b"$1\r\nv\r\n"
 
 
-def test_a_cluster_in_memory_is_one_again_after_most_nodes_were_restarted_in_a_partition() -> None:
+def test_memory_cluster_reunites_after_restarts_in_a_partition() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     simulation.start()
     simulation.run_for(2.0)
@@ -118,7 +118,7 @@ def test_an_address_that_moves_to_another_cluster_does_not_join_the_two() -> Non
         assert ours.ask(name, Level.DC_ONE, b"GET", b"of theirs") == b"$-1\r\n"
 
 
-def test_a_node_with_the_data_of_another_cluster_is_refused_and_does_not_serve() -> None:
+def test_node_with_data_of_another_cluster_is_refused() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     simulation.give_disks()
     other = Simulation(layout([1, 1, 1]), seed=2)
@@ -170,7 +170,7 @@ def test_the_second_of_two_nodes_with_one_name_is_asked_to_end(racks: int) -> No
 
 
 @pytest.mark.parametrize("power", [False, True])
-def test_a_node_that_was_restarted_elsewhere_takes_the_place_of_its_dead_run(power: bool) -> None:
+def test_node_restarted_elsewhere_replaces_its_dead_run(power: bool) -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     simulation.start()
     simulation.run_for(1.0)

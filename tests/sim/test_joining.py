@@ -167,7 +167,7 @@ def test_forgotten_member_returns_by_a_restart_and_not_by_rumour() -> None:
     assert all("d" in node.engine.table.view.nodes for node in simulation.nodes.values())
 
 
-def test_a_newcomer_with_a_token_that_is_taken_is_refused_and_does_not_serve() -> None:
+def test_newcomer_with_a_taken_token_is_refused() -> None:
     simulation = three_racks()
     simulation.add(evolve(a_node("d", "rack-b"), tokens=(16383,)), seeds=["a"]).start()
     simulation.run_for(6.0)
@@ -177,7 +177,7 @@ def test_a_newcomer_with_a_token_that_is_taken_is_refused_and_does_not_serve() -
     assert len(simulation.nodes["a"].engine.table.view.nodes) == 3
 
 
-def test_two_that_served_alone_are_one_cluster_with_all_they_had_once_they_meet() -> None:
+def test_two_lone_nodes_merge_their_data_when_they_meet() -> None:
     simulation = nobody_yet()
     for name in "ab":
         simulation.add(a_node(name, f"rack-{name}"), seeds=[]).start()

@@ -150,7 +150,7 @@ def test_request_does_not_start_after_its_client_got_unknown() -> None:
     assert cluster.client(cluster.borrower, QUORUM)("EXISTS $c") == 0
 
 
-def test_request_that_was_passed_on_does_not_start_after_its_client_got_an_error() -> None:
+def test_forwarded_request_never_starts_after_its_error() -> None:
     cluster = started()
     first, second, third = cluster.simulation.nodes[cluster.borrower].engine.borrower._route.local_names
     (key,) = [key for key in cluster.keys if cluster.primary(cluster.keys[key]) == second]
@@ -163,7 +163,7 @@ def test_request_that_was_passed_on_does_not_start_after_its_client_got_an_error
     assert cluster.client(first, QUORUM)("EXISTS $c") == 0
 
 
-def test_former_borrower_leaves_a_request_with_an_extended_deadline_to_the_node_of_its_client() -> None:
+def test_former_borrower_returns_request_with_extended_deadline() -> None:
     cluster = started()
     simulation = cluster.simulation
     first, second, third = simulation.nodes[cluster.borrower].engine.borrower._route.local_names

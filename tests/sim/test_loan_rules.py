@@ -104,7 +104,7 @@ def test_journal_and_loan_stay_while_effects_have_no_majority(cut_off: str) -> N
     assert engine.borrower.ledger.loans[key].effects
 
 
-def test_write_that_waits_for_a_lent_key_does_not_start_after_its_client_got_unknown() -> None:
+def test_write_waiting_for_a_lent_key_never_starts_after_unknown() -> None:
     cluster = without_waves(started([2, 2, 2]))
     simulation, key = cluster.simulation, cluster.keys["$a"]
     lender = simulation.nodes[cluster.primary(key)]

@@ -133,7 +133,7 @@ def test_script_that_removes_members_chooses_the_same_in_each_run(members: str, 
     ],
 )
 @pytest.mark.parametrize("has_failed", [False, True])
-def test_blocking_command_tries_its_key_although_a_recall_or_failover_outlasts_its_timeout(
+def test_blocking_command_tries_its_key_after_recall_or_failover(
     push: str, take: str, has_failed: bool
 ) -> None:
     cluster = started()
@@ -188,7 +188,7 @@ def test_pipeline_keeps_its_order_around_a_script_that_strays() -> None:
 
 
 @pytest.mark.parametrize("level", [ONE, QUORUM])
-def test_pipeline_keeps_its_order_when_a_script_strays_for_the_first_time(level: Level) -> None:
+def test_pipeline_keeps_order_at_a_scripts_first_undeclared_key(level: Level) -> None:
     cluster = started([2, 2, 2])
     for name in cluster.names:
         client = cluster.client(name, level)
@@ -298,7 +298,7 @@ def test_client_that_sends_no_more_gets_an_element_that_is_there(
     assert not client.connection.session.answers_first()
 
 
-def test_client_that_sends_no_more_gets_the_replies_of_delayed_commands() -> None:
+def test_half_closed_client_gets_replies_of_delayed_commands() -> None:
     cluster = started()
     client, simulation = cluster.client(cluster.borrower), cluster.simulation
     session, blocking = client.connection.session, client.connection.node.engine.blocking
@@ -312,7 +312,7 @@ def test_client_that_sends_no_more_gets_the_replies_of_delayed_commands() -> Non
     assert len(replies) == 4
 
 
-def test_client_that_sends_no_more_gets_the_replies_behind_a_pop_that_has_just_ended() -> None:
+def test_half_closed_client_gets_replies_behind_a_finished_pop() -> None:
     cluster = started()
     client = cluster.client()
     session, blocking = client.connection.session, client.connection.node.engine.blocking
@@ -723,7 +723,7 @@ def test_script_without_declared_keys_lists_a_hash_tag_that_it_has_used(level: L
         assert client.all(strays, strays, counts) == [1, 2, [6, 1]]
 
 
-def test_script_lists_its_hash_tag_after_a_loan_and_after_it_has_strayed() -> None:
+def test_script_lists_its_hash_tag_after_loan_or_undeclared_key() -> None:
     cluster = started()
     client = cluster.client()
     counts = ["EVAL", "return {redis.call('INCR', ARGV[1]), #redis.call('KEYS', '{t}:*')}", "1", "{t}"]

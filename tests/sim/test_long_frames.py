@@ -187,7 +187,7 @@ def test_acknowledged_writes_that_have_arrived_outlast_their_connection(
         assert keyspace.get(b"{k}2") == b"v"
 
 
-def test_a_quorum_write_that_no_replica_has_acknowledged_ends_with_its_connection(
+def test_unacknowledged_quorum_write_ends_with_its_connection(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     simulation = started([1, 1, 1])

@@ -118,7 +118,7 @@ def test_a_long_script_that_is_the_first_request_on_a_link_is_answered() -> None
     assert [note for note in cluster.notes if "peer.down" in note] == []
 
 
-def test_a_write_is_answered_at_whatever_moment_of_a_script_it_comes() -> None:
+def test_write_is_answered_at_any_point_of_a_script() -> None:
     sent: list[list[Any]] = []
     cluster, primary = start(lambda cluster: sent.append(send(cluster, OTHER, Level.DC_ONE, [b"INCR", b"k"])))
 

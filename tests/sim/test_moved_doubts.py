@@ -97,7 +97,7 @@ def test_an_overruled_transaction_is_withdrawn(change: Change, restarts: bool) -
 
 
 @pytest.mark.parametrize("change", [divide_its_rack, divide_the_successors_rack])
-def test_a_write_to_one_part_of_a_divided_route_overrules_the_whole_transaction(change: Change) -> None:
+def test_write_to_part_of_a_split_route_overrules_transaction(change: Change) -> None:
     cluster = started()
     cluster.lose(cluster.names[0], TRANSFER)
     change(cluster)

@@ -125,7 +125,7 @@ def test_nodes_without_tokens_divide_their_racks_and_clients_get_no_error() -> N
     assert held(simulation, "new0") == held(simulation, "new1") == held(simulation, "new2") > 0
 
 
-def test_racks_that_start_late_are_ready_as_replicas_and_keep_the_keys_of_a_crashed_node() -> None:
+def test_late_racks_become_replicas_and_keep_keys_after_a_crash() -> None:
     simulation = Simulation(layout([2, 1, 1]), 1)
     for node in simulation.settings.nodes:
         simulation.add(node, [A, "d1r1n2"]).start()
@@ -215,7 +215,7 @@ def test_a_learner_gets_the_writes_to_its_slots_also_from_the_only_owner() -> No
     assert not engine.table.of_key(key).is_replica
 
 
-def test_a_key_that_is_deleted_and_collected_while_a_learner_is_down_stays_deleted() -> None:
+def test_key_collected_while_a_learner_is_down_stays_deleted() -> None:
     simulation = cluster(repair=evolve(SLOWLY, interval=0.3, tombstone_grace=1.0))
     add(simulation, "new")
     until(simulation, lambda: held(simulation, "new"))
@@ -229,7 +229,7 @@ def test_a_key_that_is_deleted_and_collected_while_a_learner_is_down_stays_delet
     assert [held(simulation, name) for name in simulation.nodes] == [0] * 4
 
 
-def test_deleted_keys_of_a_removed_node_stay_deleted_if_it_is_taken_back_during_its_handoff() -> None:
+def test_deleted_keys_stay_deleted_if_readded_during_handoff() -> None:
     simulation = cluster(repair=evolve(QUICKLY, interval=0.3, tombstone_grace=1.0))
     add(simulation, "new")
     settle(simulation)
@@ -272,7 +272,7 @@ def test_a_rack_switches_only_when_the_learner_has_written_a_snapshot() -> None:
     assert held(simulation, A) < len(KEYS)
 
 
-def test_a_former_owner_keeps_the_keys_of_a_node_with_tokens_until_that_has_written_a_snapshot() -> None:
+def test_former_owner_waits_for_snapshot_of_node_with_tokens() -> None:
     simulation, wanted = cluster(1, tokens=(20,)), list[OnSaved]()
     add(simulation, "new", tokens=(50,))
     taker = simulation.nodes["new"]
@@ -310,7 +310,7 @@ def test_nodes_without_tokens_keep_their_ring_when_seeds_are_turned_on(
 
 
 @pytest.mark.parametrize("down", [A, "d1r1n2"])
-def test_a_node_learns_the_tokens_of_one_that_is_down_when_seeds_are_turned_on(down: str) -> None:
+def test_enabling_seeds_keeps_the_tokens_of_a_down_node(down: str) -> None:
     simulation = Simulation(layout([2, 1, 1], repair=QUICKLY), 1)
     simulation.start()
     node, ring = simulation.nodes[C], simulation.nodes[B].engine.table.view.ring
@@ -324,7 +324,7 @@ def test_a_node_learns_the_tokens_of_one_that_is_down_when_seeds_are_turned_on(d
     assert (node.is_serving, node.engine.table.view.ring) == (True, ring)
 
 
-def test_data_of_an_older_version_is_not_taken_for_a_whole_rack_when_seeds_are_turned_on() -> None:
+def test_enabling_seeds_does_not_take_old_data_for_a_whole_rack() -> None:
     simulation = Simulation(layout([2], repair=QUICKLY), 1)
     simulation.give_disks()
     simulation.start()
@@ -372,7 +372,7 @@ def test_a_node_that_is_listed_first_and_has_never_run_takes_no_slots(
     assert 0 < held(simulation, A) == len(KEYS[::10]) - held(simulation, made.name)
 
 
-def test_a_node_whose_data_shows_that_it_is_alone_does_not_wait_for_others() -> None:
+def test_node_stored_as_alone_does_not_wait_for_others() -> None:
     simulation = Simulation(layout([1]), 1)
     node = simulation.add(simulation.settings.node(A), [])
     simulation.give_disks()
@@ -487,7 +487,7 @@ def test_a_forgotten_owner_leaves_the_plan() -> None:
     assert held(simulation, A) == len(KEYS)
 
 
-def test_a_ring_with_tokens_is_planned_only_when_it_is_handed_over_and_no_key_moves() -> None:
+def test_ring_with_tokens_needs_adoption_which_moves_no_key() -> None:
     simulation = cluster(tokens=(20,))
     ring = simulation.nodes[B].engine.table.view.ring
     add(simulation, "new", joins=True)
@@ -599,7 +599,7 @@ def test_new_primaries_wait_a_moment_for_the_last_writes_of_the_former_one() -> 
     assert increments_beside_a_late_primary(0.1) == [[1], [1, 2], [1, 2]]
 
 
-def test_a_former_primary_cannot_write_a_key_that_has_moved_behind_one_that_has_not() -> None:
+def test_former_primary_cannot_write_moved_key_behind_unmoved() -> None:
     for first, second in increments_beside_a_late_primary(0.7)[1:]:
         assert first == 1
         assert "UNKNOWN" in str(second)

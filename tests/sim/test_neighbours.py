@@ -85,7 +85,7 @@ def test_links_to_other_nodes_open_for_a_request_and_close_when_idle() -> None:
     assert not [note for note in simulation.notes if "limbo" in note]
 
 
-def test_the_death_of_an_unrelated_node_is_noticed_and_ends_no_agreement() -> None:
+def test_death_of_unrelated_node_is_noticed_and_keeps_agreement() -> None:
     simulation = idle()
     engine, key = simulation.nodes[HERE].engine, far_key(simulation)
     view_number = engine.own.view_number
@@ -155,7 +155,7 @@ def test_changes_of_users_reach_sleeping_peers_before_the_reply() -> None:
     assert all(node.front.users.find(b"ann") for node in simulation.nodes.values())
 
 
-def test_visits_bring_what_a_node_could_not_spread_before_it_died(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_visits_recover_what_a_dead_node_did_not_spread(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(neighbours, "_VISIT_EVERY", 5)
     simulation = idle()
     simulation.isolate([HERE, *NEIGHBOURS])
@@ -184,7 +184,7 @@ def test_blocked_and_tracking_clients_keep_their_links() -> None:
     assert tracking.heard[2] == [b"invalidate", [key.encode()]]
 
 
-def test_a_blocking_command_tries_its_keys_although_connecting_outlasts_its_timeout() -> None:
+def test_blocking_command_tries_its_keys_after_a_slow_connect() -> None:
     simulation = idle()
     key = far_key(simulation)
     Client(simulation, FAR).ask("RPUSH", key, "job")
@@ -205,9 +205,7 @@ def test_tracking_begins_before_the_next_write_of_its_pipeline() -> None:
 @pytest.mark.parametrize(
     ("racks", "lag_ms"), [([2, 2, 2], 0), ([2, 1, 2], 20)], ids=["stranger", "neighbour"]
 )
-def test_replicas_keep_up_with_the_timestamps_of_a_node_that_hears_a_fast_clock(
-    racks: list[int], lag_ms: int
-) -> None:
+def test_replicas_follow_timestamps_from_a_peers_fast_clock(racks: list[int], lag_ms: int) -> None:
     """Else the last write of a killed primary would replace a later one of its successor."""
     simulation = idle(racks)
     Client(simulation, BESIDE).send("BLPOP", far_key(simulation), "0")

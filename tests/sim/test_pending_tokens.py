@@ -332,7 +332,7 @@ def test_new_nodes_that_a_seed_refuses_begin_no_ring(mistake: str) -> None:
     assert not any(node.engine.roster.members.is_introduced for node in nodes)
 
 
-def test_a_node_with_a_taken_token_does_not_get_it_through_another_new_node() -> None:
+def test_taken_token_is_not_granted_through_another_new_node() -> None:
     simulation = filled("a")
     wrong = start_slowly(simulation, "0", "rack-a", 16383, "a")
     simulation.run_for(0.3)

@@ -164,7 +164,7 @@ def test_and_while_the_ring_changes() -> None:
     clients[0].judge()
 
 
-def test_a_node_that_does_not_reach_the_primary_has_others_pass_its_requests_on() -> None:
+def test_node_cut_off_from_the_primary_forwards_through_peers() -> None:
     simulation, primary, other = start(1)
     client = Pipeline(simulation, other, QUORUM)
     client.go_on()

@@ -44,7 +44,7 @@ def peers_hang(simulation: Simulation, name: str) -> Callable[[], None]:
 
 @pytest.mark.parametrize("silence", [cut_off, peers_hang])
 @pytest.mark.parametrize("racks", [2, 3])
-def test_a_node_that_starts_with_nothing_does_not_serve_before_it_has_an_answer(
+def test_empty_node_does_not_serve_before_a_peer_answers(
     racks: int, silence: Callable[[Simulation, str], Callable[[], None]]
 ) -> None:
     simulation = cluster(racks)
@@ -116,7 +116,7 @@ def test_a_node_that_all_peers_refuse_does_not_serve(is_restored: bool) -> None:
     assert "you are of cluster 'typo'" in said[0]
 
 
-def test_where_disks_may_have_data_a_refused_connection_is_no_answer() -> None:
+def test_refused_connection_is_no_answer_if_disks_may_have_data() -> None:
     simulation = Simulation(layout([1, 1, 1]), seed=1)
     node = simulation.nodes[A]
     node.start()

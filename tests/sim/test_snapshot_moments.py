@@ -66,7 +66,7 @@ def restart_all(cluster: Cluster, snapshots: list[bytes]) -> None:
     simulation.run_for(2.0)
 
 
-async def test_a_snapshot_knows_of_a_failover_that_came_while_it_was_written(tmp_path: Path) -> None:
+async def test_snapshot_records_a_failover_during_its_writing(tmp_path: Path) -> None:
     cluster = started(prepare=Simulation.give_disks)
     first, second, third = cluster.names
     oldest = await saved(cluster, third, tmp_path)
@@ -119,7 +119,7 @@ async def test_a_snapshot_has_no_half_of_a_sync(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("seed", range(1 + int(os.environ.get("SIM_LONG", "0"))))
-def test_an_orderly_stop_of_one_node_after_the_other_tears_no_transaction(seed: int) -> None:
+def test_rolling_clean_stop_tears_no_transaction(seed: int) -> None:
     cluster = spanning.started([2, 2, 2], prepare=Simulation.give_disks, seed=seed)
     simulation, rng, accounts = cluster.simulation, random.Random(seed), list(cluster.keys.values())
     nodes, acknowledged = rng.sample(list(simulation.nodes.values()), 6), [0]

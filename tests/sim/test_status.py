@@ -70,7 +70,7 @@ def test_full_disks_are_a_warning_until_writes_fail() -> None:
     assert metric(simulation, A, "writable_ratio") == 0
 
 
-def test_writes_that_a_full_disk_refuses_count_as_failed_on_the_node_of_their_client() -> None:
+def test_full_disk_refusals_count_as_failed_on_the_coordinator() -> None:
     simulation = started()
     become(simulation, "full", NAMES)
     for name in NAMES:

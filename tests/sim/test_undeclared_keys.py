@@ -65,7 +65,7 @@ def test_quorum_read_at_a_lagging_replica_compares_every_key(has_one_route: bool
         assert replies in ([[b"%d" % number]], [b"%d" % number]), read
 
 
-def test_declared_key_is_tracked_if_the_script_strays_before_it_reads_it() -> None:
+def test_declared_key_is_tracked_after_an_undeclared_one() -> None:
     cluster = started()
     client = cluster.client()
     script = "redis.call('TIME') redis.call('GET', ARGV[1]) return redis.call('GET', KEYS[1])"

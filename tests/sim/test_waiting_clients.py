@@ -70,7 +70,7 @@ def test_core_makes_a_megabyte_of_replies_behind_a_waiting_request(level: Level)
     assert replies == [b"OK", *[value] * 20]
 
 
-def test_pipeline_does_not_wait_for_other_nodes_before_each_command_on_several_keys() -> None:
+def test_multi_key_commands_in_a_pipeline_do_not_wait_in_turn() -> None:
     simulation = Simulation(layout([1, 1, 1]), 1)
     simulation.start()
     node, replies = simulation.nodes[HERE], []

@@ -80,7 +80,7 @@ def test_pure_modules_use_pure_modules_only() -> None:
     assert not wrong
 
 
-def test_only_the_configuration_and_what_ships_with_the_package_is_read_from_files() -> None:
+def test_only_configuration_and_package_files_are_read() -> None:
     readers = {
         module.name
         for module in modules()

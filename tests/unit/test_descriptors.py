@@ -75,7 +75,7 @@ def test_one_client_and_the_fewest_tables_are_always_allowed(allow: list[int]) -
     assert (fitted.limits.clients, fitted.rocksdb.open_files) == (1, 20)
 
 
-def test_connections_that_agree_on_tls_take_none_of_the_clients_files(allow: list[int]) -> None:
+def test_descriptors_are_reserved_for_tls_handshakes(allow: list[int]) -> None:
     allow[:] = 1024, 4096
     plain = descriptors.fitted(settings()).limits.clients
     nodes = tuple(evolve(node, client_tls_port=node.client_port + 1000) for node in NODES)

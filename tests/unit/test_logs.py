@@ -34,7 +34,7 @@ def test_a_line_has_time_node_level_event_and_pairs(stream: io.StringIO) -> None
     assert line.partition(" ")[2] == "node1 info  peer is down peer=node2 silent_s=2.1\n"
 
 
-def test_values_that_are_not_a_word_are_quoted_and_an_event_stays_on_its_line(stream: io.StringIO) -> None:
+def test_log_values_are_quoted_and_stay_on_one_line(stream: io.StringIO) -> None:
     logs.configure("n", "info", stream)
 
     logs.get_logger().warning("a\nb", reason='say "x"', empty="", lines="1\n2", equal="a=b")

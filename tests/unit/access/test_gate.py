@@ -29,7 +29,7 @@ def test_a_stranger_may_log_in_and_leave() -> None:
     assert passed == {"AUTH x", "HELLO", "QUIT", "RESET"}
 
 
-def test_a_stranger_is_the_default_user_when_that_needs_no_password_any_more() -> None:
+def test_anonymous_client_becomes_default_user_after_nopass() -> None:
     users = Users()
     users.default.change([b">secret"])
     stranger = users.newcomer()

@@ -150,7 +150,7 @@ def test_an_administrator_sees_which_key_was_refused() -> None:
     assert words("+@all resetdbs", "GET a") == "User alice has no permissions to access database GET"
 
 
-def test_of_several_selectors_the_one_that_comes_closest_says_why() -> None:
+def test_closest_selector_gives_the_denial_reason() -> None:
     made = user("+get ~a (+set ~b) (+@all ~c)")
     args = [b"MSET", b"c", b"1", b"d", b"2"]
     denial = made.denial(lookup(args), args)

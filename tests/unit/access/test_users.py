@@ -66,7 +66,7 @@ def test_a_password_or_its_hash() -> None:
     assert "secret" not in str(caught.value)
 
 
-def test_the_configuration_is_the_same_everywhere_and_is_not_sent() -> None:
+def test_configured_users_are_not_replicated() -> None:
     users = Users()
     users.configure([(b"alice", [b"on", b">a", b"+get"]), (b"default", [b"on", b">d", b"+@all"])])
     assert [user.name for user in users.everybody()] == [b"alice", b"default"]
@@ -139,7 +139,7 @@ def test_names_have_no_spaces(name: bytes) -> None:
         Users().change(name, [], 1)
 
 
-def test_above_the_limit_no_user_is_made_here_and_those_of_others_are_taken_over() -> None:
+def test_user_limit_refuses_local_users_but_not_replicated_ones() -> None:
     users, others = Users(most=2), Users()
     users.change(b"ann", [b"on"], 1)
     with pytest.raises(CommandError, match=r"2 users already: limits\.users"):

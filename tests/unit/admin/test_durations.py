@@ -44,7 +44,7 @@ def test_duration_of_a_waiting_request_includes_its_wait() -> None:
     assert durations.counts[bucket_of(600_000)] == 3
 
 
-def test_the_history_has_a_point_every_15_seconds_and_gaps_where_the_node_stood_still() -> None:
+def test_history_has_a_point_every_15_s_and_gaps_for_stalls() -> None:
     now = Note(0.0, 0, 0, [0] * BUCKETS)
     history = History(lambda: now)
     for time_s in [*range(0, 31, 5), 65]:

@@ -30,7 +30,7 @@ def test_an_event_that_several_nodes_saw_is_listed_once() -> None:
     ]
 
 
-def test_the_same_later_is_another_event_and_the_newest_comes_first() -> None:
+def test_repeated_event_is_listed_again_newest_first() -> None:
     record = Record(100.0, "info", "node.state", {"state": "NORMAL"})
     again = Record(102.0, "info", "node.state", {"state": "NORMAL"})
     told = merged({"n1": events_of("n1", [record, again])})

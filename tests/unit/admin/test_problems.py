@@ -102,7 +102,7 @@ def test_a_node_that_is_down_and_what_is_kept_for_it() -> None:
     assert status_of([problem]) == "warning"
 
 
-def test_a_node_that_has_joined_is_not_started_with_the_file_of_the_others() -> None:
+def test_advice_for_a_joined_node_names_its_own_file() -> None:
     problem = only(find_problems(document([node("a1", "a"), down("d1", "d")]), {}, SETTINGS), "node_down")
     assert problem["command"] == "trio-dynomite FILE --node d1"
     assert problem["advice"].endswith("or the file that join or replace wrote:")
@@ -191,7 +191,7 @@ def test_a_node_reports_its_own_problems(trouble: Trouble, severity: str, text: 
     assert problem["advice"]
 
 
-def test_trouble_that_has_just_begun_is_shown_although_the_time_is_rounded_down() -> None:
+def test_new_trouble_is_shown_despite_rounded_time() -> None:
     assert find_problems(document(), {"a1": [Trouble("disk_full", NOW + 0.04)]}, SETTINGS)
 
 

@@ -10,7 +10,7 @@ def written(fill: Fill) -> list[list[bytes]]:
     return sent(b"".join(buffer for buffer, _ in fill.buffers()))
 
 
-def test_every_element_of_every_key_is_written_once_with_a_value_of_its_own() -> None:
+def test_fill_writes_each_element_once_with_a_distinct_value() -> None:
     commands = written(HASHES)
     places = [(key, field) for _, key, field, _ in commands]
     assert places == [(b"hash:%012d" % key, b"field:%012d" % field) for key in range(4) for field in range(3)]
@@ -18,7 +18,7 @@ def test_every_element_of_every_key_is_written_once_with_a_value_of_its_own() ->
     assert len({value for *_, value in commands}) == HASHES.total == 12
 
 
-def test_buffers_are_full_but_the_last_and_say_how_many_commands_they_have() -> None:
+def test_buffers_are_full_except_the_last_and_count_commands() -> None:
     buffers = list(HASHES.buffers(commands=5))
     assert [count for _, count in buffers] == [5, 5, 2]
     assert [len(sent(buffer)) for buffer, _ in buffers] == [5, 5, 2]

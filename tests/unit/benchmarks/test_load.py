@@ -51,13 +51,13 @@ def test_a_batch_is_a_pipeline_on_every_connection() -> None:
     assert WORK.batch == 50 * 16
 
 
-def test_the_number_of_operations_is_whole_batches_near_the_time_and_never_none() -> None:
+def test_operation_count_is_whole_batches_and_never_zero() -> None:
     assert operations_for(3.0, 10.0, 50) == 300_000
     assert operations_for(1.0, 9.99, 800) == 100_000
     assert operations_for(1.0, 100_000.0, 800) == 800
 
 
-def test_percentiles_of_a_loader_of_our_own_are_in_milliseconds_and_in_any_order() -> None:
+def test_own_loader_percentiles_are_in_ms_in_any_order() -> None:
     latencies = [0.001 * number for number in (*range(99, -1, -1), 100)]
     result = summary(latencies, 5000, 2.0)
     assert result.rps == 2500

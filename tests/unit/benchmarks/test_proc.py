@@ -35,7 +35,7 @@ def test_waiting_is_not_counted_as_busy() -> None:
     assert proc.parse_busy_s(stat) == pytest.approx(63 * tick_s)
 
 
-def test_cpu_time_of_a_process_agrees_with_what_it_knows_of_itself() -> None:
+def test_process_cpu_time_matches_its_own_measurement() -> None:
     before = time.process_time()
     measured = proc.cpu_s(os.getpid())
     assert before <= measured <= time.process_time()

@@ -41,7 +41,7 @@ def test_shares_are_the_first_node_the_worst_other_node_and_all() -> None:
     assert row.ratio(Share.ALL) == pytest.approx(2.7)
 
 
-def test_the_busiest_node_may_be_another_than_the_one_that_is_asked() -> None:
+def test_busiest_node_may_differ_from_the_one_asked() -> None:
     assert quorum(20.0, 3.0, 4.0).ratio(Share.BUSIEST) == pytest.approx(2.0)
     assert quorum(20.0, 3.0, 40.0).ratio(Share.BUSIEST) == pytest.approx(4.0)
 
@@ -109,7 +109,7 @@ def test_each_part_has_a_table_of_its_own() -> None:
     assert "target" not in page[commands:]
 
 
-def test_markdown_rows_have_as_many_cells_as_the_headings_and_bars_are_escaped() -> None:
+def test_markdown_rows_match_headings_and_escape_bars() -> None:
     lines = tables.markdown_table([["a", "b"], ["1|2", "3"]]).splitlines()
     assert lines == ["| a | b |", "| --- | --- |", "| 1\\|2 | 3 |"]
 

@@ -116,7 +116,7 @@ def test_a_key_is_there_before_its_deadline_and_gone_after_it() -> None:
     assert one.complaint(False, 90, 99 - SKEW_S) is None
 
 
-def test_a_nodeknows_the_same_as_a_peer_once_they_have_compared_since_the_last_fault() -> None:
+def test_peers_agree_after_a_comparison_since_the_last_fault() -> None:
     def info(**changed: str) -> dict[str, str]:
         facts = {"liveness": "up", "state": "NORMAL", "hints": "0", "agreed_s_ago": "2.0", **changed}
         return {"peer_node2": ",".join(f"{name}={value}" for name, value in facts.items())}

@@ -297,7 +297,7 @@ def test_copies_to_a_second_cluster_keep_their_order_while_the_client_connects()
     assert (shadow.written, shadow.failed, shadow._lines) == (400, 0, {})
 
 
-def test_blocking_read_waits_only_for_the_rest_of_its_time_on_the_next_node() -> None:
+def test_blocking_read_retries_with_its_remaining_timeout() -> None:
     cluster = SimulatedCluster(ADDRESSES)
     client, outcomes = Virtual(cluster), list[Any]()
     words, now = ("XREAD", "BLOCK", 8000, "STREAMS", "s", 0), client.timeline.now_s
@@ -317,6 +317,6 @@ def test_blocking_read_waits_only_for_the_rest_of_its_time_on_the_next_node() ->
 @pytest.mark.parametrize(
     "words", ["BLPOP a b 9", "BLMPOP 9 1 a LEFT", "XREADGROUP GROUP g c BLOCK 9 STREAMS s >", "WAIT 1 9"]
 )
-def test_limit_of_a_blocking_command_is_replaced_and_never_becomes_none(words: str) -> None:
+def test_blocking_timeout_is_replaced_and_stays_finite(words: str) -> None:
     command = lookup(words.split())
     assert [command.blocks_s(command.with_limit(words.split(), left_s)) for left_s in (1.5, 0)] == [1.5, 0.01]

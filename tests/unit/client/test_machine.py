@@ -318,7 +318,7 @@ def test_threads_survive_an_interruption_at_every_step() -> None:
 
 
 @pytest.mark.parametrize("steps", range(1, 4))
-def test_asyncio_keeps_its_deadlines_after_an_interruption_while_it_was_idle(steps: int) -> None:
+def test_asyncio_deadlines_survive_an_interrupt_while_idle(steps: int) -> None:
     def ring() -> None:
         raise TimeLimit
 
@@ -349,7 +349,7 @@ def test_asyncio_client_ends_after_an_interruption_while_it_started_a_task(steps
     asyncio.run(main())
 
 
-def test_trio_client_ends_after_an_interruption_at_every_step_of_closing_its_connections() -> None:
+def test_trio_client_ends_after_interrupt_at_any_closing_step() -> None:
     def ring() -> None:
         raise TimeLimit
 

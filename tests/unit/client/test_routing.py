@@ -42,7 +42,7 @@ def test_a_token_owns_what_lies_before_it() -> None:
     assert {owner(topology, key, "a") for key in keys} == {"a0", "a1", "a2", "a3"}
 
 
-def test_keys_with_one_tag_lie_together_and_others_are_hashed_whole() -> None:
+def test_keys_hash_by_their_tag_or_else_whole() -> None:
     rows = [{**row, "hashtag": "{}"} for row in ring()]
     topology = of_tokens(json.dumps(rows))
     plain = of_tokens(ring())

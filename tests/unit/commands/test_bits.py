@@ -28,7 +28,7 @@ def test_command_without_a_change_writes_nothing(ks: StoreKeyspace, run: Run, ev
     assert (patches(ks), events) == ([], [])
 
 
-def test_a_bit_that_lengthens_the_string_is_a_change_though_it_is_zero(run: Run, events: Events) -> None:
+def test_zero_bit_that_lengthens_the_string_is_a_change(run: Run, events: Events) -> None:
     assert run("SETBIT key 15 0") == b":0\r\n"
     assert run("GET key") == string(b"\0\0")
     assert events == [("setbit", b"key")]

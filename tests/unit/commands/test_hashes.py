@@ -55,7 +55,7 @@ def test_a_refused_step_changes_nothing(ks: StoreKeyspace, run: Run) -> None:
     assert ks.kind(b"new") is None
 
 
-def test_a_step_keeps_the_deadline_of_its_field_and_a_set_drops_it(run: Run) -> None:
+def test_field_increment_keeps_its_ttl_and_set_drops_it(run: Run) -> None:
     run("HSETEX key EX 100 FIELDS 2 f 1 g 1")
     assert [run("HINCRBY key f 2"), run("HINCRBYFLOAT key f 0.5")] == [b":3\r\n", b"$3\r\n3.5\r\n"]
     run("HSET key g 2")

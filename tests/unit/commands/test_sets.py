@@ -100,7 +100,7 @@ def test_a_source_of_another_type_leaves_the_destination_alone(ks: StoreKeyspace
     assert run("SCARD target") == b":1\r\n"
 
 
-def test_an_intersection_asks_for_the_members_of_the_smallest_and_stops_at_the_limit(
+def test_intersection_iterates_the_smallest_set_up_to_the_limit(
     ks: StoreKeyspace, run: Run, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     run("SADD big " + " ".join(map(str, range(100))))

@@ -57,9 +57,7 @@ def test_weights_and_answers_of_other_keys(ks: StoreKeyspace, run: Run) -> None:
     )
 
 
-def test_an_element_without_a_weight_comes_before_one_with_an_empty_weight(
-    ks: StoreKeyspace, run: Run
-) -> None:
+def test_missing_weight_sorts_before_an_empty_weight(ks: StoreKeyspace, run: Run) -> None:
     ks.put(b"w1", b"")
     ks.put(b"w3", b"x")
     assert run("SORT list BY w* ALPHA") == bulks(b"2", b"1", b"3")

@@ -170,7 +170,7 @@ def test_a_blocked_consumer_gets_an_error_when_its_group_has_gone(run: Run, end:
     assert run(request) == (b"-NOGROUP No such key 's' or consumer group 'g' in XREADGROUP with GROUP option")
 
 
-def test_waiting_again_changes_nothing_within_the_time_of_the_wait(ks: StoreKeyspace, run: Run) -> None:
+def test_repeated_blocking_read_writes_nothing(ks: StoreKeyspace, run: Run) -> None:
     """Else those that wait for one stream would wake each other for ever."""
     run("XGROUP CREATE s g $ MKSTREAM")
     request = "XREADGROUP GROUP g c BLOCK 1000 STREAMS s >"

@@ -175,7 +175,7 @@ def test_value_from_the_command_line_is_not_shown(file: File) -> None:
         ("10.0.0.1", '[[access.users]]\nname = "default"\nrules = "on nopass +ping"', False),
     ],
 )
-def test_other_machines_are_let_in_without_a_password_only_when_that_is_said(
+def test_remote_access_without_password_needs_an_opt_in(
     file: File, host: str, text: str, starts: bool
 ) -> None:
     more = f'host = "{host}"\n'

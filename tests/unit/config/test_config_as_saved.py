@@ -55,7 +55,7 @@ def test_a_character_that_looks_like_another_is_named(tmp_path: Path, text: str,
         (b"secret\n\n", "secret\n", "has line breaks"),
     ],
 )
-def test_a_password_file_gives_what_was_typed_or_says_what_it_takes(
+def test_password_file_is_read_as_typed_or_refused_with_advice(
     tmp_path: Path, saved: bytes, password: str, remark: str | None
 ) -> None:
     (tmp_path / "password").write_bytes(saved)
@@ -71,7 +71,7 @@ def test_a_password_file_gives_what_was_typed_or_says_what_it_takes(
         assert "secret" not in remarks[0]
 
 
-def test_a_password_in_the_environment_is_taken_as_it_is_and_that_is_said(tmp_path: Path) -> None:
+def test_password_in_environment_is_literal_with_a_remark(tmp_path: Path) -> None:
     path = write(tmp_path, '[access]\nrequirepass = { env = "PASS" }')
     remarks: list[str] = []
 
@@ -159,7 +159,7 @@ def test_so_is_one_that_names_a_node(tmp_path: Path) -> None:
     )
 
 
-def test_a_variable_with_a_wrong_letter_is_refused_with_the_right_spelling(tmp_path: Path) -> None:
+def test_misspelled_variable_is_refused_with_a_suggestion(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match=r"did you mean TRIO_DYNOMITE__LIMITS__CLIENTS\?"):
         load(write(tmp_path), {"TRIO_DYNOMITE_LIMIT_CLIENTS": "5"})
 

@@ -65,7 +65,7 @@ def test_two_nodes_are_not_announced_as_the_same_address() -> None:
     assert {place for place, _ in checks.check_nodes(nodes)} == {("nodes", 1, key) for key in ports}
 
 
-def test_two_nodes_may_do_without_memcached_and_not_share_a_port_for_it() -> None:
+def test_memcached_port_is_optional_but_not_shared() -> None:
     without = numbered(node("a", 1), node("b", 11))
     shared = numbered(node("a", 1, memcached_port=12), node("b", 11))
 
@@ -81,7 +81,7 @@ def test_machines_that_listen_everywhere_may_use_the_same_ports() -> None:
     assert list(checks.check_nodes(nodes)) == []
 
 
-def test_containers_of_one_machine_listen_at_the_same_ports_and_announce_others() -> None:
+def test_containers_share_port_numbers_and_announce_others() -> None:
     def container(name: str, client_port: int, peer_port: int) -> NodeSettings:
         announced = {"announce_client_port": client_port, "announce_peer_port": peer_port}
         return node(name, 1, host="0.0.0.0", announce_host="db", **announced)

@@ -216,7 +216,7 @@ def test_missing_settings_of_a_node_are_named(file: File) -> None:
     assert problems["nodes[0].peer_port"].endswith("or give cluster.base_port for all nodes")
 
 
-def test_the_command_line_wins_over_the_environment_and_that_over_the_file(file: File) -> None:
+def test_command_line_overrides_environment_overrides_file(file: File) -> None:
     text = "[limits]\nclients = 1\nmultibulk = 1\ninline = 1\n" + node()
     env = {"TRIO_DYNOMITE__LIMITS__CLIENTS": "2", "TRIO_DYNOMITE__LIMITS__MULTIBULK": "2", "LIMITS": "9"}
 

@@ -52,7 +52,7 @@ def test_each_machine_begins_with_the_base_port(tmp_path: Path) -> None:
     assert [node.client_port for node in settings.nodes] == [7000, 7000, 7010]
 
 
-def test_another_base_port_moves_all_ports_of_a_file_but_those_given_beside_it() -> None:
+def test_base_port_moves_file_ports_but_not_overrides() -> None:
     settings = load(
         CLUSTER_TOML,
         {"TRIO_DYNOMITE__NODES__NODE2__ADMIN_PORT": "99"},

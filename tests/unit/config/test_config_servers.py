@@ -120,7 +120,7 @@ def test_no_two_nodes_share_a_server(file: File) -> None:
     )
 
 
-def test_an_address_on_this_machine_is_another_server_on_every_machine(file: File) -> None:
+def test_loopback_address_is_a_different_server_per_machine(file: File) -> None:
     text = '[storage]\nengine = "memcached"\n[memcached]\naddress = "127.0.0.1:11211"\n'
     file.load(text + node("a", host="127.0.0.1") + node("b", host="127.0.0.2"))
     problems = file.problems(text + node("a") + node("b", 2000))

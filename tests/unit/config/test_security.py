@@ -35,7 +35,7 @@ def test_a_port_has_tls_once(file: File) -> None:
         file.load("[tls]\nports = ['client_port']\n" + node("a", client_tls_port=9000))
 
 
-def test_certificates_are_those_of_the_node_beside_the_configuration(file: File) -> None:
+def test_default_certificates_are_beside_the_configuration(file: File) -> None:
     tls = file.load(f"[peers]\ntls = 'all'\n{SECRET}\n" + node("a")).of_node("a").tls
     assert (tls.cert, tls.key) == (
         str(file.path.parent / "certs/a.pem"),

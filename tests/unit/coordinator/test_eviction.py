@@ -159,7 +159,7 @@ def test_without_a_victim_writes_that_need_memory_are_refused() -> None:
         assert made.ask("d1r1n1", QUORUM, b"SET", written[0], VALUE) == b"+OK\r\n"
 
 
-def test_a_lower_limit_is_reached_by_the_ticks_alone_without_going_far_below() -> None:
+def test_ticks_evict_to_a_lowered_limit_without_overshoot() -> None:
     made = cluster("allkeys-random")
     for node in made.nodes.values():
         node.engine.eviction.configure(limit=10 * LIMIT)

@@ -70,7 +70,7 @@ def test_the_removal_keeps_up_with_a_writer() -> None:
     assert stored(lone, "h") <= MANY
 
 
-def test_it_keeps_up_with_keys_that_come_while_records_are_fetched(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_expiry_keeps_up_with_new_keys_during_fetches(monkeypatch: pytest.MonkeyPatch) -> None:
     lone, fetches = lone_node(make_store=MemoryStore), list[Any]()
     store, each = lone.engine.store, 500
 

@@ -3,7 +3,7 @@
 from trio_dynomite.coordinator.limits.deadlines import Lateness
 
 
-def test_a_node_that_works_half_of_the_time_gives_requests_about_twice_as_long() -> None:
+def test_half_stalled_node_doubles_its_request_timeouts() -> None:
     lateness = Lateness()
     for number in range(100):
         lateness.add(0.2, 100.0 + 0.4 * number)

@@ -90,7 +90,7 @@ def test_primary_in_limbo_is_not_replaced(cluster: Cluster) -> None:
     assert not route.is_primary
 
 
-def test_the_next_in_order_takes_the_place_of_a_primary_that_is_down(cluster: Cluster) -> None:
+def test_next_replica_replaces_a_down_primary(cluster: Cluster) -> None:
     for route in cluster.engine.table.routes:
         first, second = route.placement.all[:2]
         if first == ME:
@@ -192,7 +192,7 @@ def test_locating_a_key_gives_the_keyspace_its_slot(cluster: Cluster, key: bytes
     assert (keyspace.key, keyspace.slot) == (key, redis_slot(key))
 
 
-def test_another_datacenter_has_its_own_order_and_does_not_lead_here() -> None:
+def test_remote_datacenter_has_its_own_primary_order() -> None:
     cluster = Cluster(racks=([1, 1], [1, 1, 1]))
     cluster.agree()
     for route in cluster.engine.table.routes:

@@ -77,7 +77,7 @@ def test_removed_elements_do_not_empty_the_pages_of_a_collection() -> None:
     assert sorted(page) == sorted(fields[:500])
 
 
-def test_a_count_is_of_keys_that_are_looked_at_whatever_is_chosen() -> None:
+def test_scan_count_applies_before_the_filters() -> None:
     lone = lone_node()
     fill(lone, [b"key:%d" % number for number in range(300)])
 
@@ -102,7 +102,7 @@ def test_cursors_may_be_kept_as_doubles(partitioner: str) -> None:
 
 
 @pytest.mark.parametrize("partitioner", PARTITIONERS)
-def test_a_cursor_of_the_released_version_goes_on_where_it_stands(partitioner: str) -> None:
+def test_cursor_of_the_released_version_resumes_in_place(partitioner: str) -> None:
     lone = lone_node(partitioner)
     keys = [b"key:%d" % number for number in range(200)] + [b"{tag}%d" % number for number in range(200)]
     fill(lone, keys)

@@ -60,7 +60,7 @@ def test_a_huge_slot_is_read_a_few_times(partitioner: str, is_on_disk: bool, pas
     assert len(passes) <= 10
 
 
-def test_a_later_scan_finds_the_keys_that_were_written_after_its_window_was_made(passes: list[int]) -> None:
+def test_later_scan_finds_keys_newer_than_its_window(passes: list[int]) -> None:
     lone = write(lone_node(), KEYS[:100])
     lone.ask(b"SCAN", b"0")
     passes.clear()

@@ -71,9 +71,7 @@ def test_one_between_whose_node_and_the_primary_one_connection_ends(
     assert replies == SERVED
 
 
-def test_a_request_that_arrives_after_its_connection_was_given_up_keeps_no_place(
-    cluster: Simulation, leader: str
-) -> None:
+def test_request_from_an_abandoned_connection_is_not_queued(cluster: Simulation, leader: str) -> None:
     waiter = next(name for name in NODES if name != leader)
     cluster.isolate([waiter])
     replies = wait(cluster, waiter)
@@ -83,7 +81,7 @@ def test_a_request_that_arrives_after_its_connection_was_given_up_keeps_no_place
     assert replies[0].startswith(b"-UNKNOWN")
 
 
-def test_one_who_is_called_because_another_has_left_takes_one_item(cluster: Simulation, leader: str) -> None:
+def test_waiter_woken_in_place_of_another_takes_one_item(cluster: Simulation, leader: str) -> None:
     waiter = next(name for name in NODES if name != leader)
     wait(cluster, waiter)
     replies = wait(cluster, leader)
@@ -96,7 +94,7 @@ def test_one_who_is_called_because_another_has_left_takes_one_item(cluster: Simu
 
 
 @pytest.mark.parametrize("level", [Level.DC_ONE, QUORUM], ids=str)
-def test_one_who_was_called_while_it_asked_elsewhere_takes_one_item(
+def test_waiter_woken_while_asking_elsewhere_takes_one_item(
     cluster: Simulation, leader: str, level: Level
 ) -> None:
     table = cluster.nodes[leader].engine.table

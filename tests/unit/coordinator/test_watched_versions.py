@@ -42,7 +42,7 @@ def test_a_flush_changes_what_was_there_and_nothing_else(lone: Lone) -> None:
     assert not changes(lone, [b"FLUSHALL"]), "it was deleted before"
 
 
-def test_a_key_that_came_has_changed_and_so_has_one_that_went_again(lone: Lone) -> None:
+def test_created_key_counts_as_changed_even_if_deleted_again(lone: Lone) -> None:
     assert changes(lone, [b"SET", KEY, b"v"])
     assert changes(lone, [b"SET", KEY, b"v"]), "the same value again"
     assert changes(lone, [b"DEL", KEY])

@@ -63,7 +63,7 @@ def test_a_patch_keeps_the_expiry_time_that_the_primary_sent() -> None:
     )
 
 
-def test_a_deadline_of_another_datacenter_outlives_a_patch_that_is_older() -> None:
+def test_remote_deadline_survives_an_older_patch() -> None:
     dated: Record = (S1, b"a", S3, NOW + 7, None)
 
     assert apply(dated, PATCH, S2, [pack(S1), b"append", b"b"], 0) == (S2, b"ab", S3, NOW + 7, None)

@@ -78,7 +78,7 @@ def test_packed_timestamps_keep_their_order(a: int, b: int) -> None:
     assert unpack(pack(a)) == a
 
 
-def test_stamps_that_are_ahead_go_on_with_the_time_and_it_catches_up() -> None:
+def test_stamps_ahead_of_the_clock_advance_until_it_catches_up() -> None:
     clock = HybridClock(node=7)
     wall_ms, mono_ms = 1_000_000, 5_000
     clock.advance(wall_ms, mono_ms=mono_ms)

@@ -118,7 +118,7 @@ ADOPT = "rebalance --adopt --no-wait"
         (2, 1, {"pre": [ADOPT], "post": ["rebalance --add db-rack1-1 --add db-rack2-1 --no-wait"]}),
     ],
 )
-def test_an_upgrade_moves_slots_before_pods_go_and_after_they_come(
+def test_upgrade_moves_slots_before_scale_in_and_after_scale_out(
     racks: int, pods: int, expected: dict[str, list[str]], tmp_path: Path
 ) -> None:
     found = hooks(tmp_path, racks, pods)

@@ -27,7 +27,7 @@ def ports(settings: Settings, node: NodeSettings) -> set[int]:
     return {node.client_port, shard_port, node.peer_port, node.admin_port}
 
 
-def test_the_image_runs_its_configuration_and_looks_at_the_right_ports() -> None:
+def test_image_exposes_and_probes_the_configured_ports() -> None:
     image = text(CONTAINER / "Dockerfile")
     settings = load(CONTAINER / "cluster.toml", SECRETS)
     (node,) = settings.nodes

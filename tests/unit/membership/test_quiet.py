@@ -50,7 +50,7 @@ def test_the_next_probe_is_due_an_interval_after_the_last() -> None:
     assert 3.0 - TICK_S < machine.due_s < 3.0 + 1.1 * SETTINGS.interval_s
 
 
-def test_a_probe_without_an_answer_is_due_when_others_are_asked_and_when_it_ends() -> None:
+def test_unanswered_probe_is_due_at_indirect_probe_and_timeout() -> None:
     machine = gossip("a", "b")
     machine.tick(0.1)
     sent(machine)

@@ -22,7 +22,7 @@ def test_the_least_sent_rumour_goes_first() -> None:
     assert rumours.take(50, 5) == [new]
 
 
-def test_newer_news_of_a_member_takes_the_place_of_older_and_starts_again() -> None:
+def test_newer_rumour_replaces_the_older_and_restarts() -> None:
     rumours = Rumours(PLENTY)
     rumours.put("a", NEWS)
     rumours.take(PLENTY, 2)

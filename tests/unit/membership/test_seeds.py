@@ -73,7 +73,7 @@ nonsense
     assert "nonsense" in mistakes[0]
 
 
-def test_an_address_may_leave_its_port_to_a_default_and_is_written_with_brackets() -> None:
+def test_address_port_has_a_default_and_ipv6_gets_brackets() -> None:
     assert split_address("10.0.0.53", 53) == ("10.0.0.53", 53)
     assert split_address("[::1]", 53) == ("::1", 53)
     assert joined(*split_address("[::1]:8101")) == "[::1]:8101"

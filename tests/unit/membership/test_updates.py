@@ -72,7 +72,7 @@ def test_refutation_of_the_highest_incarnation_is_readable() -> None:
     assert sent(machine)
 
 
-def test_an_old_suspicion_is_answered_with_what_has_been_said_already() -> None:
+def test_stale_suspicion_gets_the_existing_refutation() -> None:
     machine = gossip("a")
     data = datagram(Kind.PING, 1, "me", told=[told("me", 9, Status.SUSPECT, "a")])
     machine.receive(data, HERE, 0.0)
@@ -136,7 +136,7 @@ def test_a_death_in_somebodys_table_makes_us_look() -> None:
     assert (host, probe.name) == ("host-of-b", "b")
 
 
-def test_the_gone_are_learned_of_with_their_age_and_forgotten_in_time() -> None:
+def test_departed_members_are_learned_with_age_and_expire() -> None:
     machine = gossip("a")
     remember_s = machine.settings.remember_s
     lines = [
@@ -189,7 +189,7 @@ def test_a_conflict_is_said_once_a_minute() -> None:
     assert said == [(EventKind.CONFLICT, "b")] * 2
 
 
-def test_a_node_that_hears_its_own_ping_does_not_take_itself_for_another() -> None:
+def test_own_ping_is_not_taken_for_a_duplicate_node() -> None:
     machine = gossip("a")
     report(machine, members=(member("me", 11, "former-address"),))
     [data] = [data for address, data in machine.take_datagrams() if address[0] == "former-address"]

@@ -21,7 +21,7 @@ class NoNames(trio.abc.HostnameResolver):
         raise AssertionError("nobody asks for names")
 
 
-async def test_a_peer_whose_name_does_not_resolve_is_called_where_it_called_from() -> None:
+async def test_unresolvable_peer_is_called_at_its_source_address() -> None:
     trio.socket.set_custom_hostname_resolver(NoNames())
     roster = make_pair().engines[A].roster
     peer = roster.peers[B]

@@ -76,7 +76,7 @@ def test_a_frame_is_given_with_its_last_byte() -> None:
 
 
 @pytest.mark.parametrize("length", [0, SHORT_MAX + 2, 0xFFFF_FFFF])
-def test_a_length_that_cannot_be_is_refused_before_the_bytes_come(length: int) -> None:
+def test_invalid_length_is_refused_before_the_payload(length: int) -> None:
     with pytest.raises(ProtocolError, match=f"peer frame of {length} bytes"):
         FrameReader().feed(length.to_bytes(4, "big") + b"\x01")
 

@@ -103,7 +103,7 @@ def test_limits_hold_for_what_comes_in_pieces() -> None:
     assert outcome([b"*2\r\n$4\r\nPI", b"NG\r\n$4\r\nPING\r\n"], limits) == ([[b"PING", b"PING"]], None)
 
 
-def test_memory_is_taken_as_bytes_arrive_and_not_as_they_are_announced() -> None:
+def test_memory_grows_with_received_not_announced_bytes() -> None:
     reader = RequestReader(Limits())
 
     assert reader.feed(b"*1000000\r\n$500000000\r\nx") == []

@@ -41,7 +41,7 @@ def test_values_that_stand_alone_are_inline_commands(value: bytes) -> None:
         b"*3\r\n$1\r\na\r\n=7\r\ntxt:abc\r\n+a\r\n*1\r\n$4\r\nPI",
     ],
 )
-def test_other_strings_are_no_arguments_whatever_stands_before_them(data: bytes) -> None:
+def test_non_bulk_strings_are_refused_as_arguments(data: bytes) -> None:
     commands, mistake = outcome([data])
     assert commands == []
     assert mistake is not None

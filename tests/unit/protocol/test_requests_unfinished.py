@@ -40,7 +40,7 @@ def test_a_long_argument_is_refused_when_it_is_announced() -> None:
     assert outcome([b"*2\r\n$3\r\nSET\r\n$190000\r\nx"], limits) == ([], None)
 
 
-def test_a_client_may_send_as_much_as_it_likes_as_long_as_it_finishes_its_commands() -> None:
+def test_input_limit_applies_only_to_unfinished_commands() -> None:
     reader = RequestReader(Limits(unfinished=LIMIT))
     command = packed(b"SET", b"key", b"x" * 100_000)
     data = command * 20

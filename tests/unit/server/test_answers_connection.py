@@ -91,7 +91,7 @@ def test_of_one_database_no_other_can_be_reached(subject: Subject) -> None:
         assert client.error(*words.split()) == "ERR DB index is out of range"
 
 
-def test_while_a_node_knows_database_0_only_the_others_are_refused(subject: Subject) -> None:
+def test_select_is_refused_while_a_peer_has_only_database_0(subject: Subject) -> None:
     client, stays = subject.client(), subject.client()
     assert client("SELECT", "1") == b"OK"
     peer = next(iter(subject.engine.roster.peers.values()))

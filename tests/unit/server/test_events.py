@@ -60,7 +60,7 @@ def test_writer_gets_its_own_event_after_the_reply(subject: Subject) -> None:
     )
 
 
-def test_without_a_way_or_a_class_the_keyspace_is_not_asked_for_events(client: Client) -> None:
+def test_keyspace_makes_no_events_without_channel_or_class(client: Client) -> None:
     keyspace = client.session.server.engine.keyspace
     for letters, wanted in (("A", False), ("KE", False), ("K$", True), ("", False)):
         client("CONFIG", "SET", "notify-keyspace-events", letters)

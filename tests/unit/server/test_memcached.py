@@ -127,7 +127,7 @@ class TestItems:
         assert record[1] == b"10"
         assert [count[0] for count in record[4]] == [0, keyspace.origin]
 
-    def test_a_counter_that_two_datacenters_took_below_zero_counts_from_zero(self, alone: Alone) -> None:
+    def test_counter_merged_below_zero_counts_from_zero(self, alone: Alone) -> None:
         alone.say(b"set n 0 0 1\r\n5\r\n")
         redis(alone, "DECRBY", "n", "8")
         assert alone.say(b"incr n 2\r\n") == b"2\r\n"
@@ -245,7 +245,7 @@ class TestOrder:
         assert stage.answer(1, b"VALUE c 0 1\r\nx\r\n") == b""
         assert stage.answer(0, b"VALUE b 0 1\r\ny\r\n") == b"VALUE b 0 1\r\ny\r\nVALUE c 0 1\r\nx\r\nEND\r\n"
 
-    def test_of_several_keys_one_that_cannot_be_read_is_the_whole_reply(self, stage: MemcachedStage) -> None:
+    def test_one_unreadable_key_fails_a_multi_key_read(self, stage: MemcachedStage) -> None:
         keys = [stage.key_led_by("n2"), stage.key_led_by("n3")]
         stage.raw(b"gat 0 " + b" ".join(keys) + b"\r\nversion\r\n")
         stage.answer(0, b"VALUE b 0 1\r\ny\r\n")

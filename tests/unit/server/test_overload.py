@@ -42,7 +42,7 @@ def test_a_node_whose_room_others_have_taken_refuses_and_counts() -> None:
     assert stage.say(("SET", stage.key_led_by("n1"), "v")) == b"+OK\r\n", "what needs nobody else goes on"
 
 
-def test_replies_that_wait_for_a_quorum_are_not_made_by_the_thousand() -> None:
+def test_replies_awaiting_a_quorum_are_bounded() -> None:
     stage = Stage()
     engine = stage.subject.engine
     key = stage.key_led_by("n1")

@@ -24,7 +24,7 @@ def test_each_name_is_confirmed_by_itself_with_the_count_so_far(
     assert client.raw("UNSUBSCRIBE", "nope") == mark + b"3\r\n$11\r\nunsubscribe\r\n$4\r\nnope\r\n:3\r\n"
 
 
-def test_without_names_everything_is_left_and_nothing_is_confirmed_too(subject: Subject) -> None:
+def test_unsubscribe_without_names_leaves_all_and_always_replies(subject: Subject) -> None:
     client = resp3(subject)
     client.raw("SUBSCRIBE", "a", "b")
     assert client.raw("UNSUBSCRIBE").count(b">3\r\n$11\r\nunsubscribe\r\n") == 2
@@ -65,7 +65,7 @@ def test_in_resp2_a_subscriber_may_do_little_else(client: Client) -> None:
     assert client.raw("PING") == b"+PONG\r\n"
 
 
-def test_in_resp3_a_subscriber_may_do_everything_and_hears_itself_after_the_reply(subject: Subject) -> None:
+def test_resp3_subscriber_runs_commands_and_gets_own_messages(subject: Subject) -> None:
     client = resp3(subject)
     client.raw("SUBSCRIBE", "a")
     assert client.raw("GET", "k") == b"_\r\n"

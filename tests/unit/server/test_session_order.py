@@ -40,7 +40,7 @@ def test_replies_that_come_in_another_order_are_put_in_order(stage: Stage) -> No
     assert stage.answer(0, b"+1\r\n") == b"+1\r\n+2\r\n:3\r\n"
 
 
-def test_a_read_follows_the_write_before_it_to_the_node_that_serves_it(stage: Stage) -> None:
+def test_read_follows_a_pending_write_to_its_node(stage: Stage) -> None:
     theirs = stage.key_led_by("n2")
     stage.say(("SET", theirs, "new"), ("GET", theirs))
 
@@ -50,7 +50,7 @@ def test_a_read_follows_the_write_before_it_to_the_node_that_serves_it(stage: St
     assert stage.say(("GET", theirs)) == b"$-1\r\n", "once it is answered, our own copy is as good as any"
 
 
-def test_writes_that_one_frame_acknowledges_are_answered_together_and_in_order(stage: Stage) -> None:
+def test_writes_acknowledged_together_are_answered_in_order(stage: Stage) -> None:
     key = stage.key_led_by("n1")
     stage.choose(Level.DC_QUORUM)
 
@@ -89,7 +89,7 @@ class TestUnheard:
 
         assert stage.say(("CLIENT", "REPLY", "SKIP"), ("SET", key, "v"), ("GET", key)) == b"$1\r\nv\r\n"
 
-    def test_a_reply_that_comes_later_is_skipped_too_and_keeps_its_place(self, stage: Stage) -> None:
+    def test_delayed_reply_is_skipped_and_keeps_its_place(self, stage: Stage) -> None:
         theirs = stage.key_led_by("n2")
         stage.say(("CLIENT", "REPLY", "SKIP"), ("SET", theirs, "v"), ("APPEND", theirs, "w"))
 
@@ -113,7 +113,7 @@ class TestUnheard:
 
 
 class TestTheEnd:
-    def test_a_protocol_error_comes_after_the_replies_to_what_was_before_it(self, stage: Stage) -> None:
+    def test_protocol_error_follows_earlier_replies(self, stage: Stage) -> None:
         assert stage.raw(b"PING\r\n*1\r\n:5\r\nPING\r\n") == (
             PONG + b"-ERR Protocol error: expected '$', got ':'\r\n"
         )
@@ -150,7 +150,7 @@ class TestTheEnd:
         assert stage.turn() == b"*-1\r\n-ERR Protocol error: invalid multibulk length\r\n"
         assert stage.is_ending()
 
-    def test_quit_waits_for_the_replies_before_it_and_nothing_after_it_is_run(self, stage: Stage) -> None:
+    def test_quit_waits_for_earlier_replies_and_drops_later_commands(self, stage: Stage) -> None:
         ours, theirs = stage.key_led_by("n1"), stage.key_led_by("n2")
 
         assert stage.say(("SET", theirs, "v"), ("QUIT",), ("SET", ours, "late")) == b""

@@ -134,7 +134,7 @@ def test_a_node_is_itself_at_the_port_that_was_asked(cluster: Cluster) -> None:
         assert sum("myself" in words[1] for words in rows(client).values()) == 1
 
 
-def test_slots_name_the_primary_at_its_port_and_everybody_as_replicas(cluster: Cluster) -> None:
+def test_slots_list_the_primary_port_and_all_nodes_as_replicas(cluster: Cluster) -> None:
     nodes = [server.engine.node for server in cluster.servers.values()]
     ranges: list[Any] = ask(cluster.client(cluster.names[2]), "CLUSTER", "SLOTS")
 

@@ -163,7 +163,7 @@ def test_node_commands_keep_their_place_and_split_nothing(client: Client, book: 
     assert book.wholes == [[b"SET", b"GET"]]
 
 
-def test_a_refused_whole_refuses_what_the_node_would_have_done_too(
+def test_refused_transaction_also_refuses_its_local_commands(
     subject: Subject, client: Client, book: Book
 ) -> None:
     listener = subject.client()

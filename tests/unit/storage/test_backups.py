@@ -25,9 +25,7 @@ def folder(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Path]:
         yield Path(path)
 
 
-async def test_a_backup_has_what_was_committed_and_nothing_is_left_beside(
-    tmp_path: Path, folder: Path
-) -> None:
+async def test_backup_has_committed_data_and_leaves_no_temporary_files(tmp_path: Path, folder: Path) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
     for number in range(3):
         store.put(7, b"key", number + 1, b"%d" % number, 0)
@@ -44,7 +42,7 @@ async def test_a_backup_has_what_was_committed_and_nothing_is_left_beside(
     copy.close()
 
 
-async def test_the_last_backup_is_the_newest_whatever_else_is_in_its_directory(tmp_path: Path) -> None:
+async def test_last_backup_ignores_other_directory_entries(tmp_path: Path) -> None:
     folder, others = tmp_path / "backups", {"2020-archive", "before-upgrade", "lost+found", "upload.tmp"}
     for name in (*others, "20990101T000000.000Z"):  # by a clock that was ahead
         (folder / name).mkdir(parents=True)

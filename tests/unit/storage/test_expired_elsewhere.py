@@ -33,7 +33,7 @@ def replica_of(ks: StoreKeyspace) -> StoreKeyspace:
 
 
 @pytest.mark.parametrize("by", ["the key", "the field"])
-def test_a_count_sent_to_a_node_where_it_has_expired_asks_for_the_whole(ks: StoreKeyspace, by: str) -> None:
+def test_increment_of_a_locally_expired_key_asks_for_the_record(ks: StoreKeyspace, by: str) -> None:
     ks.hash_at(b"k").put([(b"f", b"100"), (b"g", b"1")])
     if by == "the key":
         ks.expire(b"k", NOW + 10)
@@ -72,7 +72,7 @@ def test_a_copy_that_lacks_something_has_expired_with_the_whole(ks: StoreKeyspac
     assert copy.sorted_set_at(b"k").score(b"m") == (2.0 if knows_all else None)
 
 
-def test_a_field_that_comes_back_from_a_slower_clock_expires_once_more(ks: StoreKeyspace) -> None:
+def test_field_revived_by_a_slower_clock_expires_again(ks: StoreKeyspace) -> None:
     ks.hash_at(b"k").put([(b"f", b"1")], NOW + 10)
     ks.hash_at(b"k").put([(b"g", b"1")])
     ahead, slot = replica_of(ks), redis_slot(b"k")
@@ -84,7 +84,7 @@ def test_a_field_that_comes_back_from_a_slower_clock_expires_once_more(ks: Store
     assert ahead.hash_at(b"k").get(b"f") is None
 
 
-def test_a_flush_that_takes_the_deadline_of_what_was_stripped_leaves_a_key_that_can_be_written(
+def test_stripped_key_is_writable_after_flush_of_its_deadline(
     ks: StoreKeyspace,
 ) -> None:
     ks.hash_at(b"k").put([(b"old", b"1")])

@@ -12,7 +12,7 @@ def test_an_empty_calendar_has_no_date() -> None:
     assert ExpiryIndex().next_ms == inf
 
 
-def test_the_next_date_is_the_earliest_and_not_before_the_deadline() -> None:
+def test_next_date_is_the_earliest_and_never_early() -> None:
     deadlines = ExpiryIndex()
     for key, expires_ms in ((b"c", 90_000), (b"a", 5_020), (b"b", 7_000)):
         deadlines.plan(key, expires_ms)
@@ -22,7 +22,7 @@ def test_the_next_date_is_the_earliest_and_not_before_the_deadline() -> None:
     assert 7_000 <= deadlines.next_ms <= 7_100
 
 
-def test_a_key_that_is_due_earlier_moves_and_one_that_is_due_later_does_not() -> None:
+def test_key_is_rescheduled_only_for_an_earlier_deadline() -> None:
     deadlines = ExpiryIndex()
     deadlines.plan(b"k", 9_000)
     deadlines.plan(b"k", 5_000)

@@ -233,7 +233,7 @@ def test_without_replicas_no_effects_are_collected(ks: StoreKeyspace) -> None:
     assert ks.effects is None
 
 
-def test_the_slot_of_the_key_located_last_is_not_taken_for_anothers(make_store: MakeStore) -> None:
+def test_cached_slot_is_not_reused_for_another_key(make_store: MakeStore) -> None:
     @examples(make_store, 100)
     @given(st.lists(st.binary(min_size=1, max_size=3), min_size=1))
     def check(keys: list[bytes]) -> None:

@@ -27,7 +27,7 @@ def filled(slots: int, keys: int, value: bytes = b"v") -> RocksStore:
     return store
 
 
-def test_the_verifier_reads_a_thousand_records_a_second_and_again_only_after_a_write() -> None:
+def test_verifier_is_paced_and_rereads_only_after_a_write() -> None:
     store = filled(4, 500)
     verifier = Verifier(store)
 

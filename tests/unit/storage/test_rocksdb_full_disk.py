@@ -160,7 +160,7 @@ def test_a_flush_that_follows_a_write_in_a_turn_that_cannot_be_written(subject: 
     assert subject.values() == {b"a": b"new"}
 
 
-def test_room_that_is_taken_while_the_database_is_opened_again_ends_the_node(
+def test_disk_that_fills_during_reopen_ends_the_node(
     subject: Subject, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     subject.put(b"a", b"1")

@@ -10,7 +10,7 @@ from trio_dynomite.storage.rocksdb.reading import Reading
 KEYS = [b"%d" % number for number in range(300)]
 
 
-def test_fetched_records_need_no_read_and_an_error_of_one_waiter_spares_the_others(tmp_path: Path) -> None:
+def test_fetched_records_are_reused_and_waiters_fail_separately(tmp_path: Path) -> None:
     store = opened(str(tmp_path))
     for key in KEYS[::2]:
         keyspace(store).put(key, key)

@@ -149,7 +149,7 @@ def test_data_of_an_unknown_format_is_refused(path: str) -> None:
         opened(path)
 
 
-def test_a_flush_of_all_that_has_deadlines_leaves_nothing_in_the_calendar(path: str) -> None:
+def test_flush_of_all_expiring_keys_empties_the_calendar(path: str) -> None:
     store = opened(path)
     ks = keyspace(store)
     for number in range(3000):
@@ -192,7 +192,7 @@ def made_third(path: str) -> None:
     disk.close()
 
 
-def test_short_sums_are_completed_step_by_step_through_writes_and_restarts(path: str) -> None:
+def test_short_sums_are_completed_across_writes_and_restarts(path: str) -> None:
     store, slots = open_store(path, slot_of, "of a test"), list(range(SLOTS_USED))
     for number in range(1000):
         store.put(number % SLOTS_USED, b"%d" % number, (T0 + number << 48) + 1, b"v", 0)

@@ -106,9 +106,7 @@ def test_lent_record_is_visible_and_not_stored(store: RocksStore) -> None:
 
 
 @pytest.mark.parametrize("has_core", [False, True])
-def test_a_body_is_the_same_for_all_who_hold_it_and_is_read_again_when_none_does(
-    path: str, has_core: bool
-) -> None:
+def test_body_is_shared_while_held_and_reread_afterwards(path: str, has_core: bool) -> None:
     store = open_store(path, redis_slot, "slots", cache_bytes=3000, has_core=has_core)
     ks = keyspace(store)
     ks.hash_at(b"k").put([(b"f", b"1")])

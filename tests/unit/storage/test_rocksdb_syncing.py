@@ -122,7 +122,7 @@ async def test_a_sync_that_fails_is_a_disk_that_fails(path: str) -> None:
         assert {key for slot in store.records if len(slot) for key in slot} == {b"a", b"b"}
 
 
-async def test_a_database_is_not_opened_anew_while_a_thread_works_with_it(path: str) -> None:
+async def test_database_is_not_reopened_while_a_thread_uses_it(path: str) -> None:
     async with running(path, "always") as (store, slow):
         write(store, b"a")
         await until(lambda: store.disk.users == 1)

@@ -131,7 +131,7 @@ def test_a_scan_is_not_disturbed_by_changes(make_store: MakeStore) -> None:
 
 
 class TestExpiry:
-    def test_nothing_is_stripped_early_and_everything_within_a_second(self, store: Store) -> None:
+    def test_expired_keys_are_stripped_within_a_second_never_early(self, store: Store) -> None:
         deadlines = {b"%d" % n: T0 + n * 137 for n in range(1, 40)}
         for key, expires_ms in deadlines.items():
             store.put(3, key, stamp(1), b"v", expires_ms)

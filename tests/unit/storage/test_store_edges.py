@@ -9,7 +9,7 @@ from trio_dynomite.data.record import is_live
 from trio_dynomite.storage.expiry import expire
 
 
-def test_a_flush_kills_what_is_older_though_its_deadline_moved_since(make_store: MakeStore) -> None:
+def test_flush_deletes_older_keys_despite_a_newer_deadline(make_store: MakeStore) -> None:
     """EXPIRE was served where the flush had not come yet: the value is older than the flush all the same."""
     here, there = make_store(lambda key: 3), make_store(lambda key: 3)
     expire = [EXPIRE, 3, b"k", 7, None, T0 + 9999]

@@ -61,7 +61,7 @@ def test_the_last_element_takes_the_deadline_of_the_key_with_it(ks: StoreKeyspac
         assert list(node.set_at(b"k")) == [b"b"]
 
 
-def test_a_stripped_record_asks_for_the_whole_when_something_late_arrives(ks: StoreKeyspace) -> None:
+def test_late_effect_on_a_stripped_record_asks_for_the_record(ks: StoreKeyspace) -> None:
     ks.set_at(b"k").add([b"a"])
     ks.expire(b"k", NOW + 10)
     late_at = len(ks.effects or [])

@@ -60,7 +60,7 @@ def test_a_node_without_tokens_is_named() -> None:
     assert "datacenter dc2: no node has a token, so it holds no copy of anything" in text
 
 
-def test_tokens_made_for_another_ring_are_noticed_by_the_uneven_share() -> None:
+def test_tokens_of_another_ring_are_flagged_by_uneven_shares() -> None:
     view = View.of([node("a", 0), node("b", 5461), node("c", 10922)], make("murmur", ""))
     assert "node a owns 100.0 %, far above an even share of 33.3 %" in describe(view)
 

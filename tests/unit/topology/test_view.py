@@ -77,7 +77,7 @@ def test_dynos_test_ring_places_as_its_tokens_say() -> None:
     assert shares == pytest.approx(dict.fromkeys(("n0", "n1", "n2", "n3"), 0.25), abs=1e-6)
 
 
-def test_dynos_ring_in_three_racks_gives_every_node_an_equal_part_to_lead() -> None:
+def test_dyno_ring_in_three_racks_divides_primaries_equally() -> None:
     nodes = [
         node(f"{rack}-{at}", token, rack=rack)
         for rack in ("a", "b", "c")
@@ -128,8 +128,6 @@ def test_a_view_cannot_be_changed() -> None:
         ([node("a", 1), node("b", 1)], "rack 'r1': token 1 is given twice, by node 'a' and by node 'b'"),
     ],
 )
-def test_a_membership_that_gives_no_sound_ring_is_refused_with_the_reason(
-    nodes: list[Node], said: str
-) -> None:
+def test_invalid_ring_is_refused_with_the_reason(nodes: list[Node], said: str) -> None:
     with pytest.raises(ValueError, match=said):
         View.of(nodes, SLOTS)

@@ -186,7 +186,7 @@ def test_cut_file_is_accepted_only_with_the_option() -> None:
     assert read(whole + transaction + file_of("EXEC")) == {b"a": b"3", b"b": b"4"}
 
 
-def test_remarks_are_passed_over_and_what_is_left_of_time_counts_from_now() -> None:
+def test_annotations_are_skipped_and_relative_ttls_start_now() -> None:
     data = b"#TS:1700000000\r\n" + file_of(
         "SET a 1 EX 10", "SET b 1 PXAT 5", "INCR b", "PSETEX c 7 v", "EXPIRE c 9"
     )

@@ -52,7 +52,7 @@ def test_a_byte_that_changed_ends_the_segment_before_its_block() -> None:
         [1000, 0, [], []],
     ],
 )
-def test_a_block_of_odd_values_is_damaged_though_its_checksum_is_right(body: list[Any]) -> None:
+def test_block_with_invalid_values_is_damaged_despite_checksum(body: list[Any]) -> None:
     data = msgspec.msgpack.encode(body)
     rest = len(data).to_bytes(4, "big") + data
     segment = read(DATA + crc32(rest).to_bytes(4, "big") + rest)

@@ -169,7 +169,7 @@ def test_the_budget_is_always_what_the_queues_hold(events: list[tuple[int, list[
             assert hints._next - hints.first == len(keys) == len(hints)
 
 
-def test_of_a_large_collection_the_few_elements_are_kept_that_were_missed() -> None:
+def test_hints_keep_only_missed_elements_of_a_large_collection() -> None:
     hints = queue(budget=HintBudget(100_000, is_large=lambda key: key == b"large"))
     for key in (b"large", b"small"):
         hints.append(

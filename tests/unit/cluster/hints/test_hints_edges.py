@@ -3,7 +3,7 @@
 from tests.unit.cluster.hints.log_subject import flush, queue
 
 
-def test_a_later_flush_of_the_same_slots_takes_the_earlier_ones_place() -> None:
+def test_later_flush_of_the_same_slots_replaces_the_earlier() -> None:
     hints = queue()
     for clock in range(1, 1001):
         for first in range(0, 16384, 256):

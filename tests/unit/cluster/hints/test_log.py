@@ -79,7 +79,7 @@ def test_segments_go_when_the_target_has_their_keys(monkeypatch: pytest.MonkeyPa
 
 
 @pytest.mark.parametrize("is_cut", [True, False])
-def test_damage_at_every_byte_loses_the_rest_of_a_segment_and_nothing_else(is_cut: bool) -> None:
+def test_damage_loses_only_the_rest_of_its_segment(is_cut: bool) -> None:
     folder = SimFolder()
     life = Life(folder)
     for number in range(0, 20, 4):

@@ -52,7 +52,7 @@ def test_the_error_counts_the_primary_itself() -> None:
     assert b"2 of 3 replicas acknowledged" in two.replies[0]
 
 
-def test_the_deadline_fails_who_still_waits_and_late_acknowledgements_change_nothing() -> None:
+def test_deadline_fails_waiting_writes_and_late_acks_are_ignored() -> None:
     batch, (one, two) = sent_to(2, 1, 2)
     batch.acked()
     batch.expire()

@@ -43,7 +43,7 @@ def test_impossible_clock_reading_is_refused(reading: object) -> None:
     assert clocks.stamp_ms(10_000, 10.0) == 10_000
 
 
-def test_stamps_follow_the_clock_that_is_furthest_ahead_of_those_that_are_right() -> None:
+def test_stamps_follow_the_fastest_correct_clock() -> None:
     clocks = cluster(0, 400, HOUR)
     clocks.look(10_000, 10.0)
 
@@ -98,7 +98,7 @@ def test_a_clock_that_went_back_is_believed_after_some_signs() -> None:
     assert not clocks.look(10_000, 10.0)
 
 
-def test_the_slowest_clock_is_known_by_its_offset_also_when_ours_has_leapt() -> None:
+def test_slowest_clock_offset_survives_a_local_clock_jump() -> None:
     clocks = cluster(-300, 200)
 
     assert clocks.slowest_ms(["peer0", "peer1"], 12_000, 12.0) == 11_700

@@ -67,7 +67,7 @@ def test_no_more_goes_in_a_second_than_is_allowed() -> None:
     assert (delivery.sent_bytes - began_bytes) / (pair.now_s - began_s) < 150_000
 
 
-def test_a_node_that_leaves_keeps_what_is_in_files_for_the_next_time() -> None:
+def test_stopping_node_keeps_hint_files_for_its_next_start() -> None:
     pair, peer, _, _ = missed(10)
     peer.hints.is_logged = True
     pair.engines[A].roster.identity.durable_nodes = {A}

@@ -11,7 +11,7 @@ from trio_dynomite.storage.remote import batched
 from trio_dynomite.storage.remote import store as remote
 
 
-def test_the_work_for_frames_that_have_lost_their_records_grows_with_their_number(
+def test_work_for_frames_without_records_is_linear(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(batched, "UNANSWERED_MAX", 100)

@@ -52,7 +52,7 @@ def put(pair: Pair, gossip: Gossip, **changes: object) -> None:
     pair.turn(A, lambda: gossip_view.hear(gossip.take_events()))
 
 
-def test_a_silent_peer_that_answers_datagrams_is_in_limbo_for_longer_on_a_new_link() -> None:
+def test_answered_datagrams_extend_limbo_on_a_new_link() -> None:
     pair, there, _, gossip = gossiping()
     wait(pair, gossip, DOWN_AFTER_S + 0.4, answers=True)
     assert there.link.is_closed

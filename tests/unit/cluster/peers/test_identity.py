@@ -84,7 +84,7 @@ def test_of_two_founders_of_one_cluster_the_lower_stand() -> None:
 @pytest.mark.parametrize(
     ("is_expected", "durable_nodes", "is_foreign"), [(True, (), False), (True, (A,), True)]
 )
-def test_founders_of_nodes_without_disks_count_less_than_addresses(
+def test_addresses_outweigh_founders_for_diskless_nodes(
     is_expected: bool, durable_nodes: tuple[str, ...], is_foreign: bool
 ) -> None:
     identity = identity_of(identified(data_of()), B)

@@ -68,7 +68,7 @@ def test_a_gap_is_filled_with_the_record_before_anything_is_acknowledged() -> No
     assert pair.engines[A].replica.gaps_filled == 1
 
 
-def test_when_the_link_ends_all_that_can_not_be_done_any_more_is_resolved_in_the_same_turn() -> None:
+def test_link_end_resolves_doomed_requests_in_the_same_turn() -> None:
     pair, there, _ = acquainted()
     ours, theirs = pair.key_led_by(A), pair.key_led_by(B)
     answers: list[object] = []
@@ -126,7 +126,7 @@ def test_a_sync_whose_link_ends_between_two_pages_begins_again() -> None:
     assert not len(roster.syncs)
 
 
-def test_a_write_whose_link_has_ended_is_unknown_when_the_peer_may_not_run_it_any_more() -> None:
+def test_write_on_ended_link_is_unknown_once_it_cannot_run() -> None:
     pair, there, _ = acquainted()
     passed_on = pair.call(A, Level.DC_QUORUM, b"SET", pair.key_led_by(B), b"v")
     pair.turn(A, lambda: there.near.close("the cable was cut"))
@@ -215,7 +215,7 @@ def test_a_newer_connection_takes_the_place_of_the_old_one() -> None:
     ],
     ids=lambda data: repr(data[4:12]),
 )
-def test_an_answer_that_cannot_be_ends_the_link_and_fails_what_was_asked(data: bytes) -> None:
+def test_invalid_answer_ends_the_link_and_fails_its_requests(data: bytes) -> None:
     pair, there, _ = acquainted()
     answers: list[object] = []
     there.link.fetch([b"k"], answers.append)
@@ -244,7 +244,7 @@ def test_an_answer_that_cannot_be_ends_the_link_and_fails_what_was_asked(data: b
     ],
     ids=lambda data: repr(data[4:16]),
 )
-def test_a_request_that_cannot_be_ends_the_connection_with_a_word(data: bytes) -> None:
+def test_invalid_request_ends_the_connection_with_a_reason(data: bytes) -> None:
     pair, _, back = acquainted()
     pair.turn(A, lambda: back.acceptor.received(data))
     pair.settle()
@@ -292,7 +292,7 @@ def test_a_peer_that_leaves_in_order_is_not_asked_any_more() -> None:
     assert all(route.is_primary for route in pair.engines[A].table.routes)
 
 
-def test_a_peer_that_reads_no_replies_is_refused_and_served_again_later() -> None:
+def test_peer_that_reads_no_replies_is_refused_until_it_does() -> None:
     pair, _, _ = acquainted()
     key = pair.key_led_by(B)
     pair.call(B, Level.DC_ONE, b"SET", key, b"x" * 1000)

@@ -18,7 +18,7 @@ def store() -> MemoryStore:
     return store
 
 
-def test_there_is_a_digest_for_each_branch_and_only_those_differ_that_have_something(
+def test_only_branches_with_data_have_a_digest(
     store: MemoryStore,
 ) -> None:
     digests = Branches(store).of(ALL)

@@ -60,7 +60,7 @@ def test_a_new_script_is_sent_to_peers_once(make_node: Callable[..., Node]) -> N
     assert not there.host.shared.entries
 
 
-def test_a_script_that_was_run_before_a_flush_is_not_learnt_after_it(make_node: Callable[..., Node]) -> None:
+def test_script_run_before_a_flush_is_not_cached_after_it(make_node: Callable[..., Node]) -> None:
     told: list[tuple[bytes, bytes | None]] = []
     make_node(on_new_script=told.extend).eval("return 'old'")
     node = make_node()

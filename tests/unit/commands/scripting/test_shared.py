@@ -71,7 +71,7 @@ def test_functions_answer_alike_on_all_nodes(
         assert len(replies) == 1, (function, replies)
 
 
-def test_of_two_libraries_with_one_function_the_newer_has_it_whatever_comes_first(
+def test_newer_library_wins_a_shared_function_in_any_order(
     make_node: Callable[..., Node],
 ) -> None:
     first, second = (

@@ -96,7 +96,7 @@ def test_a_script_that_fails_by_itself_keeps_its_writes_and_events(subject: Nati
         ("redis.pcall('GET', other) error('its own')", b"-ERR user_script:1: its own", 1),
     ],
 )
-def test_a_key_that_cannot_be_borrowed_undoes_a_script_that_does_not_catch_the_error(
+def test_unborrowable_key_undoes_a_script_unless_caught(
     subject: NativeSubject, end: str, reply: bytes, kept: int
 ) -> None:
     wire, table = subject.connect(), subject.server.engine.table

@@ -75,7 +75,7 @@ def test_a_held_channel_is_not_read_until_it_is_let_go(line: Line) -> None:
     assert line.handler.got == b"hello"
 
 
-def test_a_peer_that_does_not_read_one_great_answer_is_not_read_from_until_it_does(line: Line) -> None:
+def test_unread_large_reply_pauses_reading_from_the_peer(line: Line) -> None:
     line.channel.write(b"x" * (4 << 20))
     line.turn()
     line.send(b"more")
@@ -148,7 +148,7 @@ def test_close_when_sent_with_nothing_unsent_closes_now(line: Line) -> None:
     assert line.handler.ends == ["closed here"]
 
 
-def test_a_handler_that_closes_while_it_is_given_bytes_is_given_no_more(line: Line) -> None:
+def test_handler_that_closes_gets_no_more_bytes(line: Line) -> None:
     line.handler.received = lambda data: line.channel.close("seen enough")  # type: ignore[method-assign]
     line.send(b"hello")
     line.turn(3)

@@ -20,7 +20,7 @@ def test_after_close_when_sent_nothing_more_is_read() -> None:
     assert line.handler.ends == ["closed here"]
 
 
-def test_a_channel_whose_last_bytes_are_not_read_lets_the_hub_rest() -> None:
+def test_closing_channel_with_unread_output_does_not_spin() -> None:
     line = make_line(output_max=1 << 30)
     line.channel.write(bytes(1 << 22))
     line.turn()
@@ -32,7 +32,7 @@ def test_a_channel_whose_last_bytes_are_not_read_lets_the_hub_rest() -> None:
     line.far.close()
 
 
-def test_a_closed_channel_and_its_handler_go_without_the_garbage_collector() -> None:
+def test_closed_channel_and_handler_are_freed_without_gc() -> None:
     """The collector no longer looks at what lived long (`collector.py`): a cycle would stay for ever."""
     line = make_line()
     gone = weakref.ref(line.channel)

@@ -44,7 +44,7 @@ def test_with_nothing_to_do_there_is_no_turn() -> None:
     hub.close()
 
 
-def test_a_handler_that_fails_costs_its_connection_and_the_others_go_on() -> None:
+def test_failing_handler_closes_only_its_connection() -> None:
     events: list[str] = []
     mistakes: list[Exception] = []
     hub = Hub(lambda: None, lambda: None, on_error=mistakes.append)
@@ -71,7 +71,7 @@ def test_a_handler_that_fails_costs_its_connection_and_the_others_go_on() -> Non
     far_good.close()
 
 
-def test_a_channel_closed_by_anothers_handler_in_the_same_turn_is_left_alone() -> None:
+def test_channel_closed_earlier_in_the_turn_is_skipped() -> None:
     events: list[str] = []
     hub = Hub(lambda: None, lambda: None)
     one, first, far_one = connect(hub, "one", events)
@@ -121,7 +121,7 @@ async def test_the_hub_serves_as_a_task() -> None:
     stream.close()
 
 
-def test_after_a_turn_that_a_task_had_made_the_node_is_about_to_wait() -> None:
+def test_turn_run_by_a_task_ends_about_to_wait() -> None:
     events: list[str] = []
     hub = Hub(lambda: None, lambda: events.append("end"), on_wait=lambda: events.append("wait"))
 

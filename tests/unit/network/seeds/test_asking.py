@@ -76,7 +76,7 @@ async def a_closed_port() -> int:
     return port
 
 
-async def test_trouble_with_the_source_is_reported_once_and_it_is_read_again(
+async def test_failing_seed_source_is_reported_once_and_retried(
     autojump_clock: trio.testing.MockClock,
 ) -> None:
     task, source, members = asking("no answer", "no answer", [], [])

@@ -112,7 +112,7 @@ def figures_of(store):
 
 
 @pytest.mark.parametrize("has_core", [True, False], ids=["core", "Python"])
-def test_the_server_has_every_confirmed_write_and_the_figures_stay_right(has_core):
+def test_server_has_all_confirmed_writes_and_correct_counts(has_core):
     for seed in range(int(300 * TIMES)):
         node = History(seed, has_core)
         steps = [node.write] * 8 + [node.answer, node.commit] * 4

@@ -30,7 +30,7 @@ def test_unfetched_key_gives_a_clear_error() -> None:
         store.get(SLOT, KEY)
 
 
-def test_a_held_request_runs_before_a_later_frame_that_asked_for_its_key_first() -> None:
+def test_held_request_runs_before_a_later_frame_for_its_key() -> None:
     store, server = connected()
     ran: list[str] = []
     assert not store.when_here([KEY], lambda: ran.append("GET"))
@@ -273,7 +273,7 @@ def test_newer_records_survive_a_flush() -> None:
     assert store.sums[SLOT] == hash_of(KEY) * (STAMP + 5 * TICK)
 
 
-def test_a_key_that_was_flushed_elsewhere_already_is_not_counted_any_more() -> None:
+def test_key_flushed_elsewhere_is_no_longer_counted() -> None:
     """A peer told what a flush that has not come here yet had left of it."""
     store, server = connected()
     fetch(store, server, KEY, b"{key}flushed")
@@ -289,7 +289,7 @@ def test_a_key_that_was_flushed_elsewhere_already_is_not_counted_any_more() -> N
     assert len(store.records[SLOT]) == 1
 
 
-def test_a_key_that_is_flushed_on_its_way_to_the_server_does_not_stay_there() -> None:
+def test_key_flushed_in_flight_does_not_stay_on_the_server() -> None:
     store, server = connected()
     fetch(store, server, KEY, b"{key}flushed")
     put(store, b"1", STAMP + 5 * TICK)

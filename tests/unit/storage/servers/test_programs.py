@@ -82,7 +82,7 @@ def test_memcached_has_had_the_meta_commands_for_long() -> None:
     )
 
 
-def test_a_redis_listens_on_its_socket_only_and_keeps_what_it_should() -> None:
+def test_managed_redis_has_only_a_socket_and_right_persistence() -> None:
     kept = RedisOptions(memory=1 << 20, append_only="always").arguments()
     assert option(kept, "--port") == "0"
     assert option(kept, "--unixsocketperm") == "700"
