@@ -136,7 +136,8 @@ def _unavailable(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
             text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
-            details = _needs(datacenter, lost, nodes.values()), *_way_out(datacenter, missing, lost)
+            way_out = _way_out(datacenter, [nodes[name] for name in missing], lost)
+            details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
 
 
@@ -164,10 +165,15 @@ def _start(missing: Sequence[str]) -> tuple[str, str]:
 
 
 def _way_out(
-    datacenter: Mapping[str, Any], missing: Sequence[str], lost: Sequence[Mapping[str, Any]]
+    datacenter: Mapping[str, Any], missing: Sequence[Mapping[str, Any]], lost: Sequence[Mapping[str, Any]]
 ) -> tuple[str, str]:
     """Advice and a command."""
-    start = f"Start {words.names(missing, 'or')}." if missing else "See which nodes are reached from there."
+    if stopped := [node["name"] for node in missing if node["liveness"] != "up"]:
+        start = f"Start {words.names(stopped, 'or')}."
+    elif running := [node["name"] for node in missing]:
+        start = f"Solve the problem of {words.names(running, 'or')}."
+    else:
+        start = "See which nodes are reached from there."
     levels = datacenter["read_consistency"], datacenter["write_consistency"]
     if levels == (Level.DC_ONE.name, Level.DC_ONE.name) or not all([part["serving"] for part in lost]):
         return start, ""

@@ -85,6 +85,15 @@ def test_no_level_helps_where_no_copy_serves() -> None:
     assert problem["command"] == ""
 
 
+@pytest.mark.parametrize(
+    ("other", "advice"),
+    [(down("c1", "c"), "Start c1."), (node("c1", "c", state="JOINING"), "Solve the problem of b1 or c1.")],
+)
+def test_nodes_that_run_are_not_to_be_started(other: dict[str, Any], advice: str) -> None:
+    told = document([node("a1", "a"), node("b1", "b", state="STANDBY"), other], is_readable=False)
+    assert only(find_problems(told, {}, SETTINGS), "keys_unavailable")["advice"].startswith(advice)
+
+
 def test_writes_that_wait_for_a_new_primary_do_not_fail() -> None:
     nodes = [node("a1", "a"), node("b1", "b"), node("c1", "c", liveness="limbo")]
     problem = only(find_problems(document(nodes, is_writable=False), {}, SETTINGS), "keys_unavailable")
