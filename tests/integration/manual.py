@@ -14,6 +14,7 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from tests.integration import forking
+from tests.servers import listens
 from tests.tidy import pages
 from tests.tidy.source import ROOT
 from trio_dynomite.testing.local import PATIENCE_S, wait_until
@@ -110,7 +111,8 @@ class Reader:
             command.process.send_signal(signal.SIGINT)
             assert command.process.wait(PATIENCE_S) == 0, line
 
-    def wait_well(self, folder: str = ".") -> None:
+    def wait_well(self, folder: str, *client_ports: int) -> None:
         """Wait until `status` finds no problem in the cluster of that folder."""
+        wait_until(lambda: all(map(listens, client_ports)), "the nodes are ready")  # cheaper than `status`
         cwd = self.path / folder
         wait_until(lambda: not forking.run("status", cwd=cwd, env=self.environment).returncode, "all is well")

@@ -147,8 +147,8 @@ def test_advice_works_with_another_file_and_port(tmp_path: Path, hold_ports: Hol
         text = re.sub(r"\x1b\[[\d;]*m|\\\n", "", done.stdout + done.stderr)
         return "".join(re.findall(r"^    (trio-dynomite .*)", text, re.MULTILINE))
 
-    with reader.running(advice("status")) as nodes:
-        next(line for line in nodes.stdout if line.startswith("Stop:"))
+    with reader.running(f"{advice('status')} --node a"):
+        wait_until(lambda: servers.listens(port) and servers.listens(port + 2), "the node is ready")
         wait_open(port + 2)
         undo = advice("drain", "a", "--force")
         wait_until(lambda: advice("status") == undo, "status has the same advice")
@@ -264,8 +264,8 @@ def convert_a_redis(reader: Reader, ports: list[int]) -> None:
     file = reader.path / "converted/cluster.toml"
     file.write_text(file.read_text().replace("= 8101", f"= {ports[1]}").replace("= 22222", f"= {ports[2]}"))
     reader.run("trio-dynomite check", folder="converted")
-    with reader.running(reader.take("trio-dynomite run"), "converted") as nodes:
-        next(line for line in nodes.stdout if line.startswith("Stop:"))
+    with reader.running(f"{reader.take('trio-dynomite run')} --node node1", "converted"):
+        wait_until(lambda: servers.listens(ports[0]), "the node is ready")
         line = reader.take("data/node3/redis/socket").replace("node3", "node1")
         assert reader.shell(line, folder="converted", given="ping\n") == "PONG\n"
 
@@ -284,7 +284,7 @@ def convert_a_dynomite(reader: Reader, ports: list[int]) -> None:
         node["name"] for node in tomllib.loads((reader.path / "dynomite/cluster.toml").read_text())["nodes"]
     ]
     with reader.running(f"trio-dynomite --node {name}", "dynomite"):
-        reader.wait_well("dynomite")
+        reader.wait_well("dynomite", ports[0])
         text = f"from trio_dynomite.client.sync import Dynomite\n{reader.take('dyno+http')}"
         reader.shell("python", given=f"{text}with db: assert db.set('k', 'v')")
 
@@ -295,7 +295,7 @@ def restore_a_backup(reader: Reader, port: int, terminals: list[Terminal]) -> No
     file = reader.path / "rocks/cluster.toml"
     file.write_text(file.read_text().replace('= "memory"', '= "rocksdb"').replace('= "1m"', "= 0"))
     with reader.running("trio-dynomite --node node1", "rocks"):
-        reader.wait_well("rocks")
+        reader.wait_well("rocks", port)
         reader.shell("trio-dynomite cli set saved value", folder="rocks")
         reader.run("trio-dynomite backup", folder="rocks")
     shutil.rmtree(reader.path / "rocks/data/node1")
@@ -315,7 +315,7 @@ def keep_a_redis_below_a_node(reader: Reader, port: int) -> None:
     settings = reader.adapted('storage = "redis"\nstorage_address = "127.0.0.1:6379"\n')
     file.write_text(file.read_text().replace('= "1m"', "= 0") + settings)
     with reader.running("trio-dynomite --node node1", "above"):
-        reader.wait_well("above")
+        reader.wait_well("above", port)
         reader.run("import 127.0.0.1:6379", folder="above")
         assert reader.shell("trio-dynomite cli keys old", folder="above") == "old\n"
 
@@ -370,11 +370,12 @@ def test_guides_deploy_grow_and_shrink_a_cluster(tmp_path: Path, hold_ports: Hol
     with ExitStack() as stack:
         for name in ("node1", "node2", "node3"):  # one for each machine
             stack.enter_context(reader.running(f"{reader.take('trio-dynomite')} --node {name}"))
-        reader.wait_well()
+        reader.wait_well(".", port, port + 10, port + 20)
         for part in ("status --at", "trio-dynomite status", "--adopt", "--primaries spread", "--cancel"):
             reader.run(part)
         for part, name, first in (("join", "node4", port + 30), ("replace", "node5", port + 40)):
             stack.enter_context(reader.running(f"{reader.take(part)} --name {name} --base-port {first}"))
+        wait_until(lambda: servers.listens(port + 30) and servers.listens(port + 40), "both are ready")
         wait_own(reader, "node4", "node5")
         assert re.search(r"node4\tdc1\track2\t3\t", reader.run("--weight node4", "--no-wait"))
         left = [line.split()[0] for line in reader.run("remove node4").splitlines()[1:]]
