@@ -12,6 +12,7 @@ from attrs import define, field
 
 from tests.servers import MEMCACHED, connected, shared
 from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
 from trio_dynomite.storage.memcached.driver import MemcachedDriver
@@ -135,7 +136,7 @@ class RedisEngine(RemoteEngine):
 
     def make(self, slot_of: SlotOf) -> ListedStore:
         """As in `RemoteEngine`."""
-        driver = RedisDriver(slot_of)
+        driver = RedisDriver(slot_of, self.has_core and not why_missing())
         make = listed_store_class(has_core=self.has_core)
         store = make(slot_of, driver=driver, cache_bytes=CACHE_BYTES, now_ms=lambda: NOW_MS)
         store.connection = self.wire

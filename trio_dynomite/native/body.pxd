@@ -1,6 +1,7 @@
 """The cells of one hash, set or sorted set."""
 
-from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
+from cpython.object cimport PyObject
+from libc.stdint cimport int64_t, uint8_t, uint16_t, uint32_t, uint64_t
 
 from trio_dynomite.native.cell cimport Cell
 from trio_dynomite.native.records cimport Stamp, Sum
@@ -36,13 +37,20 @@ cdef struct Walk:  # valid until the body changes
     uint8_t* end
     Cursor cursor
 
+cdef class Notes:
+    cdef bytes head
+    cdef bint had_value, had_expiry
+    cdef set elements  # that have changed since, or None
+
 cdef class Body:  # no methods, which would cost every object another pointer
     cdef uint8_t* packed
     cdef Trees* trees
+    cdef PyObject* notes  # NULL unless a storage server has this body
     cdef Sum total
     cdef uint64_t made_clock, base_clock
     cdef uint32_t made_node, base_node
-    cdef uint32_t packed_size, packed_count
+    cdef uint32_t packed_size
+    cdef uint16_t packed_count  # with more bits, every body would take 16 bytes more
     cdef uint8_t type
 
 cdef Spot locate(Body body, Text element) noexcept
@@ -56,6 +64,7 @@ cdef Walk walk_from(Body body, size_t rank, bint by_score) noexcept
 cdef uint8_t* next_cell(Walk* walk) noexcept
 cdef bint recount(Body body) except -1
 cdef size_t size_of(Body body) noexcept
+cdef int begin_notes(Body body, bytes head, tuple record) except -1
 
 
 cdef inline Stamp base_of(Body body) noexcept:

@@ -10,6 +10,7 @@ cimport cython
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.mem cimport PyMem_Calloc, PyMem_Free, PyMem_Malloc, PyMem_Realloc
 from cpython.object cimport PyObject
+from cpython.ref cimport Py_INCREF, Py_XDECREF
 from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memcpy, memmove
 
@@ -25,7 +26,7 @@ from trio_dynomite.native.records cimport Stamp, Sum, minus, plus, sum_of, times
 from trio_dynomite.native.tree cimport (
     Cursor, Item, Tree, cursor_at, discard, exchange, find, insert, next_item, rank_of, remove,
 )
-from trio_dynomite.native.varints cimport Text, compare_texts, text_at
+from trio_dynomite.native.varints cimport Text, bytes_of, compare_texts, text_at
 
 cdef enum:
     INLINE_MAX = 255
@@ -56,6 +57,32 @@ cdef class Body:
             PyMem_Free(self.trees.parts)
             PyMem_Free(self.trees)
         PyMem_Free(self.packed)
+        Py_XDECREF(self.notes)
+
+
+@cython.final
+@cython.no_gc
+cdef class Notes:
+    """The version of a body that a storage server has, and what has changed since."""
+
+
+cdef int begin_notes(Body body, bytes head, tuple record) except -1:
+    """Note the changes from now on: the server has the body's record under this head."""
+    cdef Notes notes = Notes.__new__(Notes) if body.notes == NULL else <Notes>body.notes
+    notes.head, notes.elements = head, None
+    notes.had_value, notes.had_expiry = record[1] is not None, record[3] != 0
+    if body.notes == NULL:
+        Py_INCREF(notes)
+        body.notes = <PyObject*>notes
+    return 0
+
+
+cdef inline int _note(Body body, Text element) except -1:
+    if body.notes != NULL:
+        if (<Notes>body.notes).elements is None:
+            (<Notes>body.notes).elements = set()
+        (<Notes>body.notes).elements.add(bytes_of(element))
+    return 0
 
 
 cdef PyObject* _newest_pin = NULL
@@ -429,6 +456,7 @@ cdef int replace(Body body, Spot spot, Cell* new) except -1:
     cdef Cell* old = NULL
     cdef size_t old_size = 0
     cdef Sum change = digest_of(new)
+    _note(body, new.element)
     if spot.data != NULL:
         old, old_size = &known, decode(spot.data, &known, base_of(body))
         change = minus(change, digest_of(old))
@@ -458,6 +486,7 @@ cdef int forget(Body body, Spot spot) except -1:
     cdef Cell old
     cdef size_t size = decode(spot.data, &old, base_of(body))
     cdef int64_t old_ms = _due_of(body, &old)
+    _note(body, old.element)
     _add_term(body, spot.hashed, minus(sum_of(0), digest_of(&old)))
     _take_out(body, spot, &old, size)
     if old_ms:

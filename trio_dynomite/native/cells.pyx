@@ -15,8 +15,8 @@ from trio_dynomite.data.record import text
 from trio_dynomite.native.body import Pin
 
 from trio_dynomite.native.body cimport (
-    PART_BITS, PLACE_BITS, SET, Body, Spot, Walk, base_of, count_below, dead_count, due_ms, find_live, forget,
-    is_large, live_count, locate, next_cell, place_of, recount, replace, size_of, walk_from,
+    PART_BITS, PLACE_BITS, SET, Body, Spot, Walk, base_of, begin_notes, count_below, dead_count, due_ms, find_live,
+    forget, is_large, live_count, locate, next_cell, place_of, recount, replace, size_of, walk_from,
 )
 from trio_dynomite.native.buffers cimport write_number
 from trio_dynomite.native.cell cimport (
@@ -369,6 +369,9 @@ cdef class NativeCells(Body, Cells):
         self.total = _times_stamp(self.total, new)
         for at in range(1 << PART_BITS if self.trees != NULL and self.trees.parts != NULL else 0):
             self.trees.parts[at] = _times_stamp(self.trees.parts[at], new)
+
+    def begin_notes(self, bytes head not None, tuple record not None) -> None:
+        begin_notes(self, head, record)
 
     def verify(self) -> bool:
         return recount(self)

@@ -195,7 +195,7 @@ cdef class Core:
         cdef list missing
         if self.keyspace.table.source is not None:
             # A turn can wait for a disk, but not for a server, whose key may be locked again by now.
-            fetched = data + <int>(client.has_fetched and self.runner.strings is None)
+            fetched = data + <int>(client.has_fetched and self.runner.cache is None)
         client.has_fetched = False
         while tallies.untimed:  # an exception has ended another client's lap
             (<Command>tallies.untimed.pop()).untimed = tallies.number = 0
@@ -309,7 +309,7 @@ cdef class Core:
         cdef size_t wanted = 0
         cdef Route route
         cdef int index = request.first
-        while self.runner.strings is not None and request.first < request.last >= index:
+        while self.runner.cache is not None and request.first < request.last >= index:
             missing.append(request.args[index][:request.sizes[index]])  # so that none leaves while the others come
             index += request.step
         for _ in range(AHEAD):
@@ -787,13 +787,13 @@ cdef class Core:
 
 cdef inline bint _is_here(Core core, Request* request, int slot, int at) except -1:
     """Whether a placed request needs no fetch for its key at an index."""
-    if core.runner.strings is not None:
-        return core.runner.strings.is_here(request, slot, at)
+    if core.runner.cache is not None:
+        return core.runner.cache.is_here(request, slot, at)
     return core.keyspace.table.held(slot, request.args[at], request.sizes[at]) != NULL
 
 
 cdef inline bint _may_fetch(Core core, Request* request, int read_level) except -1:
-    return core.runner.strings is None or core.runner.strings.may_fetch(request, read_level != 0)
+    return core.runner.cache is None or core.runner.cache.may_fetch(request, read_level != 0)
 
 
 cdef bint _place_next(Core core, Packed* data, Request* request, Route route) except -1:
@@ -802,9 +802,9 @@ cdef bint _place_next(Core core, Packed* data, Request* request, Route route) ex
         return False
     cdef int at = request.first
     cdef Place place
-    while core.runner.strings is not None and at <= request.last:
+    while core.runner.cache is not None and at <= request.last:
         core.placer.ring.locate(request.args[at], request.sizes[at], &place)
-        if not core.runner.strings.is_here(request, place.slot, at):
+        if not core.runner.cache.is_here(request, place.slot, at):
             return False
         at += request.step
     return True

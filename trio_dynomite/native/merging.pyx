@@ -6,6 +6,7 @@ another state, changes nothing and is left to Python.
 """
 
 cimport cython
+from cpython.mem cimport PyMem_RawCalloc
 from cpython.object cimport PyObject
 from cpython.ref cimport Py_INCREF, Py_XDECREF
 from libc.string cimport memcpy
@@ -31,6 +32,19 @@ from trio_dynomite.native.usage cimport Usage
 from trio_dynomite.native.varints cimport bytes_of, text_of
 
 cdef object _new = object.__new__
+cdef tuple _UNUSUAL = (0, "unusual", 0, 0, None)
+cdef Entry* _elsewhere = _entry_of(_UNUSUAL)
+"""Stands in for a record that a source keeps outside the table. Its type leaves every change to Python."""
+
+
+cdef Entry* _entry_of(tuple record) except NULL:
+    cdef Entry* entry = <Entry*>PyMem_RawCalloc(2, sizeof(Entry))
+    cdef PyObject* kept = <PyObject*>record
+    if entry == NULL:
+        raise MemoryError
+    entry.form = IS_OBJECT
+    memcpy(entry.data, &kept, sizeof(PyObject*))
+    return entry
 
 
 cdef inline Sum _sum_of(object stamp) except *:
@@ -121,6 +135,9 @@ cdef class Merger:
 
     cdef Site site_of(self, int slot, bytes key) except *:
         prefetch(&self.table.sums[self.table.checked(slot)].middle)
+        if self.table.source is not None and self.table.source.is_split:
+            if self.table.held(slot, key, len(key)) == NULL:
+                return Site(slot, _elsewhere)
         return Site(slot, self.table.find(slot, key, len(key)))
 
     cdef tuple record_at(self, Site site):

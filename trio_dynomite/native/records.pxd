@@ -118,6 +118,7 @@ cdef enum:
 
 cdef class Source:
     cdef bint has_changes  # that storage has not taken
+    cdef bint is_split  # whether it has records that it cannot load into the table
     cdef int load(self, int slot, const uint8_t* key, size_t size) except -1
     cdef int touch(self, int slot, const uint8_t* key, size_t size) except -1
 
@@ -169,6 +170,7 @@ cdef int read_sum(object number, Sum* total) except -1
 cdef uint64_t weight_of_origin(uint64_t clock, uint32_t node) noexcept
 cdef object stamp_as_int(uint64_t clock, uint32_t node)
 cdef Stamp stamp_from_int(object stamp)
+cdef bint is_older(Table table, Entry* entry, Stamp stamp, object floor) except -1
 
 
 cdef inline Item* item_of(Table table, Entry* entry) noexcept:

@@ -447,7 +447,7 @@ cdef class Table:
         for at in range(places.size):
             _prefetch_record(places, at)
             entry = places.entries[at]
-            if places.tags[at] <= DELETED or not _is_older(self, entry, stamp, floor):
+            if places.tags[at] <= DELETED or not is_older(self, entry, stamp, floor):
                 continue
             places.tags[at] = DELETED
             places.used -= 1
@@ -501,7 +501,7 @@ cdef inline void _prefetch_record(Places* places, uint32_t at) noexcept:
         prefetch(<char*><PyObject*>(<tuple>record)[4] + 64)
 
 
-cdef inline bint _is_older(Table table, Entry* entry, Stamp stamp, object floor) except -1:
+cdef bint is_older(Table table, Entry* entry, Stamp stamp, object floor) except -1:
     """Whether `newest` of `data/record.py` is below a floor, which is given in both forms."""
     if not entry.form & IS_OBJECT:
         return max(entry.clock, date_of(entry).clock) < stamp.clock

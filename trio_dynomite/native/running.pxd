@@ -8,14 +8,14 @@ from trio_dynomite.native.eviction cimport Evictor
 from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.requests cimport Request
-from trio_dynomite.native.short_strings cimport ShortStrings
+from trio_dynomite.native.server_cache cimport ServerCache
 from trio_dynomite.native.table cimport Command
 
 cdef class Runner:
     cdef Keyspace keyspace
     cdef Placer placer
     cdef Evictor evictor
-    cdef ShortStrings strings  # None unless the records are on a server
+    cdef ServerCache cache  # None unless the records are on a server
     cdef object executor, sender, notice, not_read
     cdef object host, clock  # those of the Python code
     cdef object event_letters  # those from which the keyspace has its classes of events

@@ -17,7 +17,7 @@ from trio_dynomite.native.placing cimport Placer, open_transaction
 from trio_dynomite.native.records cimport IS_OBJECT, Entry, Stamp, stamp_as_int, stamp_from_int
 from trio_dynomite.native.requests cimport ARGUMENTS_MAX, Request, arguments_of, read_packed
 from trio_dynomite.native.ring cimport Place
-from trio_dynomite.native.short_strings cimport ShortStrings
+from trio_dynomite.native.server_cache cimport ServerCache
 from trio_dynomite.native.table cimport IRREGULAR, TRANSACTION, Command
 
 
@@ -32,8 +32,8 @@ cdef class Runner:
         self.notice, self.not_read = notice, not_read
         self.evictor = Evictor(placer, eviction, sender)
         self.host, self.clock = executor.keyspace, executor.keyspace.clock
-        if isinstance(self.keyspace.table.source, ShortStrings):
-            self.strings = self.keyspace.table.source
+        if isinstance(self.keyspace.table.source, ServerCache):
+            self.cache = self.keyspace.table.source
 
     cdef int enter(self) except -1:
         """Read what Python code may have changed."""
@@ -102,7 +102,7 @@ cdef class Runner:
             route.effects = route.owner.batch.effects
         if command.form == TRANSACTION:
             self._run_transaction(route, request, out, resp)
-        elif self.strings is not None:
+        elif self.cache is not None:
             _run_on_server(self, route, command, request, out, resp)
         elif command.native == NULL:
             self._call(route, command, request, out, resp)
@@ -250,21 +250,21 @@ cdef int _run_on_disk(Runner runner, Route route, Command command, Request* requ
 
 
 cdef int _run_on_server(Runner runner, Route route, Command command, Request* request, Buffer* out, int resp) except -1:
-    """Run a command by its native function if all its keys are short strings, or else by its Python function."""
-    cdef ShortStrings strings = runner.strings
-    cdef bint is_native = command.native != NULL, is_blind = is_native and strings.begin_overwrite(request)
+    """Run a command by its native function if all its keys are in the table, or else by its Python function."""
+    cdef ServerCache cache = runner.cache
+    cdef bint is_native = command.native != NULL, is_blind = is_native and cache.begin_overwrite(request)
     cdef Place place = Place(request.slot, 0)
     cdef int at = request.first
     while is_native and at <= request.last:
         if at > request.first:
             runner.placer.ring.locate(request.args[at], request.sizes[at], &place)
-        is_native = strings.table.held(place.slot, request.args[at], request.sizes[at]) != NULL
+        is_native = cache.table.held(place.slot, request.args[at], request.sizes[at]) != NULL
         at += request.step
     try:
         if not (is_native and runner._run_natively(route, command, request, out, resp)):
             runner._call(route, command, request, out, resp)
-            runner.has_news |= strings.has_others_changed()
+            runner.has_news |= cache.has_others_changed()
     finally:
         if is_blind:
-            strings.end_overwrite(request)
+            cache.end_overwrite(request)
     return 0

@@ -315,8 +315,8 @@ cdef class View:
         try:
             return getattr(self.python(), name)(*arguments)
         finally:
-            record = self.access._live(self.site())
-            self.body = None if record is None else self.access.merger.record_at(self.site())[4]
+            record = self.access.store.get(self.slot, self.key)
+            self.body = None if record[1] is None or self.access.has_expired(record) else record[4]
 
     cdef object patch(self, object operation):
         """Change an existing list or stream."""

@@ -1,6 +1,7 @@
 """The keyspace of a store with the native core, whose views of collections and strings are compiled."""
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from attrs import define, field
@@ -37,7 +38,11 @@ class NativeKeyspace(StoreKeyspace):
         assert isinstance(self.store, BodiesInCore)
         access = Access(self.store.merger, self, StoreKeyspace, _VIEWS, NOT_READ)
         self.hash_at, self.set_at, self.sorted_set_at = access.hash_at, access.set_at, access.sorted_set_at
-        self.list_at, self.stream_at = access.list_at, access.stream_at
+        if self.store.capabilities.is_remote:  # its lists and streams note their changes in Python
+            self.list_at = partial(StoreKeyspace.list_at, self)
+            self.stream_at = partial(StoreKeyspace.stream_at, self)
+        else:
+            self.list_at, self.stream_at = access.list_at, access.stream_at
         self.string_at, self.patch = access.string_at, access.patch
         self.kind, self.expires_ms = access.kind, access.expires_ms
         self.expire, self.delete = access.expire, access.delete

@@ -21,7 +21,7 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL, bulk, error
 from trio_dynomite.storage.redis.writes import is_simple
 from trio_dynomite.storage.remote.cache import Entry
-from trio_dynomite.storage.remote.driver import FullError, Head, Outcome, String, head_of
+from trio_dynomite.storage.remote.driver import Change, FullError, Head, Outcome, head_of
 from trio_dynomite.storage.remote.in_core import SplitCache, listed_store_class
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.pipe import LOST
@@ -35,7 +35,7 @@ _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 _BUNDLE_MAX = 3
 _REFUSED = b"refused"
 _ANY = b"any"
-"""In place of the version of a string."""
+"""In place of the version of a record from the core's table."""
 _CACHE_BYTES = 40_000
 """So small that the cache evicts records all the time."""
 
@@ -83,9 +83,9 @@ class SimBundle:
         """Few keys fit, so that a turn needs several bundles."""
         return _BUNDLE_MAX - len(self.keys)
 
-    def add_strings(self, strings: list[String]) -> None:
+    def add_changes(self, changes: list[Change]) -> None:
         """Add keys that replace any version."""
-        for key, _, record, is_blind in strings:
+        for key, _, record, is_blind, _ in changes:
             self.add(key, Entry(record, _ANY, is_blind=is_blind))
 
     def add(self, key: bytes, entry: Entry) -> None:
@@ -141,7 +141,7 @@ class SimListingDriver(SimDriver):
         return {key: record for key, record in both if record is None or is_simple(record)}
 
     def entry_of(self, record: Record | None) -> Entry:
-        """The entry for such a record."""
+        """The entry for a record that the server has."""
         return Entry(record, b"" if record is None else _ANY)
 
     def heads(self, slot: int) -> bytes:
@@ -377,7 +377,7 @@ def held_by(store: RemoteStore) -> dict[int, list[tuple[bytes, Record]]]:
     found: dict[int, list[tuple[bytes, Record]]] = {}
     cached = [key for key, _ in store.cache.items()]
     if isinstance(store.cache, SplitCache):
-        cached += store.cache.strings.all_keys()
+        cached += store.cache.in_core.all_keys()
     for key in {*server.held, *[key for key in cached if key in store.records[store.slot_of(key)]]}:
         found.setdefault(store.slot_of(key), []).append((key, looked_up(store, key)))
     return found

@@ -12,10 +12,14 @@
 A string that replaces a string, or a key that the node has not read, needs no check. The server's log has all
 changes of the transaction or none. Plain commands cost the server a third of what a function call for each
 string would.
+
+The native core encodes the usual strings and its own cells (`native/redis_writes.pyx`), as a second such list
+of commands before EXEC.
 """
 
 from collections.abc import Callable
 from itertools import chain
+from typing import Any
 
 from attrs import define, field
 
@@ -23,13 +27,16 @@ from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRES, EXPIRY, STAMP, VALUE, Record, text
 from trio_dynomite.data.stamp import STAMP_BYTES
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.native import compiled
 from trio_dynomite.protocol.replies import bulk_array
+from trio_dynomite.storage.redis.cells import encode_cell, native_of
 from trio_dynomite.storage.redis.heads import encode_head, has_elements, listed_head
 from trio_dynomite.storage.redis.layout import cells_at, get_head_start, groups_at, heads_at, set_head_start
 from trio_dynomite.storage.redis.library import NAME
+from trio_dynomite.storage.redis.shelf import NATIVE_CELLS
 from trio_dynomite.storage.redis.writes import Command, Held, changes_of, flat, is_simple, keys_of, replace
 from trio_dynomite.storage.remote.cache import Entry
-from trio_dynomite.storage.remote.driver import FullError, Outcome, String, Was
+from trio_dynomite.storage.remote.driver import Change, FullError, Outcome, Was
 from trio_dynomite.storage.servers.handshake import failed, packed, takes_no_writes
 
 
@@ -54,6 +61,7 @@ _NULL_MAX = 5
 _HEAD_SET = b"%%b$%%d\r\n%%b\r\n$%d\r\n%%b\r\n" % STAMP_BYTES
 """The end of the request that sets a plain string's head, after `set_head_start`."""
 _MULTI, _EXEC = packed("MULTI"), packed("EXEC")
+_writes = compiled("redis_writes", "Writes", lambda *_: None)
 
 
 @define(eq=False)
@@ -77,25 +85,23 @@ class Bundle:
     _changes: list[bytes] = field(factory=list)
     _replaced: set[bytes] = field(factory=set)
     """Keys that are replaced completely."""
+    _core: Any = field(init=False)
+
+    def __attrs_post_init__(self) -> None:
+        self._core = _writes(NAME, self._blind, self._replaced, encode_cell, native_of)
 
     @property
     def room(self) -> int:
         """How many more keys it takes."""
-        return _KEYS_MAX - self._keys if self._size < _BYTES_MAX else 0
+        size = self._size if self._core is None else self._size + self._core.size
+        return _KEYS_MAX - self._keys if size < _BYTES_MAX else 0
 
-    def add_strings(self, strings: list[String]) -> None:
-        """Add keys that replace whatever version the server has."""
-        self._keys += len(strings)
-        plain, heads = self._set, self._heads
-        for key, slot, record, is_blind in strings:
-            if is_blind:
-                self._blind[key] = slot
-            if record is None or record[COUNTS] is not None or record[EXPIRY] or record[VALUE] is None:
-                self._add_string(key, slot, record, b"" if record is None else encode_head(record))
-            else:
-                plain += (key, record[VALUE])
-                head = record[STAMP].to_bytes(STAMP_BYTES)
-                heads.append(_HEAD_SET % (set_head_start(slot), len(key), key, head))
+    def add_changes(self, changes: list[Change]) -> None:
+        """Add keys from the core's table."""
+        self._keys += len(changes)
+        for key, slot, record, _, has_cells in self._core.add_usual(changes):
+            add = self._add_whole if has_cells else self._add_string
+            add(key, slot, record, b"" if record is None else encode_head(record))
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""
@@ -108,7 +114,9 @@ class Bundle:
         elif held is None or not held.is_sure or held.head != entry.token:
             held = entry.held = Held(None)
         before = held.record
-        if (
+        if record is not None and type(record[COUNTS]) is NATIVE_CELLS:
+            held.head = self._core.add_cells(key, self.slot_of(key), record, before is None)
+        elif (
             record is None
             or record[COUNTS] is not None
             or record[EXPIRY]
@@ -133,16 +141,19 @@ class Bundle:
         if record is not None and before is not None:
             changes = changes_of(key, record, before)
         if changes is not None:
-            self._add_changes(key, slot, held, head, changes)
+            self._add_parts(key, slot, held, head, changes)
         elif held.is_sure and is_simple(record) and is_simple(before):
             self._add_string(key, slot, record, head)
         else:
-            self._others.append(replace(key, slot, record, head))
-            self._size += len(self._others[-1])
-            self._replaced.add(key)
+            self._add_whole(key, slot, record, head)
         return head
 
-    def _add_changes(self, key: bytes, slot: int, held: Held, head: bytes, changes: list[Command]) -> None:
+    def _add_whole(self, key: bytes, slot: int, record: Record | None, head: bytes) -> None:
+        self._others.append(replace(key, slot, record, head))
+        self._size += len(self._others[-1])
+        self._replaced.add(key)
+
+    def _add_parts(self, key: bytes, slot: int, held: Held, head: bytes, changes: list[Command]) -> None:
         before = held.record
         assert before is not None
         needed = _NOWHERE
@@ -180,11 +191,13 @@ class Bundle:
             parts.append(bulk_array((b"DEL", *self._gone)))
         parts += self._others
         parts += self._heads
+        commands, count, change = (b"", 0, b"") if self._core is None else self._core.take()
+        count += len(parts) + bool(self._changed) + bool(change) + 1
+        parts.append(commands)
         if self._changed:
-            count = b"%d" % len(self._changed)
-            parts.append(bulk_array((b"FCALL", _CHANGES, count, *self._changed, *self._changes)))
-        parts.append(_EXEC)
-        return b"".join(parts), len(parts)
+            keys = b"%d" % len(self._changed)
+            parts.append(bulk_array((b"FCALL", _CHANGES, keys, *self._changed, *self._changes)))
+        return b"".join([*parts, change, _EXEC]), count
 
     def done(self, replies: list[bytes]) -> Outcome:
         """Take the replies. Raises ProtocolError if it failed."""
@@ -208,13 +221,15 @@ class Bundle:
         return next(filter(failed, chain(replies, last.splitlines(keepends=True))), last)
 
     def _refused(self, last: bytes) -> list[bytes]:
-        """Return the keys whose server version was not the expected one: the numbers at the end of all
+        """Return the keys whose server version was not the expected one: the arrays at the end of all
         replies."""
-        if not self._changed:
-            return []
-        keys = self._changed[::_KEYS_EACH]
-        numbers = last.split(b"\r\n")[-1 - len(keys) : -1]
-        return [key for key, number in zip(keys, numbers, strict=True) if number != _CHANGED]
+        refused = []
+        for keys in filter(None, (self._core and self._core.changed, self._changed[::_KEYS_EACH])):
+            last, _, numbers = last.rpartition(b"*")
+            if numbers.count(_CHANGED) < len(keys):
+                both = zip(keys, numbers.split()[1:], strict=True)
+                refused += [key for key, number in both if number != _CHANGED]
+        return refused
 
     def _was(self, key: bytes, reply: bytes, beside: list[bytes]) -> Was:
         """Return what a head says about an overwritten key. `beside` collects the node's keys to delete."""

@@ -13,7 +13,8 @@ from typing import Any, Literal
 import hiredis
 from attrs import frozen
 
-from trio_dynomite.data.record import VALUE, Record, digest
+from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.record import COUNTS, VALUE, Record, digest
 from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.replies import bulk_array
 from trio_dynomite.storage.redis.bundle import Bundle, mistake_in
@@ -29,6 +30,7 @@ from trio_dynomite.storage.redis.layout import (
 )
 from trio_dynomite.storage.redis.library import NAME
 from trio_dynomite.storage.redis.reads import record_in, string_in
+from trio_dynomite.storage.redis.shelf import NATIVE_CELLS
 from trio_dynomite.storage.redis.writes import Held
 from trio_dynomite.storage.remote.cache import Entry
 from trio_dynomite.storage.remote.driver import Head, Reply
@@ -46,6 +48,7 @@ class RedisDriver:
     """Implements `remote.driver.ListingDriver` for Redis and Valkey."""
 
     slot_of: Callable[[bytes], int]
+    has_core: bool = NATIVE_CELLS is not None
 
     def refusal(self, key: bytes) -> str | None:
         """Refuse keys that begin like the node's own."""
@@ -64,8 +67,10 @@ class RedisDriver:
     def found(self, key: bytes, reply: Reply) -> Entry:
         """Return the record. Without a head, another program has written the key."""
         answer = _value_in(reply, "read a key")
-        record = record_in(key, answer)
+        record = record_in(key, answer, NATIVE_CELLS if self.has_core else ShelvedCells)
         head = answer[0] or b""
+        if head and record is not None and type(record[COUNTS]) is NATIVE_CELLS:
+            record[COUNTS].begin_notes(head, record)
         uncounted = None if head or record is None else digest(record)
         entry = Entry(record, head, held=Held(record, head, True), uncounted=uncounted)
         if head and answer[1] == b"none" and (record is None or record[VALUE] is None):

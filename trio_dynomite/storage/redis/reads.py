@@ -6,7 +6,7 @@ by another program, and counts as older than any write of a node. A module's val
 the server lacks that module, the payload is stored beside the key.
 """
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import Any
 
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells
@@ -22,14 +22,15 @@ from trio_dynomite.storage.redis.shelf import RedisShelf, adopt
 
 _STRING = "string"
 _OWN = (LIST, STREAM, HASH, SET, SORTED_SET)
+NewCells = Callable[[str], Cells]
 
 
-def record_in(key: bytes, answer: list[Any]) -> Record | None:
+def record_in(key: bytes, answer: list[Any], new_cells: NewCells = ShelvedCells) -> Record | None:
     """Return the record in the replies to `read`; None if the key is unknown."""
     head, kind, native, *beside = answer
     type_ = kind.decode()
     if head is None:
-        return _foreign(key, type_, native)
+        return _foreign(key, type_, native, new_cells)
     record = decode_head(head)
     summary, value = record[COUNTS], record[VALUE]
     if isinstance(summary, BodyHead) and summary.kind == OPAQUE and value is not None:
@@ -38,7 +39,10 @@ def record_in(key: bytes, answer: list[Any]) -> Record | None:
         return _without_value(record)
     if isinstance(summary, BodyHead):
         cells, groups = beside
-        return (*record[:COUNTS], _body(key, summary, native if value is not None else None, cells, groups))
+        elements = (native if value is not None else None) or []
+        if summary.kind in (LIST, STREAM):
+            return (*record[:COUNTS], _sequence(key, summary, elements, groups))
+        return (*record[:COUNTS], _cells(key, new_cells(summary.kind), summary.made, elements, cells))
     return record if value is not True else (record[STAMP], native, *record[VALUE + 1 :])
 
 
@@ -71,23 +75,20 @@ def _without_value(record: Record) -> Record | None:
     return (stamp, None, expiry, expires_ms, (extra.made or None) if isinstance(extra, BodyHead) else extra)
 
 
-def _foreign(key: bytes, type_: str, native: Any) -> Record | None:
+def _foreign(key: bytes, type_: str, native: Any, new_cells: NewCells) -> Record | None:
     if type_ == _STRING:
         return (FOREIGN, native, 0, 0, None)
     if native is None:
         return None
     if type_ not in _OWN:
         return (FOREIGN, type_, 0, 0, _adopted(key, OpaqueBody(type_, native)))
-    stamp = FOREIGN if type_ in (LIST, STREAM) else 0
-    return (stamp, type_, 0, 0, _body(key, BodyHead(type_, made=FOREIGN), native, [], None))
+    if type_ in (LIST, STREAM):
+        return (FOREIGN, type_, 0, 0, _sequence(key, BodyHead(type_), native, None))
+    return (0, type_, 0, 0, _cells(key, new_cells(type_), FOREIGN, native, []))
 
 
-def _body(key: bytes, summary: BodyHead, native: Any, cells: list[bytes], groups: bytes | None) -> Any:
-    if summary.kind == LIST:
-        return _list(key, native or [])
-    if summary.kind == STREAM:
-        return _stream(key, summary, native or [], groups)
-    return _cells(key, summary, native or [], cells)
+def _sequence(key: bytes, summary: BodyHead, native: list[Any], groups: bytes | None) -> Any:
+    return _list(key, native) if summary.kind == LIST else _stream(key, summary, native, groups)
 
 
 def _list(key: bytes, native: list[bytes]) -> ListBody:
@@ -117,10 +118,9 @@ def _id_in(text: bytes) -> int:
     return int(milliseconds) << SEQUENCE_BITS | int(sequence)
 
 
-def _cells(key: bytes, summary: BodyHead, native: list[bytes], listed: list[bytes]) -> Cells:
-    """Return the cells with their native values, and the sums of those that were found."""
-    kind = summary.kind
-    body = ShelvedCells(kind)
+def _cells(key: bytes, body: Cells, made: int, native: list[bytes], listed: list[bytes]) -> Cells:
+    """Fill a new body with the cells and their native values. Its sums are of those that were found."""
+    kind = body.kind
     values = dict(_elements(kind, native))
     for element, data in zip(listed[::2], listed[1::2], strict=True):
         cell = decode_cell(kind, data, values.pop(element, None))
@@ -128,8 +128,9 @@ def _cells(key: bytes, summary: BodyHead, native: list[bytes], listed: list[byte
             body.put(element, cell)
     for element, value in values.items():
         body.put(element, (FOREIGN, value_in(kind, value), 0, 0, None))
-    body.made = summary.made
-    adopt(key, body)
+    body.made = made
+    if type(body) is ShelvedCells:
+        adopt(key, body)
     return body
 
 

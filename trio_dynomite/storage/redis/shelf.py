@@ -1,7 +1,8 @@
 """Containers that note what changes, so that only the changes are written to the server.
 
 They are in memory and have every element. Each has `taken()`, which returns the changes since the last write.
-A body gets such containers (`adopt`) after it was written completely once.
+A body gets such containers (`adopt`) after it was written completely once. The native core's cells note their
+changes themselves.
 """
 
 from collections.abc import Iterable
@@ -13,7 +14,10 @@ from trio_dynomite.data.record import Record
 from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.shelf import MemoryShelf
 from trio_dynomite.data.sized import SizedEntries, SizedSequence
+from trio_dynomite.native import compiled
 
+NATIVE_CELLS = compiled("cells", "NativeCells", None)
+"""The class of the core's cells; None without the core."""
 _MARK = b"\x01trio-dynomite"
 _NOTES_FEW = 16
 """The number of list operations that are always worth sending, however short the list is."""

@@ -10,7 +10,7 @@ from attrs import define, field
 from trio_dynomite.data.record import Record, newest
 from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.remote.cache import Commit, Entry
-from trio_dynomite.storage.remote.driver import Bundle, FullError, ListingDriver, Reply, String, Was
+from trio_dynomite.storage.remote.driver import Bundle, Change, FullError, ListingDriver, Reply, Was
 from trio_dynomite.storage.remote.store import RemoteStore, cut
 from trio_dynomite.storage.servers.pipe import LOST
 
@@ -25,7 +25,7 @@ class Parcel:
     bundle: Bundle
     entries: list[tuple[bytes, Entry]] = field(factory=list)
     commits: list[Commit] = field(factory=list)
-    strings: list[String] = field(factory=list)
+    changes: list[Change] = field(factory=list)
     sending: int | None = None
     """The number of the sending that it ends (`in_core.py`)."""
 
@@ -91,7 +91,7 @@ class BatchedStore(RemoteStore):
     def _send_parcel(self) -> None:
         parcel, self._parcel = self._parcel, None
         if parcel is not None:
-            self.sent += len(parcel.entries) + len(parcel.strings)
+            self.sent += len(parcel.entries) + len(parcel.changes)
             request, count = parcel.bundle.request()
             self._unanswered += len(request)
             self.is_congested |= self._unanswered > UNANSWERED_MAX
@@ -112,13 +112,13 @@ class BatchedStore(RemoteStore):
             outcome = parcel.bundle.done(replies)
         except FullError as why:
             self._overwrote(why.was)
-            self._answered(parcel, is_refused=True)
+            self._answered(parcel, is_full=True)
             self._not_taken(sent, commits, str(why))
             return
         except MISTAKES as mistake:
             self.connection.close(str(mistake) or repr(mistake))
             return
-        self._answered(parcel, is_refused=False)
+        self._answered(parcel, outcome.refused)
         if outcome.leftovers is not None:
             self.connection.send(outcome.leftovers, lambda reply: None)
         if outcome.was:
@@ -130,8 +130,8 @@ class BatchedStore(RemoteStore):
     def _begin_sending(self) -> None:
         """Put the turn's changes of keys without an entry into parcels. Here, all have one."""
 
-    def _answered(self, parcel: Parcel, *, is_refused: bool) -> None:
-        """Process the server's answer for those keys."""
+    def _answered(self, parcel: Parcel, refused: Sequence[bytes] = (), *, is_full: bool = False) -> None:
+        """Process the server's answer for those keys. It has `refused` some, or all if it `is_full`."""
 
     def _refused(
         self, keys: set[bytes], sent: list[tuple[bytes, Entry]], commits: set[Commit]
@@ -139,9 +139,7 @@ class BatchedStore(RemoteStore):
         """Read the keys of which the server has other versions."""
         for key, entry in sent:
             if key in keys:
-                entry.commits += commits
-                for commit in commits:
-                    commit.left += 1
+                entry.hold_up(commits)
                 self._read_again(key)
         return [(key, entry) for key, entry in sent if key not in keys]
 

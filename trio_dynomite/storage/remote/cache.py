@@ -5,7 +5,7 @@ old one is dropped at the end of a turn, so nothing disappears while a command r
 pinned until their request has run, and changed entries stay until the server has them.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, overload
 
 from attrs import define, field
@@ -59,6 +59,12 @@ class Entry:
     """The head of a record that counts as live, although the server has expired or evicted its value."""
     weight: int = 0
     """The bytes with which it was last counted."""
+
+    def hold_up(self, commits: Iterable[Commit]) -> None:
+        """Let these commits wait until the entry is written again."""
+        for commit in commits:
+            self.commits.append(commit)
+            commit.left += 1
 
 
 @define(eq=False)

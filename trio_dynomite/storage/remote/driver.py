@@ -13,9 +13,9 @@ from trio_dynomite.storage.remote.cache import Entry
 Was = tuple[bytes, int, int, bool, int]
 """An existing key, the newest timestamp in its record, the record's digest, whether it has no value, and its
 expiry time."""
-String = tuple[bytes, int, Record | None, bool]
-"""A changed key that has no entry, its slot, its record, and whether that overwrites one that was not read.
-Both the record and the server's version are a string, a tombstone or nothing."""
+Change = tuple[bytes, int, Record | None, bool, bool]
+"""A changed key that has no entry, its slot, its record, whether that overwrites one that was not read, and
+whether the server has cells. Each version is a string, a tombstone, nothing, or the core's cells."""
 Reply = Any
 """A server's reply as the connection returns it, or LOST."""
 
@@ -168,8 +168,8 @@ class Bundle(Protocol):
     def add(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""
 
-    def add_strings(self, strings: list[String]) -> None:
-        """Add keys that replace whatever version the server has."""
+    def add_changes(self, changes: list[Change]) -> None:
+        """Add keys whose earlier changes may be unanswered. Only cells can be refused."""
 
     def request(self) -> tuple[bytes, int]:
         """Return the request that writes the entries, and its number of replies."""
@@ -211,7 +211,7 @@ class ListingDriver(CalendarDriver, Protocol):
         them. Raises ProtocolError."""
 
     def entry_of(self, record: Record | None) -> Entry:
-        """Return the entry for such a record."""
+        """Return the entry for a record that the server has."""
 
     def heads(self, slot: int) -> bytes:
         """Return the request for the heads of all keys in a slot."""

@@ -217,13 +217,16 @@ class RemoteStore(Store):
             self.observe(newest(found.record))
         entry = self.cache.find(key)
         if entry is None:
-            self.cache.keep(key, found)
-            if found.vanished is not None:
-                self._vanished(key, found)
+            self._keep(key, found)
         else:
             self._reconcile(key, entry, found)
         if key not in self.cache.locked:
             self._serve(key)
+
+    def _keep(self, key: bytes, found: Entry) -> None:
+        self.cache.keep(key, found)
+        if found.vanished is not None:
+            self._vanished(key, found)
 
     def _vanished(self, key: bytes, entry: Entry) -> None:
         """Count a key whose value the server has removed by itself. Only listed keys are counted."""

@@ -7,6 +7,7 @@ from typing import Any
 from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.cells import Cells
+from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, digest
 from trio_dynomite.data.sequence import ListBody
@@ -16,8 +17,8 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.expiry import expire
-from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.native_keyspace import keyspace_class
 from trio_dynomite.storage.redis.driver import RedisDriver
 from trio_dynomite.storage.remote.in_core import listed_store_class
 from trio_dynomite.storage.remote.store import RemoteStore
@@ -38,7 +39,7 @@ class Node:
         self.clock.advance(now_ms)
         self.keys: set[bytes] = set()
         self.store = self.make_store()
-        self.ks = StoreKeyspace(self.store, self.clock, self.clock.next(), rng=Random(1))
+        self.ks = keyspace_class(self.store)(self.store, self.clock, self.clock.next(), rng=Random(1))
 
     def make_store(self) -> Store:
         return MemoryStore(SLOT_OF)
@@ -90,13 +91,15 @@ class Node:
 class RemoteNode(Node):
     """One node with its records on a server."""
 
+    cache_bytes = 64 << 20
+
     def __init__(self, wire: SyncConnection, number: int = 1, now_ms: int = NOW) -> None:
         self.wire = wire
         super().__init__(number, now_ms)
 
     def make_store(self) -> RemoteStore:
         driver, make = RedisDriver(SLOT_OF), listed_store_class()
-        store = make(SLOT_OF, driver=driver, cache_bytes=64 << 20, now_ms=lambda: self.now_ms)
+        store = make(SLOT_OF, driver=driver, cache_bytes=self.cache_bytes, now_ms=lambda: self.now_ms)
         store.connection = self.wire
         return store
 
@@ -130,9 +133,9 @@ def plain(record: Record) -> Any:
     told: Any = body
     if isinstance(body, Cells):
         cells = sorted([(element, repr(cell)) for element, cell in body.cells.items()])
-        told = (body.kind, body.made, body.live, body.dead, body.due_ms, body.sum, cells)
+        told = (body.kind, body.made, body.live, body.dead, body.due_ms, body.sum & SUM_MASK, cells)
     elif isinstance(body, ListBody):
         told = list(body.items)
     elif isinstance(body, StreamBody | OpaqueBody):
         told = body.pack()
-    return (*record[:COUNTS], told, digest(record))
+    return (*record[:COUNTS], told, digest(record) & SUM_MASK)

@@ -19,6 +19,7 @@ class SyncConnection:
         self._scanner = new_scanner()
         self._unsent: list[bytes] = []
         self._waiting: deque[Callable[[Any], None]] = deque()
+        self._replies: deque[bytes] = deque()
         self.sent = 0
         """Bytes."""
         self.closed: str | None = None
@@ -56,6 +57,19 @@ class SyncConnection:
                 self._wire.sendall(data)
             for reply in self._scanner.feed(self._wire.recv(1 << 20)):
                 self._waiting.popleft()(reply)
+        assert self.closed is None, self.closed
+
+    def deliver(self) -> None:
+        """Let the server run all requests, and keep their replies for `answer`."""
+        self._wire.sendall(b"".join(self._unsent))
+        self._unsent = []
+        while len(self._replies) < len(self._waiting):
+            self._replies += self._scanner.feed(self._wire.recv(1 << 20))
+
+    def answer(self, most: int) -> None:
+        """Give some of the kept replies."""
+        for _ in range(min(most, len(self._replies))):
+            self._waiting.popleft()(self._replies.popleft())
         assert self.closed is None, self.closed
 
     def cut(self, arriving: int, answered: int) -> None:

@@ -1,4 +1,5 @@
-"""The short strings of a store on a server, in the core's table (`storage/remote/in_core.py` has the rules).
+"""The short strings, hashes, sets and sorted sets of a store on a server, in the core's table
+(`storage/remote/in_core.py` has the rules).
 
 Native functions run only on these keys (`running.pyx`).
 """
@@ -6,12 +7,14 @@ Native functions run only on these keys (`running.pyx`).
 cimport cython
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 
+from trio_dynomite.native.body cimport Body, due_ms, size_of
+from trio_dynomite.native.cells cimport is_native
 from trio_dynomite.native.clocked cimport Clocked
 from trio_dynomite.native.keys cimport HIDDEN_MARK, mark_size
 from trio_dynomite.native.keyspace cimport parse_number
 from trio_dynomite.native.records cimport (
-    DELETED, HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_KNOWN, WAS_USED, Entry, Places, Table, date_of, key_of,
-    stamp_from_int,
+    DELETED, HAS_VALUE, IS_ABSENT, IS_CHANGED, IS_DATED, IS_KNOWN, IS_OBJECT, WAS_USED, Entry, Places, Stamp, Table,
+    date_of, is_older, key_of, stamp_from_int,
 )
 from trio_dynomite.native.requests cimport Request
 from trio_dynomite.native.table cimport Command
@@ -20,11 +23,14 @@ from trio_dynomite.native.records import is_unboxed
 
 cdef enum:
     VALUE_MAX = 2048  # a change of the expiry time sends the value again, which costs little up to here
+    BODIES_MIN = 16  # that the cache has room for. It would drop a larger one after each use
+    RECORD_BYTES = 400  # of a collection's tuple, entry and notes
 
 cdef int64_t LIFETIME_MAX = 1_000_000_000_000  # in any unit, far from an overflow
 
 cdef enum:  # more flags of an entry
     IS_BLIND = 16  # it overwrites a record that was not read
+    HAS_CELLS = 32  # the server has a collection, or will after the last sending
     NUMBER_AT = 8  # the bits from here on have the number of its last sending
     NUMBER_MASK = 0xFFFFFF
 
@@ -50,14 +56,8 @@ cdef bint _is_lifetime(Request* request, int at) noexcept:
     return parse_number(request.args[at], request.sizes[at], &number) and 0 < number < LIFETIME_MAX
 
 
-cdef inline bint _fits(bytes key, tuple record) except -1:
-    if mark_size(key, len(key)) == HIDDEN_MARK:  # the store keeps an index of these
-        return False
-    return record is None or (is_unboxed(record) and (record[1] is None or len(<bytes>record[1]) <= VALUE_MAX))
-
-
 @cython.final
-cdef class ShortStrings(Clocked):
+cdef class ServerCache(Clocked):
     """The records in the table, and their state."""
 
     def __init__(self, Table table not None, store, home_of, frozenset passed not None) -> None:
@@ -67,6 +67,7 @@ cdef class ShortStrings(Clocked):
         self.cache, self.pins, self.home_of, self.passed = store.cache, store.cache.pins, home_of, passed
         self.plan, self.refusal = store.expiry_index.plan, store.driver.refusal
         self.changed, self.outgrown = [], []
+        self.is_split, self.body_max = True, store.cache_bytes // BODIES_MIN
 
     def count_in(self, list listed not None) -> None:
         """Count new and removed records in these slots."""
@@ -117,11 +118,25 @@ cdef class ShortStrings(Clocked):
     cdef int touch(self, int slot, const uint8_t* key, size_t size) except -1:
         cdef Entry* entry = self.table.held(slot, key, size)
         cdef bytes name = key[:size]
-        if entry.form & IS_DATED and entry.form & HAS_VALUE and date_of(entry).expires_ms:
+        cdef tuple record
+        if entry.form & IS_OBJECT:
+            record = self.table.record(entry)
+            if record[3]:
+                self.plan(name, record[3])
+            if is_native(record[4]) and due_ms(<Body>record[4]):
+                self.plan(name, due_ms(<Body>record[4]))
+        elif entry.form & IS_DATED and entry.form & HAS_VALUE and date_of(entry).expires_ms:
             self.plan(name, date_of(entry).expires_ms)
-        if entry.value_size > VALUE_MAX:
+        if not self._fits(name, record) if entry.form & IS_OBJECT else entry.value_size > VALUE_MAX:
             self.outgrown.append(name)
         return self._count(slot, name, entry)
+
+    cdef bint _fits(self, bytes key, tuple record) except -1:
+        if mark_size(key, len(key)) == HIDDEN_MARK:  # the store keeps an index of these
+            return False
+        if record is not None and is_native(record[4]):
+            return _bytes_of(<Body>record[4]) <= self.body_max
+        return record is None or (is_unboxed(record) and (record[1] is None or len(<bytes>record[1]) <= VALUE_MAX))
 
     cdef int _count(self, int slot, bytes key, Entry* entry) except -1:
         """Note a change, as `ListedSlot.__setitem__` does."""
@@ -130,6 +145,8 @@ cdef class ShortStrings(Clocked):
             self.changed.append((slot, key))
             self.has_changes = True
         entry.listed |= WAS_USED | IS_CHANGED
+        if entry.form & IS_OBJECT and not entry.listed & HAS_CELLS and self._is_sent(entry):
+            self.outgrown.append(key)  # the reply to a blind write may delete the cells at this key
         if (entry.form == IS_ABSENT) == (entry.listed & IS_KNOWN != 0):
             entry.listed ^= IS_KNOWN
             listed.size += -1 if entry.form == IS_ABSENT else 1
@@ -163,14 +180,15 @@ cdef class ShortStrings(Clocked):
 
     def keep(self, int slot, bytes key not None, tuple record) -> bool:
         """Add a record that the server has. Return False if it does not belong here."""
-        if not _fits(key, record):
+        if not self._fits(key, record):
             return False
-        self._keep(self.table.checked(slot), key, record).listed = WAS_USED | (0 if record is None else IS_KNOWN)
+        cdef Entry* entry = self._keep(self.table.checked(slot), key, record)
+        entry.listed = WAS_USED | (0 if record is None else IS_KNOWN) | (HAS_CELLS if entry.form & IS_OBJECT else 0)
         return True
 
     def put(self, int slot, bytes key not None, tuple record) -> bool:
         """Change or remove a record. Return False unless the old one is here, and the new one belongs here."""
-        if self._held(slot, key) == NULL or not _fits(key, record):
+        if self._held(slot, key) == NULL or not self._fits(key, record):
             return False
         self._count(slot, key, self._keep(slot, key, record))
         return True
@@ -180,16 +198,23 @@ cdef class ShortStrings(Clocked):
             self.table.renew(slot, key, len(key), NULL, IS_ABSENT, 0)
         if record is not None:
             self.slots[slot][key] = record
-        return self.table.held(slot, key, len(key))
+        cdef Entry* entry = self.table.held(slot, key, len(key))
+        self._weigh(entry, record)
+        return entry
+
+    cdef int _weigh(self, Entry* entry, tuple record) except -1:
+        if entry.form & IS_OBJECT and is_native(record[4]):
+            self.table.resize(entry, RECORD_BYTES + 2 * entry.key_size + _bytes_of(<Body>record[4]), 0)
+        return 0
 
     def remove(self, int slot, bytes key not None):
-        """Take a key out of the table. Return its record, whether it is changed, whether it is blind, and the
-        number of its unanswered sending or None. Return None if the table does not have the key."""
+        """Take a key out of the table. Return its `Change`, whether it is changed, and the number of its
+        unanswered sending or None. Return None if the table does not have the key."""
         cdef Entry* entry = self._held(slot, key)
         if entry == NULL:
             return None
         number = entry.listed >> NUMBER_AT if self._is_sent(entry) else None
-        state = _record_of(self.table, entry), entry.listed & IS_CHANGED != 0, entry.listed & IS_BLIND != 0, number
+        state = _change_of(self.table, slot, key, entry), entry.listed & IS_CHANGED != 0, number
         self.table.forget(slot, key, len(key))
         return state
 
@@ -201,16 +226,18 @@ cdef class ShortStrings(Clocked):
         cdef uint32_t at
         cdef list left = []
         cdef bytes key
-        clock = stamp_from_int(floor).clock
+        cdef Stamp stamp = stamp_from_int(floor)
         for at in range(places.size):
             entry = places.entries[at]
-            if places.tags[at] <= DELETED or entry.form == IS_ABSENT or entry.clock > clock:
+            if places.tags[at] <= DELETED or entry.form == IS_ABSENT:
+                continue
+            if not entry.form & IS_OBJECT and entry.clock > stamp.clock:
                 continue
             key = key_of(entry)[:entry.key_size]
-            if max(entry.clock, date_of(entry).clock) >= clock or entry.listed & IS_CHANGED or self._is_sent(entry):
+            if not is_older(self.table, entry, stamp, floor) or entry.listed & IS_CHANGED or self._is_sent(entry):
                 left.append(key)
             else:
-                self._keep(slot, key, None).listed = 0
+                self._keep(slot, key, None).listed &= HAS_CELLS
         return left
 
     def all_keys(self) -> list[bytes]:
@@ -224,13 +251,12 @@ cdef class ShortStrings(Clocked):
         return [key for _, key in self.changed]
 
     def take_outgrown(self) -> list[bytes]:
-        """Return the keys whose values have become too long for the table."""
+        """Return the keys whose changes must be sent from an entry."""
         outgrown, self.outgrown = self.outgrown, []
         return outgrown
 
     def take(self) -> tuple[int, list]:
-        """Return the number of a new sending, and its keys, each with its slot, its record, and whether it is
-        blind. They stay in the table until that number is answered."""
+        """Return the number of a new sending, and its changes. They stay in the table until that is answered."""
         cdef list changes = []
         cdef uint32_t number = (self.sent + 1) & NUMBER_MASK
         cdef Entry* entry
@@ -238,8 +264,11 @@ cdef class ShortStrings(Clocked):
         for slot, key in self.changed:
             entry = self.table.held(slot, key, len(key))
             if entry != NULL and entry.listed & IS_CHANGED:
-                changes.append((key, slot, _record_of(self.table, entry), entry.listed & IS_BLIND != 0))
+                changes.append(_change_of(self.table, slot, key, entry))
                 entry.listed = number << NUMBER_AT | entry.listed & (WAS_USED | IS_KNOWN)
+                if entry.form & IS_OBJECT:
+                    entry.listed |= HAS_CELLS
+                    self._weigh(entry, self.table.record(entry))
         self.changed, self.has_changes = [], False
         if changes:
             self.sent = number
@@ -260,3 +289,11 @@ cdef class ShortStrings(Clocked):
 
 cdef inline object _record_of(Table table, Entry* entry):
     return None if entry.form == IS_ABSENT else table.record(entry)
+
+
+cdef inline tuple _change_of(Table table, int slot, bytes key, Entry* entry):
+    return key, slot, _record_of(table, entry), entry.listed & IS_BLIND != 0, entry.listed & HAS_CELLS != 0
+
+
+cdef inline int64_t _bytes_of(Body body) noexcept:
+    return size_of(body) + (0 if body.trees == NULL else body.trees.dead_size)
