@@ -91,8 +91,8 @@ class Connection:
     # Called by the session
 
     def write(self, data: bytes) -> None:
-        """Send `data` to the client once the gate allows it."""
-        self.node.reply_gate.guard(self._hear)(data)
+        """Send `data` to the client once the gate allows it. If it never will, close the connection."""
+        self.node.reply_gate.guard(self._hear, self.close)(data)
 
     def close(self, reason: str = "closed here") -> None:
         """Close the connection from the node's side."""

@@ -51,6 +51,8 @@ _FLUSHES_MAX = 100
 PEER_PORT = 1
 """The peer port of every node. Their hosts are their names."""
 Turn = Callable[[Callable[[], None]], None]
+_Reply = tuple[Callable[[], None], Callable[[], None]]
+"""What sends a reply, and what happens if it is dropped."""
 
 
 @define(eq=False)
@@ -58,15 +60,17 @@ class ReplyGate:
     """The replies of one run of a node."""
 
     gate: Gate | None = None
-    _replies: list[Callable[[], None]] = field(factory=list)
+    _replies: list[_Reply] = field(factory=list)
     """Replies of this turn."""
-    _kept: deque[tuple[int, list[Callable[[], None]]]] = field(factory=deque)
+    _kept: deque[tuple[int, list[_Reply]]] = field(factory=deque)
 
-    def guard(self, on_reply: Callable[[bytes], None]) -> Callable[[bytes], None]:
-        """Wrap `on_reply`: it is called once the gate allows the reply."""
+    def guard(
+        self, on_reply: Callable[[bytes], None], on_dropped: Callable[[], None] = lambda: None
+    ) -> Callable[[bytes], None]:
+        """Wrap `on_reply`: it is called once the gate allows the reply. Otherwise, `on_dropped` is."""
         if self.gate is None:
             return on_reply
-        return lambda reply: self._replies.append(lambda: on_reply(reply))
+        return lambda reply: self._replies.append((lambda: on_reply(reply), on_dropped))
 
     def end_turn(self) -> None:
         """End a turn, after its writes were committed."""
@@ -78,20 +82,22 @@ class ReplyGate:
                 self.gate.held.append(self)
             self._kept.append((self.gate.made, replies))
             return
-        for send in replies:
+        for send, _ in replies:
             send()
 
     def release(self, safe: int) -> None:
         """Send the replies up to the commit `safe`."""
         while self._kept and self._kept[0][0] <= safe:
-            for send in self._kept.popleft()[1]:
+            for send, _ in self._kept.popleft()[1]:
                 send()
         if self._kept and self.gate is not None:
             self.gate.held.append(self)
 
     def refuse(self, number: int) -> None:
         """Drop the replies since the commit `number`, which could not be stored."""
-        self._kept = deque([kept for kept in self._kept if kept[0] < number])
+        while self._kept and self._kept[-1][0] >= number:
+            for _, on_dropped in self._kept.pop()[1]:
+                on_dropped()
 
 
 @define(eq=False, repr=False)
