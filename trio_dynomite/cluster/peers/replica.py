@@ -81,13 +81,9 @@ class Replica:
             if key and not self.store.missing([key]):
                 keyspace.expire_if_due(key, min(milliseconds(clock << NODE_BITS), keyspace.now_ms))
 
-    def merge_floor(self, slot: int, floor: int) -> None:
-        """Apply a peer's last flush of a slot."""
-        self.merge_floors([(slot, floor)])
-
     def merge_floors(self, floors: Iterable[tuple[int, int]]) -> None:
-        """The same for several slots. Adjacent ones are flushed together, because a store may look at its
-        whole cache each time."""
+        """Apply a peer's last flushes of some slots. Adjacent ones are flushed together, because a store may
+        look at its whole cache each time."""
         keyspace, store = self.keyspace, self.keyspace.store
         runs: list[tuple[int, int, int]] = []
         for slot, floor in floors:

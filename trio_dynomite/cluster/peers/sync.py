@@ -166,7 +166,7 @@ class Sync:
             self.roster.store.early_cutoffs[self] = self._early_cutoff
             self._next()
             return
-        self.roster.replica.merge_floor(slot, floor)
+        self.roster.replica.merge_floors([(slot, floor)])
         if self._cleaned is not None:
             assert self._parts is not None
             if page.limits and self._part_cutoff > self.roster.store.cutoffs[slot]:  # else both are equal

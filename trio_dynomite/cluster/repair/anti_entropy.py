@@ -291,9 +291,9 @@ class AntiEntropy:
             self.roster.syncs.copy_again(acceptor.peer, slots)
             answer(None)
             return
+        replica.merge_floors([(one.slot, unpack(one.floor)) for one in page])
         for one in page:
             slot, cutoff = one.slot, unpack(one.cutoff)
-            replica.merge_floor(slot, unpack(one.floor))
             self.tombstones.adopt(slot, cutoff)
             limits = (slot, pack(store.floors[slot]), pack(store.cutoffs[slot]))
             if store.cutoffs[slot] > cutoff:

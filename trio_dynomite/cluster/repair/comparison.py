@@ -293,9 +293,9 @@ class Comparison:
 
     def _merge(self, answer: list[SlotDifference]) -> None:
         replica = self.whole.roster.replica
+        replica.merge_floors([(part.slot, unpack(part.floor)) for part in answer])
         for part in answer:
             slot, cutoff = part.slot, unpack(part.cutoff)
-            replica.merge_floor(slot, unpack(part.floor))
             self.whole.take_cutoff(slot, cutoff)
             self.records += replica.merge_records(part.effects, {slot: cutoff})
             self._pace(part.weight)
