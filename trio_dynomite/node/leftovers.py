@@ -30,7 +30,7 @@ def is_cache(settings: Settings) -> bool:
     return settings.is_passthrough or settings.storage.engine == kinds.MEMCACHED
 
 
-def engine_of(settings: Settings) -> str:
+def directory_engine(settings: Settings) -> str:
     """The node's engine as its directory knows it, where an external Redis is another than a managed one."""
     is_external = settings.storage.engine == kinds.REDIS and settings.redis.address is not None
     return EXTERNAL if is_external and not is_cache(settings) else settings.storage.engine
@@ -45,7 +45,7 @@ def uses_files(settings: Settings) -> bool:
 
 def leftovers_of(settings: Settings, name: str) -> Leftovers:
     """Look into the directory of node `name`, whose own settings these are."""
-    path, engine = Path(settings.storage.path, name), engine_of(settings)
+    path, engine = Path(settings.storage.path, name), directory_engine(settings)
     last = read_last_run(path)
     is_checked = not (is_cache(settings) or settings.storage.accept_loss)
     if is_checked and last and last.engine == EXTERNAL != engine:

@@ -26,7 +26,7 @@ from trio_dynomite.native import compiled
 from trio_dynomite.network.hub.clock import wall_ms
 from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
-from trio_dynomite.node.leftovers import check_leftovers, engine_of, is_cache, leftovers_of, uses_files
+from trio_dynomite.node.leftovers import check_leftovers, directory_engine, is_cache, leftovers_of, uses_files
 from trio_dynomite.storage import last_run
 from trio_dynomite.storage.folder import EXTERNAL
 from trio_dynomite.storage.store import Store
@@ -53,7 +53,7 @@ def backups_of(settings: Settings, name: str) -> Path:
 def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]:
     """Return a function that makes the store of node `name`. Raises ConfigError if its directory cannot be
     used, or has the only copy of the data in the files of another engine."""
-    path, engine = folder_of(settings, name), engine_of(settings)
+    path, engine = folder_of(settings, name), directory_engine(settings)
     files, last = leftovers_of(settings, name), last_run.read_last_run(path)
     check_leftovers(settings, name)
     make = _engine_maker(settings, path)
@@ -70,7 +70,7 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
 
 def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
     """Note in the directory of node `name`, if it has one, what its files lack if the process ends now."""
-    path, engine, state = folder_of(settings, name), engine_of(settings), last_run.BEHIND
+    path, engine, state = folder_of(settings, name), directory_engine(settings), last_run.BEHIND
     if engine == EXTERNAL:  # only the note tells another engine that the node has data
         with suppress(OSError):
             path.mkdir(parents=True, exist_ok=True)
