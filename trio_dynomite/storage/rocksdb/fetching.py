@@ -75,16 +75,21 @@ class Fetcher:
         if missing and (self._served or self.headers.pending):
             served, pending = set(self._served), self.headers.pending
             missing = [name for name in missing if name not in served and name not in pending]
-        for at, name in enumerate(missing):
-            may_exist, data = (True, None) if name in self.wanted else self.reader.peek(name)
+        values, wanted, peek = [], self.wanted, self.reader.peek
+        for name in missing:
+            may_exist, data = (True, None) if name in wanted else peek(name)
             if may_exist and data is None:
-                batches = self._want(missing[at:])
-                waiter = _Waiter(names, then, len(batches))
-                for batch in batches:
-                    batch.waiters.append(waiter)
-                return False
-            self._fill([name], [data])
-        return True
+                break
+            values.append(data)
+        if values:
+            self._fill(missing[: len(values)], values)
+        if len(values) == len(missing):
+            return True
+        batches = self._want(missing[len(values) :])
+        waiter = _Waiter(names, then, len(batches))
+        for batch in batches:
+            batch.waiters.append(waiter)
+        return False
 
     def _want(self, names: list[bytes]) -> dict[Batch, None]:
         """Return the batches that bring these names."""
