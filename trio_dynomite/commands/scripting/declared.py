@@ -15,13 +15,17 @@ _KEY = rb"KEYS\[\w+\]"
 _API = re.compile(rb"\b(?:redis|server)\b(?!\.(?!p?call\b)\w)")
 """Any use of the table with the functions, except of one that runs no command."""
 _CALL = re.compile(rb"""\w+\.p?call\s*\(\s*(['"])(\w+)\1\s*(?:,\s*(%b|\w+)\s*([,)]))?""" % _KEY)
-_OTHER_USE = re.compile(
-    rb"(?<!#)(?<!pairs\()\bKEYS\b(?!\[\w+\](?!\s*=[^=]))|\b(?:_G|getfenv|loadstring|load)\b"
+_TEXT = re.compile(
+    rb"""(?:--)?\[(=*+)\[.*?(?:\]\1\]|\Z)|--[^\r\n]*+|(['"])(?:\\.|(?!\2).)*+\2?""", re.DOTALL
 )
-"""What could change the declared keys, or hide a call."""
-_SET_TO_KEY = re.compile(rb"\blocal\s+(\w+)\s*=\s*%b(?=\s*;|\s+(?!or\b|and\b)(?:\w|--))" % _KEY)
-_NAMES = re.compile(rb"(\w++(?:\s*+,\s*+\w++)*+)(\s*+=(?=[^=]))?")
-"""A list of names, and the sign that assigns to them."""
+"""A comment or a string."""
+_OTHER_USE = re.compile(
+    rb"(?<!#)(?<!\bin pairs\()(?<!\bin ipairs\()\bKEYS\b(?!\[\w+\])|\b(?:_G|getfenv|loadstring|load)\b"
+)
+"""What could change the declared keys other than by an assignment, or hide a call."""
+_SET_TO_KEY = re.compile(rb"\blocal\s+(\w+)\s*=\s*%b(?=\s*;|\s+(?!or\b|and\b)\w)" % _KEY)
+_PIECE = re.compile(rb"""([A-Za-z_]\w*+)|\d[\w.]*+|['"]\w*+['"]|[=~<>]=|\.++|\S""")
+"""A name, or any other token."""
 _TOKEN = re.compile(rb"(\w+)|([^\s,])")
 _WITHOUT_KEYS = frozenset([b"time", b"ping", b"echo", b"publish", b"spublish"])
 _SOURCE_MAX = 4096
@@ -35,9 +39,20 @@ def uses_declared_keys_only(source: bytes) -> bool:
 
 @lru_cache(maxsize=1024)
 def _has_simple_forms(source: bytes) -> bool:
+    source = _TEXT.sub(_without_prose, source)
+    assigned = Counter(_targets(source))
+    if b"KEYS" in assigned or _OTHER_USE.search(source):
+        return False
     calls = (_CALL.match(source, found.start()) for found in _API.finditer(source))
-    aliases = _aliases(source)
-    return not _OTHER_USE.search(source) and all(call and _is_declared(call, aliases) for call in calls)
+    aliases = _aliases(source, assigned)
+    return all(call and _is_declared(call, aliases) for call in calls)
+
+
+def _without_prose(text: re.Match[bytes]) -> bytes:
+    """Drop a comment, and empty a string that cannot name a command. Either may look like code."""
+    if text[0].startswith(b"--"):
+        return b" "
+    return text[0] if text[2] and text[0][1:-1].replace(b"_", b"").isalnum() else b"''"
 
 
 def _is_declared(call: re.Match[bytes], aliases: set[bytes]) -> bool:
@@ -50,12 +65,30 @@ def _is_declared(call: re.Match[bytes], aliases: set[bytes]) -> bool:
     return key.startswith(b"KEYS[") or key in aliases
 
 
-def _aliases(source: bytes) -> set[bytes]:
+def _aliases(source: bytes, assigned: Counter[bytes]) -> set[bytes]:
     """Return the variables that are set to a declared key, and are neither set nor declared anywhere else."""
-    targets = [names for names, sign in _NAMES.findall(source) if sign]
-    assigned = Counter([name.strip() for names in targets for name in names.split(b",")])
     declared = Counter(_declarations(source))
     return {name for name in _SET_TO_KEY.findall(source) if assigned[name] == declared[name] == 1}
+
+
+def _targets(source: bytes) -> Iterator[bytes]:
+    """Return the variable that each target of an assignment begins with: `a` and `b` for `a, b[c].d = …`."""
+    lists: list[list[bytes]] = [[]]  # the last list of names within each open bracket
+    last = b""
+    for piece in _PIECE.finditer(source):
+        token = piece[0]
+        if piece[1] and last == b",":
+            lists[-1].append(token)
+        elif piece[1] and last not in (b".", b":"):
+            lists[-1] = [token]
+        elif token in (b"(", b"[", b"{"):
+            lists.append([])
+        elif token in (b")", b"]", b"}") and len(lists) > 1:
+            lists.pop()
+        elif token == b"=":
+            yield from lists[-1]
+            lists[-1] = []
+        last = token
 
 
 def _declarations(source: bytes) -> Iterator[bytes]:

@@ -11,6 +11,8 @@ from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
         b"return 1",
         b"if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end",
         b"local key = KEYS[1]\nredis.call('time') return redis.pcall(\"INCRBY\", key, 2)",
+        b"-- KEYS: the user's bucket in redis\nlocal key = KEYS[1] -- key = it\nredis.call('get', key)",
+        b"for i in ipairs(KEYS) do local n, t = redis.call('get', KEYS[i]), {} t[KEYS[i]] = n end",
     ],
 )
 def test_plain_script_is_recognized(source: bytes) -> None:
@@ -32,6 +34,16 @@ def test_plain_script_is_recognized(source: bytes) -> None:
         b"local key = KEYS[1] for _, key in ipairs(ARGV) do redis.call('del', key) end",
         b"local key = KEYS[1] local function drop(n, key) redis.call('del', key) end drop(1, 'other')",
         b"local key = KEYS[1]; key, n = 'other', 1 return redis.call('get', key)",
+        b"local key = KEYS[1] -- the prefix\n .. ARGV[1] return redis.call('get', key)",
+        b"local key = KEYS[2] --[[ optional ]] or 'other' return redis.call('get', key)",
+        b"local key = KEYS[1] local function get(n, -- unused\n key) redis.call('get', key) end",
+        b"local key = KEYS[1] key --[=[ ]] ]=] = 'other' return redis.call('get', key)",
+        b"local key = KEYS[1] key, t[f(1)].n = 'other', 1 return redis.call('get', key)",
+        b"local key = KEYS[1] local n = 1. key = 'other' return redis.call('get', key)",
+        b"KEYS[1], n = 'other', 1 return redis.call('get', KEYS[1])",
+        b"local _, keys = ipairs(KEYS) keys[1] = 'other' return redis.call('get', KEYS[1])",
+        b"local a, b = '\\'--', [[--]] return redis.call('get', 'other')",
+        b"-- it's\nredis.call('get', ARGV[1]) -- it's",
     ],
 )
 def test_any_other_script_may_use_other_keys(source: bytes) -> None:
