@@ -60,6 +60,31 @@ def test_watch_sees_writes_at_the_primary_and_at_the_borrower() -> None:
     assert client("WATCH $a $b", *BOTH) == [4, 3]
 
 
+@pytest.mark.parametrize(("command", "level"), [("WATCH $a $b", QUORUM), ("SUNIONSTORE $b $a", ONE)])
+def test_read_that_only_the_primary_serves_is_repeated_when_that_dies(command: str, level: Level) -> None:
+    cluster = started()
+    replies = cluster.client(cluster.primary(cluster.keys["$b"]), level).send(command)
+    cluster.simulation.crash(cluster.primary(cluster.keys["$a"]))
+    cluster.run_until(lambda: replies)
+    assert replies in ([b"OK"], [0])
+
+
+@pytest.mark.parametrize("then", ["PING", "WATCH $c", "WATCH $a", "UNWATCH"])
+def test_failed_watch_aborts_the_transaction_until_it_is_repeated(then: str) -> None:
+    cluster = started()
+    client = cluster.client(cluster.borrower, QUORUM)
+    others = [name for name in cluster.names if name != cluster.borrower]
+    for name in others:
+        cluster.simulation.crash(name)
+    assert client("WATCH $a").startswith(("TIMEOUT", "NOREPLICAS"))
+    for name in others:
+        cluster.simulation.restart(name)
+    cluster.simulation.run_for(3)
+    aborted = "EXECABORT Transaction discarded because of: WATCH has failed"
+    assert client(then, *BOTH) == ([1, 1] if then in ("WATCH $a", "UNWATCH") else aborted)
+    assert isinstance(client(*BOTH), list)
+
+
 @pytest.mark.parametrize("database", [0, 1])
 def test_script_publishes_to_shard_channels_of_any_slot(database: int) -> None:
     cluster = started()

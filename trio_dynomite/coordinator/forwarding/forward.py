@@ -18,7 +18,7 @@ from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, final_reply
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
-from trio_dynomite.coordinator.requests.internal_commands import AS
+from trio_dynomite.coordinator.requests.internal_commands import AS, may_change
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
 from trio_dynomite.coordinator.requests.request import Inner, Request, over_limit, run_late
 from trio_dynomite.protocol.replies import error
@@ -191,7 +191,7 @@ class Forward(Request):
         self.done(replies[0])
 
     def _failed(self, failure: Failure) -> None:
-        self._group, reply = None, final_reply(failure, is_write=self.row.write)
+        self._group, reply = None, final_reply(failure, is_write=may_change(self.row))
         if reply is not None:
             self.done(reply)
         elif self.is_waiting and self.lane is not None:
@@ -349,7 +349,7 @@ class Forwarder:
         terms = (client.read_level, client.write_level, client.resp, lane.client)
         for number, args in enumerate(requests):
             row = row_of(args)
-            reply = final_reply(failure, is_write=row.write)
+            reply = final_reply(failure, is_write=may_change(row))
             apart.replies.append(reply or b"")
             if reply is None:
                 apart.missing += 1

@@ -14,6 +14,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.batch import Waiter, is_undone, nothing_done, partly_done
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.coordinator.requests.internal_commands import may_change
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.arrays import elements
@@ -77,7 +78,7 @@ class Scatter:
             if not self.row.write or not replies:
                 return None
             replies.append(nothing_done("the ring has changed meanwhile"))
-        if (failure := failure_of(replies, self.row.write)) is not None:
+        if (failure := failure_of(replies, may_change(self.row))) is not None:
             return failure
         if self.row.spread is Spread.SUM:
             return integer(sum([int(reply[1:-2]) for reply in replies]))

@@ -269,6 +269,11 @@ INTERNAL: Mapping[bytes, Row] = MappingProxyType(
 )
 
 
+def may_change(row: Row) -> bool:
+    """Whether a request may change keys. Some reads count as writes only so that the primary serves them."""
+    return row.write and row is not VERSIONS and row is not OWNED
+
+
 def unpack(reply: bytes) -> Any:
     """Decode the MessagePack value in a bulk string."""
     return _decode(reply[reply.index(b"\n") + 1 : -2])

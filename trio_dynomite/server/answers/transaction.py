@@ -10,7 +10,7 @@ from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.replies import OK, is_error
+from trio_dynomite.protocol.replies import OK, error, is_error
 from trio_dynomite.server import transaction
 from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.server.deferred import intercept
@@ -19,6 +19,10 @@ from trio_dynomite.server.names import refuse_too_many, weight
 
 if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
+
+_UNSEEN = -1
+"""In place of the version of a key whose WATCH has failed. Many clients do not look at that reply."""
+_UNCONFIRMED = error("TIMEOUT not enough replicas answered in time")
 
 
 def multi(session: Session, args: list[bytes]) -> bytes:
@@ -35,6 +39,8 @@ def exec_(session: Session, args: list[bytes]) -> bytes | None:
     queued = transaction.discard(session)
     if queued is None or queued.is_dirty:
         raise CommandError("EXECABORT Transaction discarded because of previous errors.")
+    if any([version == _UNSEEN for _, version in watched]):
+        raise CommandError("EXECABORT Transaction discarded because of: WATCH has failed")
     _show(session, [*queued.requests, (lookup(args), args)])
     return transaction.run(session, queued.requests, watched)
 
@@ -57,15 +63,16 @@ def discard(session: Session, args: list[bytes]) -> bytes:
 def watch(session: Session, args: list[bytes]) -> bytes | None:
     """WATCH key [key…]: wait for the versions of the keys, because later reads must not be older."""
     names = dict.fromkeys([name_of(session.database, key) for key in args[1:]])
-    keys = [name for name in names if name not in session.watched]
+    keys = [name for name in names if session.watched.get(name, _UNSEEN) == _UNSEEN]
     if not keys:
         return OK
     refuse_too_many(session, keys)
 
     def noted(reply: bytes) -> bytes:
+        session.watched_weight += weight([key for key in keys if key not in session.watched])
         if is_error(reply):
-            return reply
-        session.watched_weight += weight(keys)
+            session.watched.update(dict.fromkeys(keys, _UNSEEN))
+            return _UNCONFIRMED if reply.startswith(b"-UNKNOWN") else reply
         versions = [int(version[1:]) for version in elements(reply)]
         session.watched.update(zip(keys, versions, strict=True))
         return OK
