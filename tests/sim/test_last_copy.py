@@ -51,8 +51,32 @@ def test_successor_counts_as_a_copy_when_it_has_copied(has_copied: bool) -> None
     if not has_copied:
         simulation.isolate(["d"])
     stop(simulation, "b")
-    assert forget(simulation, b"b") == OK
+    assert forget(simulation, b"b", *[] if has_copied else [b"FORCE"]) == OK
     simulation.isolate(["d"])
     simulation.run_for(1.5)
 
     assert (forget(simulation, b"d") == OK) is has_copied
+
+
+def test_two_replicas_that_are_forgotten_at_once_do_not_count_on_each_other() -> None:
+    simulation = running(*[a_node(name, rack, (token,)) for name, rack, token in TWO_RACKS])
+    stop(simulation, "b", "d")
+    replies: list[object] = []
+
+    connection = Connection.open(simulation.nodes["a"], Level.DC_ONE)
+    connection.send([[b"CLUSTER", b"FORGET", name] for name in (b"b", b"d")], [replies.append] * 2)
+    simulation.run_for(0.5)
+
+    assert ["has the last copy" in str(reply) for reply in replies] == [True, True]
+    assert list(simulation.nodes["a"].engine.table.view.nodes) == ["a", "b", "c", "d"]
+
+
+def test_replica_that_has_lost_its_data_is_no_copy() -> None:
+    simulation = running(*[a_node(name, rack, (token,)) for name, rack, token in TWO_RACKS])
+    simulation.isolate(["d"])
+    stop(simulation, "b")
+    simulation.restart("b")
+    simulation.run_for(1.0)
+
+    assert simulation.nodes["a"].engine.roster.peers["b"].is_up
+    assert forget(simulation, b"d").startswith("ERR d has the last copy")

@@ -11,6 +11,7 @@ from trio_dynomite.protocol.replies import OK
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.members import Members
+    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.membership.member import Member
     from trio_dynomite.server.session import Session
 
@@ -41,13 +42,22 @@ def forget(session: Session, args: list[bytes]) -> bytes:
     reason = members.why_keep(member.name)
     if reason is not None:
         raise CommandError(f"ERR {reason}")
-    if not is_forced and session.server.engine.table.has_last_copy(member.name):
+    engine = session.server.engine
+    if not is_forced and engine.table.has_last_copy(member.name, _running_with_data(engine)):
         raise CommandError(
-            f"ERR {member.name} has the last copy of some keys: start it and add a rack that copies them, or"
-            " add FORCE to lose them"
+            f"ERR {member.name} has the last copy of some keys, or their other replicas do not serve: start"
+            " these, or start it and add a rack that copies them, or add FORCE to risk losing them"
         )
-    session.server.engine.turn.soon(lambda: members.forget(member.name))
+    engine.turn.soon(lambda: members.forget(member.name))
     return OK
+
+
+def _running_with_data(engine: Engine) -> set[str]:
+    """Of a node that lacks some of its data, the routes know which only while they change."""
+    peers = [peer for peer in engine.roster.peers.values() if peer.is_up]
+    is_changing = engine.table.is_changing
+    names = {peer.name for peer in peers if peer.has_all_data or (is_changing and peer.is_serving)}
+    return names | {engine.node.name} if engine.own.has_all_data else names
 
 
 def _open_members(session: Session) -> Members:
