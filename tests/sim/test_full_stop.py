@@ -99,6 +99,32 @@ def test_node_that_runs_alone_deletes_no_keys_of_others(disk: str, seeds: str) -
     assert not [note for note in simulation.notes if "sync.dropped" in note]
 
 
+@pytest.mark.parametrize(("wiped", "seeds"), [("ab", "abc"), ("a", "a")])
+@pytest.mark.parametrize("when", ["before they meet", "before the others have read them"])
+def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped: str, seeds: str, when: str) -> None:
+    simulation = on_disks(seeds)
+    stop_around_writes(simulation)
+    for name in wiped:
+        simulation.nodes[name].disk = None
+    simulation.give_disks()
+    start(simulation, wiped, 4.0)
+    make_tombstones(simulation, "a")
+    assert max(simulation.nodes["a"].engine.store.cutoffs)
+    others = [name for name in "abc" if name not in wiped]
+
+    if when != "before they meet":
+        start(simulation, others)
+        while any(members(simulation, name) != "abc" for name in wiped):
+            simulation.run_for(0.0005)
+        for name in others:
+            simulation.crash(name)
+    for name in wiped:
+        simulation.crash(name)
+    start(simulation, "abc")
+
+    assert_whole(simulation)
+
+
 def test_data_without_members_is_no_quorum_until_another_node_is_met() -> None:
     simulation = on_disks()
     stop_around_writes(simulation)
@@ -166,3 +192,25 @@ def test_renamed_node_replaces_its_former_name() -> None:
     start(simulation, "z", 3.0)
 
     assert simulation.ask("z", Level.DC_QUORUM, b"GET", b"k") == PAID
+
+
+def test_cutoffs_of_a_wiped_node_delete_no_keys_after_another_has_copied_them() -> None:
+    simulation = on_disks(seeds="a")
+    simulation.crash("b")
+    simulation.run_for(1.5)
+    for key in KEYS:
+        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    for name in "ac":
+        simulation.crash(name)
+    simulation.nodes["a"].disk = None
+    simulation.give_disks()
+    start(simulation, "a", 4.0)
+    for key in KEYS:  # only slots that differ are copied
+        assert simulation.ask("a", Level.DC_ONE, b"SET", key + b":cart", b"v") == OK
+    make_tombstones(simulation, "a")
+
+    start(simulation, "b", 2.0)
+    assert max(simulation.nodes["b"].engine.store.cutoffs)
+    start(simulation, "c")
+
+    assert_whole(simulation)

@@ -18,7 +18,7 @@ from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.parts import Parts
 from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked, shorten
-from trio_dynomite.data.stamp import NODE_BITS, pack
+from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.errors import ProtocolError, UnreadableError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.protocol.frames import (
@@ -260,8 +260,9 @@ class Acceptor:
             self._on_sync(asked)
         else:
             assert self.peer is not None
-            if self.peer.unknown_until:
-                page.unknown_until = pack(self.peer.unknown_until)
+            unknown_until = self.roster.members.unknown_until
+            page.unknown_until = unknown_until.get(self.peer.name, b"")
+            page.all_unknown_until = tuple(unknown_until.items())
             self.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.hold_page(
                 self.peer, page, partial(self._write_page, page), partial(self._again, asked)

@@ -24,7 +24,7 @@ from attrs import define, evolve, field
 
 from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.data.stamp import cutoff_at
+from trio_dynomite.data.stamp import cutoff_at, pack
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
@@ -83,6 +83,11 @@ class Members:
     """All known addresses were connected at the last check."""
     silent: Collection[Address | str] = ()
     """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
+    unknown_until: dict[str, bytes] = field(factory=dict)
+    """For members that were met late: the packed timestamp until which they had no part in cutoffs.
+
+    They may read these cutoffs only after a restart, or from a third node. So `Identity` stores it, and syncs
+    pass it on."""
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
@@ -271,6 +276,7 @@ class Members:
     def _recall(self, owner: str, stored: list[Member], plan: bytes) -> None:
         self.plans.recall(plan, is_own=owner == self.own.name)
         self._digest = None
+        self._note_newcomers(self.known.keys() - {self.own.name, *[member.name for member in stored]})
         for member in stored:
             is_renamed = member.name == owner and why_not_beside(member, [self.own], self._ring_size)
             if member.name != self.own.name and not is_renamed and is_on_ring(member, self._ring_size):
@@ -453,7 +459,9 @@ class Members:
             self._digest = None
             self.keep()
             self._update_ring()
-            self._note_newcomers(newcomers)
+            if newcomers:
+                self._note_newcomers(newcomers)
+                self.roster.identity.keep()
         if news:  # as they are now, or two nodes would keep sending each other a dropped guess
             self._spread([self.known[member.name] for member in news])
         if is_new_plan:
@@ -461,12 +469,21 @@ class Members:
             self._spread_plan()
             self.hear(self.plans.forgotten(self.known))
 
-    def _note_newcomers(self, names: list[str]) -> None:
+    def _note_newcomers(self, names: Collection[str]) -> None:
         """Note that the tombstones so far were collected without these nodes, which may bring data."""
         roster = self.roster
-        for name in names:
-            if roster.has_served and name in roster.peers:
-                roster.peers[name].unknown_until = cutoff_at(roster.turn.now_ms)
+        if roster.has_served and not self._is_empty:  # a round may be under way
+            until = cutoff_at(roster.turn.now_ms)
+        else:  # data of an older version may have known them
+            until = 0 if self._lacks_members else max(roster.store.cutoffs)
+        if until:
+            self.unknown_until.update(dict.fromkeys(names, pack(until)))
+
+    def hear_unknown_until(self, told: Iterable[tuple[str, bytes]]) -> None:
+        """Merge `unknown_until` of a peer, before its cutoffs are taken."""
+        if news := {name: until for name, until in told if until > self.unknown_until.get(name, b"")}:
+            self.unknown_until |= news
+            self.roster.identity.keep()
 
     def _is_news(self, member: Member) -> bool:
         known = self.known.get(member.name)

@@ -59,8 +59,6 @@ class Peer(Contact):
     """This node has all of its data, and neither its state nor the primaries have changed since."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
-    unknown_until: int = 0
-    """The timestamp until which this node served without knowing it, so that it had no part in cutoffs."""
     has_sent_common: bool = False
     """This node has received the cluster-wide data (users, scripts) from it."""
     token: int = 0

@@ -146,6 +146,7 @@ class Sync:
             return
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
         self._unknown_until = unpack(page.unknown_until)
+        self.roster.members.hear_unknown_until(page.all_unknown_until)
         self.withheld.update(page.withheld)
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
