@@ -9,6 +9,7 @@ from attrs import evolve
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.server.report.troubles import Troubles
 from trio_dynomite.testing.simulation import Simulation
 
 KEYS = [b"{user%d}:orders" % number for number in range(30)]
@@ -214,3 +215,29 @@ def test_cutoffs_of_a_wiped_node_delete_no_keys_after_another_has_copied_them() 
     start(simulation, "c")
 
     assert_whole(simulation)
+
+
+def test_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_undone() -> None:
+    simulation = on_disks(seeds="ab")
+    simulation.run_for(4.0)
+    stop_around_writes(simulation)
+
+    def wipe_and_start() -> None:
+        for name in "ab":
+            simulation.nodes[name].disk = None
+        simulation.give_disks()
+        start(simulation, "ab", 6.0)
+
+    def refusing(name: str) -> list[list[str]]:
+        troubles = Troubles(simulation.nodes[name].front).look()
+        return [one.nodes for one in troubles if one.kind == "nodes_refuse"]
+
+    wipe_and_start()
+    start(simulation, "c", 2.0)
+    assert (refusing("a"), refusing("c")) == ([["c"]], [["a", "b"]])
+
+    for name in "ab":
+        simulation.crash(name)
+    wipe_and_start()
+    assert_whole(simulation)
+    assert refusing("a") == refusing("c") == []

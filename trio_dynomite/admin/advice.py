@@ -206,6 +206,13 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Other nodes can, so requests may fail or be slow on only some nodes.",
             "Check the network and the firewalls between them, at peer_port.",
         ),
+        "nodes_refuse": Advice(
+            WARNING,
+            "A refusal separates {name} from {nodes}",
+            "{raw_reason}.",
+            "Compare their files and secrets. If they are two clusters, one side may have the only copy of"
+            " your keys: read docs/runbooks.md before you empty a node.",
+        ),
         "peers_behind": Advice(
             WARNING,
             "{nodes} {are} {span} behind {name}",

@@ -26,7 +26,7 @@ _ORDER = (CRITICAL, WARNING, NOTICE)
 _SYNCING = frozenset({"WRITES_ONLY", "RESUMING"})
 _GRACE_S = {"link_down": 10.0, "move_stuck": 5.0, "rings_differ": 30.0, "tombstones_held": 86_400.0}
 """These problems are reported only after this many seconds."""
-_SHARED = frozenset({"rings_differ", "peers_behind", "slots_moving", "move_stuck"})
+_SHARED = frozenset({"rings_differ", "peers_behind", "slots_moving", "move_stuck", "nodes_refuse"})
 """Several nodes report the same problem: the worst is shown."""
 _OF_OTHERS = frozenset({"hints_lost", "tombstones_held", "peers_behind", "slots_moving", "move_stuck"})
 """These are not about the node that reports them."""
@@ -69,7 +69,7 @@ def find_problems(
     if own["state"] == "INIT":
         missing = [_unopened(own, is_alone=len(document["nodes"]) == 1)]
     else:
-        missing = [*_unavailable(document, troubles), *_unreachable(document, settings)]
+        missing = [*_unavailable(document, troubles), *_unreachable(document, troubles, settings)]
     found = [
         *missing,
         *_not_serving(document, troubles),
@@ -115,7 +115,7 @@ def _unopened(own: Mapping[str, Any], *, is_alone: bool) -> Problem:
 
 
 def _unavailable(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> Iterator[Problem]:
-    nodes = {node["name"]: node for node in document["nodes"]}
+    nodes, refusing = {node["name"]: node for node in document["nodes"]}, _refusing(document, troubles)
     for datacenter in document["datacenters"]:
         lost = [part for part in datacenter["ranges"] if not (part["is_readable"] and part["is_writable"])]
         if not lost:
@@ -136,7 +136,7 @@ def _unavailable(document: Document, troubles: Mapping[str, Sequence[Trouble]]) 
             text, details = f"Some writes wait{where}", (_TAKEOVER, "", "")
         else:
             text = f"Clients{where} get NOREPLICAS"
-            way_out = _way_out(datacenter, [nodes[name] for name in missing], lost)
+            way_out = _way_out(datacenter, [nodes[name] for name in missing], lost, refusing)
             details = _needs(datacenter, lost, nodes.values()), *way_out
         yield _problem("keys_unavailable", CRITICAL, missing, since, text, *details)
 
@@ -165,10 +165,13 @@ def _start(missing: Sequence[str]) -> tuple[str, str]:
 
 
 def _way_out(
-    datacenter: Mapping[str, Any], missing: Sequence[Mapping[str, Any]], lost: Sequence[Mapping[str, Any]]
+    datacenter: Mapping[str, Any],
+    missing: Sequence[Mapping[str, Any]],
+    lost: Sequence[Mapping[str, Any]],
+    refusing: set[str],
 ) -> tuple[str, str]:
     """Advice and a command."""
-    if stopped := [node["name"] for node in missing if node["liveness"] != "up"]:
+    if stopped := [one["name"] for one in missing if one["liveness"] != "up" and one["name"] not in refusing]:
         start = f"Start {words.names(stopped, 'or')}."
     elif running := [node["name"] for node in missing]:
         start = f"Solve the problem of {words.names(running, 'or')}."
@@ -187,12 +190,21 @@ def _way_out(
 # Nodes that do not serve
 
 
-def _unreachable(document: Document, settings: Settings) -> Iterator[Problem]:
+def _refusing(document: Document, troubles: Mapping[str, Sequence[Trouble]]) -> set[str]:
+    """Nodes that count as down here, although they run. `nodes_refuse` reports them."""
+    own = troubles.get(document["answered_by"], ())
+    return {name for one in own if one.kind == "nodes_refuse" for name in one.nodes}
+
+
+def _unreachable(
+    document: Document, troubles: Mapping[str, Sequence[Trouble]], settings: Settings
+) -> Iterator[Problem]:
+    refusing = _refusing(document, troubles)
     racks: dict[tuple[str, str], list[Mapping[str, Any]]] = {}
     for node in document["nodes"]:
         racks.setdefault((node["datacenter"], node["rack"]), []).append(node)
     for (datacenter, rack), nodes in racks.items():
-        downs = [node for node in nodes if node["liveness"] == "down"]
+        downs = [node for node in nodes if node["liveness"] == "down" and node["name"] not in refusing]
         if len(downs) == len(nodes) > 1:
             yield _down(document, downs, f"Rack {rack} in {datacenter} is down", settings)
         else:

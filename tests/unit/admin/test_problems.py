@@ -200,6 +200,15 @@ def test_a_node_reports_its_own_problems(trouble: Trouble, severity: str, text: 
     assert problem["advice"]
 
 
+def test_nodes_that_refuse_this_one_need_no_start() -> None:
+    nodes = [node("a1", "a"), down("b1", "b"), down("c1", "c")]
+    troubles = {"a1": [Trouble("nodes_refuse", NOW - 60, ["b1", "c1"], "b1 says: they are two")]}
+    found = find_problems(document(nodes, is_readable=False, is_writable=False), troubles, SETTINGS)
+    assert [problem["kind"] for problem in found] == ["keys_unavailable", "nodes_refuse"]
+    assert found[0]["advice"].startswith("Solve the problem of b1 or c1.")
+    assert found[1]["detail"] == "b1 says: they are two."
+
+
 def test_new_trouble_is_shown_despite_rounded_time() -> None:
     assert find_problems(document(), {"a1": [Trouble("disk_full", NOW + 0.04)]}, SETTINGS)
 

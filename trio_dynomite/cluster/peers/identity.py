@@ -38,6 +38,8 @@ UNPROVEN = 2
 """Code of a REFUSE frame: you must prove the secret, or use TLS."""
 LATER_S = 1.0
 """How long other nodes wait for the one with the lowest id to found the cluster."""
+_FOREIGN_S = 60.0
+"""A node of another cluster that has not called for this time has stopped."""
 _encode, _decode = msgspec.msgpack.encode, msgspec.msgpack.decode
 Founders = frozenset[int]
 
@@ -60,6 +62,8 @@ class Identity:
     _met_s: float | None = None
     """Since when a majority without founders is connected."""
     _has_begun: bool = False
+    _foreign: tuple[str, str, float] | None = None
+    """The last caller of another cluster, why it was refused, and when. With seeds, it may be no peer."""
 
     def begin(self) -> None:
         """Read from the open store whose data it has, the members of its cluster, and its holdings."""
@@ -146,6 +150,7 @@ class Identity:
         is_expected = peer is not None and (peer.node.host, peer.node.peer_port) == address
         foreign = self.why_foreign(claim, is_expected=is_expected)
         if foreign is not None:
+            self._foreign = name, foreign, self.roster.turn.mono_s
             return Refuse(foreign)
         if claim.founders and not self.founders and not (is_expected or self._takes_anybody(peer)):
             return Refuse(
@@ -231,6 +236,16 @@ class Identity:
         """Whether peers refuse this node and none accepts it."""
         peers = self.roster.peers.values()
         return any(peer.refusal for peer in peers) and not any(peer.is_up for peer in peers)
+
+    def refusals(self) -> dict[str, str]:
+        """The nodes that run, but refuse this node or are of another cluster, with the reasons."""
+        peers = self.roster.peers
+        found = {name: f"{name} says: {peer.refusal}" for name, peer in peers.items() if peer.refusal}
+        if self._foreign is not None:
+            name, reason, called_s = self._foreign
+            if name not in peers and self.roster.turn.mono_s - called_s < _FOREIGN_S:
+                found[name] = f"{self.roster.node.name} says: {reason}"
+        return {name: reason for name, reason in found.items() if name not in peers or not peers[name].is_up}
 
     # The founders
 

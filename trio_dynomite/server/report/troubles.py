@@ -173,6 +173,8 @@ def _of_peers(engine: Engine) -> Iterator[Trouble]:
     peers = {peer.name: peer for peer in engine.roster.awake}
     if down := [name for name, peer in peers.items() if peer.liveness is Liveness.DOWN]:
         yield Trouble("link_down", nodes=down)
+    if refusals := engine.roster.identity.refusals():
+        yield Trouble("nodes_refuse", nodes=sorted(refusals), reason=refusals[min(refusals)])
     if lags := _lags(engine.roster):
         yield Trouble("peers_behind", nodes=sorted(lags), figure=max(lags.values()))
     if lost := [name for name, peer in peers.items() if peer.hints.is_incomplete]:
