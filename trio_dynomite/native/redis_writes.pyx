@@ -154,10 +154,15 @@ cdef class Writes:
 
     @property
     def size(self) -> int:
+        return self._size()
+
+    cdef size_t _size(self) noexcept:
         return self.commands.data.size + self.plain.data.size + self.keys.data.size + self.arguments.data.size
 
-    def add_usual(self, list changes not None) -> list:
-        """Add each `Change` that has cells, or a string without counts over no cells. Return the others."""
+    def add_usual(self, list changes not None, size_t size_max) -> tuple[int, list]:
+        """Add each `Change` that has cells, or a string without counts over no cells, until there are so many bytes.
+        Return how many it went through, and the others among them."""
+        cdef Py_ssize_t count = 0
         cdef list others = []
         cdef tuple change, record
         for change in changes:
@@ -170,7 +175,10 @@ cdef class Writes:
                 others.append(change)
             else:
                 self._add_string(key, slot, record)
-        return others
+            count += 1
+            if self._size() >= size_max:
+                break
+        return count, others
 
     def add_cells(self, bytes key not None, int slot, tuple record not None, bint is_whole) -> bytes:
         """Add what has changed of a record with cells, or all if it `is_whole`. Return its head."""

@@ -83,10 +83,11 @@ class SimBundle:
         """Few keys fit, so that a turn needs several bundles."""
         return _BUNDLE_MAX - len(self.keys)
 
-    def add_changes(self, changes: list[Change]) -> None:
+    def add_changes(self, changes: list[Change]) -> int:
         """Add keys that replace any version."""
         for key, _, record, is_blind, _ in changes:
             self.add(key, Entry(record, _ANY, is_blind=is_blind))
+        return len(changes)
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add a key."""

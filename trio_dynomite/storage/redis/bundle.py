@@ -96,12 +96,15 @@ class Bundle:
         size = self._size if self._core is None else self._size + self._core.size
         return _KEYS_MAX - self._keys if size < _BYTES_MAX else 0
 
-    def add_changes(self, changes: list[Change]) -> None:
-        """Add keys from the core's table."""
-        self._keys += len(changes)
-        for key, slot, record, _, has_cells in self._core.add_usual(changes):
+    def add_changes(self, changes: list[Change]) -> int:
+        """Add keys from the core's table, until it has enough bytes. Return how many."""
+        count: int
+        count, others = self._core.add_usual(changes, _BYTES_MAX)
+        self._keys += count
+        for key, slot, record, _, has_cells in others:
             add = self._add_whole if has_cells else self._add_string
             add(key, slot, record, b"" if record is None else encode_head(record))
+        return count
 
     def add(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""

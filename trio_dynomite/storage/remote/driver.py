@@ -168,8 +168,9 @@ class Bundle(Protocol):
     def add(self, key: bytes, entry: Entry) -> None:
         """Add an entry."""
 
-    def add_changes(self, changes: list[Change]) -> None:
-        """Add keys whose earlier changes may be unanswered. Only cells can be refused."""
+    def add_changes(self, changes: list[Change]) -> int:
+        """Add the first of some keys whose earlier changes may be unanswered, and return how many: at least
+        one. Only cells can be refused."""
 
     def request(self) -> tuple[bytes, int]:
         """Return the request that writes the entries, and its number of replies."""

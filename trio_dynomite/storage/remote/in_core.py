@@ -194,8 +194,8 @@ class NativeListedStore(BodiesInCore, ListedStore):
         while at < len(changes):
             self._send_parcel()
             parcel = self._parcel = Parcel(self.driver.bundle(), commits=[commit])
-            parcel.changes = changes[at : at + parcel.bundle.room]
-            parcel.bundle.add_changes(parcel.changes)
+            offered = changes[at : at + parcel.bundle.room]
+            parcel.changes = offered[: parcel.bundle.add_changes(offered)]
             at += len(parcel.changes)
             commit.left += 1
         parcel.sending, cache.sendings[number] = number, parcel

@@ -89,9 +89,9 @@ class History(RemoteNode):
             assert rounded(seen(self.other, key)) == rounded(expected(self.like.record(key))), key
 
 
-@pytest.mark.parametrize("keys_a_bundle", [1, 1000])
-def test_the_server_has_every_confirmed_write(wire, socket_path, monkeypatch, keys_a_bundle):
-    monkeypatch.setattr(bundle, "_KEYS_MAX", keys_a_bundle)
+@pytest.mark.parametrize(("limit", "most"), [("_KEYS_MAX", 1), ("_BYTES_MAX", 1), ("_KEYS_MAX", 1000)])
+def test_the_server_has_every_confirmed_write(wire, socket_path, monkeypatch, limit, most):
+    monkeypatch.setattr(bundle, limit, most)
     with connected(socket_path) as opened:
         other = SyncConnection(opened)
         for seed in range(int(20 * TIMES)):
@@ -115,6 +115,18 @@ def check_what_is_read_back(node):
     assert litter(node.other, records) == []
     assert node.store.slot_digests(slots) == node.like.store.slot_digests(slots)
     assert node.store.key_count(0, SLOTS - 1) == node.like.store.key_count(0, SLOTS - 1)
+
+
+def test_the_large_collections_of_one_turn_do_not_block_the_server_together(wire, monkeypatch):
+    monkeypatch.setattr(bundle, "_BYTES_MAX", 25_000)
+    node, keys = RemoteNode(wire), [b"%d" % number for number in range(9)]
+    for value in (b"a" * 10_000, b"b" * 10_000):  # whole, then in parts
+        node.fetch({*keys, b"field", value})
+        for key in keys:
+            node.run(b"HSET", key, b"field", value, is_told=False)
+        node.end_turn()
+        assert [request.count(value) for request in wire.requests] == [3, 3, 3]
+        assert [wire.ask("HGET", key, "field") for key in keys] == [value] * 9
 
 
 class OneKey(RemoteNode):
