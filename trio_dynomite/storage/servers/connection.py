@@ -145,24 +145,22 @@ class Connection:
         self.mistake = reason
 
     async def _watch(self, pipe: ServerPipe, ended: trio.Event) -> None:
-        """Wait until the connection ends. Close it if the server is silent for too long."""
-        alive_s, signs = trio.current_time(), pipe.activity
-        roomy_s = alive_s
+        """Wait until the connection ends. Close it if the server is silent for too long.
+
+        It counts checks, not seconds: during a long turn, the node itself neither sends nor reads."""
+        silent, crowded, signs = 0, 0, pipe.activity
         while not ended.is_set():
             with trio.move_on_after(self.silent_after_s / _LOOKS):
                 await ended.wait()
                 return
-            now_s = trio.current_time()
-            if not pipe.waiting or pipe.activity != signs:
-                alive_s, signs = now_s, pipe.activity
-            if pipe.has_room:
-                roomy_s = now_s
-            elif now_s - roomy_s >= self.silent_after_s:
+            silent = silent + 1 if pipe.waiting and pipe.activity == signs else 0
+            crowded, signs = 0 if pipe.has_room else crowded + 1, pipe.activity
+            if crowded >= _LOOKS:
                 self.turn(lambda: pipe.close(f"the server is too slow: {pipe.unsent} bytes wait for it"))
                 return
             if not pipe.waiting:
                 self.turn(lambda: pipe.send(self.ping, lambda reply: None))
-            elif now_s - alive_s >= self.silent_after_s:
+            elif silent >= _LOOKS:
                 self.turn(lambda: pipe.close(f"the server was silent for {self.silent_after_s:g} s"))
 
     async def _pause(self) -> None:

@@ -160,6 +160,25 @@ async def test_silence_ends_the_connection_and_fails_waiting_requests(autojump_c
         assert server.heard[-1] == "up"
 
 
+@pytest.mark.parametrize("unsent", [0, 101])
+async def test_a_long_turn_of_the_node_does_not_count_against_the_server(
+    autojump_clock: MockClock, unsent: int
+) -> None:
+    server = Server()
+    async with kept(server) as connection:
+        await until_up(connection)
+        server.answers = False
+        await trio.sleep(0.6)
+        assert server.said == [b"ping"]
+        server.wires[-1].unsent = unsent
+        autojump_clock.jump(5)
+        await trio.sleep(0.1)
+        server.answers, server.wires[-1].unsent = True, 0
+        server.turn(lambda: None)
+        await trio.sleep(5)
+        assert server.heard == ["up"]
+
+
 async def test_server_that_reads_a_long_request_slowly_stays_up(autojump_clock: MockClock) -> None:
     server = Server()
     async with kept(server) as connection:
