@@ -1,7 +1,9 @@
 """Threads bring missing records into the cache of a RocksDB store."""
 
+import ctypes
 from pathlib import Path
 
+import pytest
 import trio
 
 from tests.rocks import counted, keyspace, opened
@@ -39,4 +41,18 @@ def test_fetched_records_are_reused_and_waiters_fail_separately(tmp_path: Path) 
     assert [ks.get(key) for key in KEYS] == [None if int(key) % 2 else key for key in KEYS]
     assert (counted(store), store.disk.users) == (before, 0)
     assert ([type(error) for error in errors], called) == ([ValueError], ["all"])
+    store.close()
+
+
+class Allocated(ctypes.Structure):
+    _fields_ = [("before", ctypes.c_size_t * 7), ("in_use", ctypes.c_size_t), ("after", ctypes.c_size_t * 2)]
+
+
+def test_looking_for_absent_keys_leaks_no_memory(tmp_path: Path) -> None:
+    allocated = getattr(ctypes.CDLL(None), "mallinfo2", None) or pytest.skip("this needs the GNU C library")
+    allocated.restype = Allocated
+    store = opened(str(tmp_path))
+    reading, before = Reading(store.fetcher, print), allocated().in_use
+    assert all(reading.peek(b"absent") == (False, None) for _ in range(100_000))
+    assert allocated().in_use - before < 1 << 20
     store.close()

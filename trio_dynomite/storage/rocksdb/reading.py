@@ -67,7 +67,10 @@ class Reading:
 
     def peek(self, name: bytes) -> tuple[bool, bytes | None]:
         """As in `Reader`."""
-        may_exist, data = self.fetcher.disk.database.key_may_exist(name, True)
+        database = self.fetcher.disk.database
+        if not database.key_may_exist(name):  # asked for the value of an absent key, rocksdict leaks 32 bytes
+            return False, None
+        may_exist, data = database.key_may_exist(name, True)
         return may_exist, data or None  # RocksDB finds an empty value if it lacks a block of the index
 
     def read(self, batch: Batch) -> None:
