@@ -597,6 +597,18 @@ def test_blocked_moves_are_served_in_their_order() -> None:
     assert client("SET $c text", "BLMOVE $b $c LEFT LEFT 0").startswith("WRONGTYPE")
 
 
+def test_blocked_move_does_not_pass_an_earlier_pop_while_their_key_is_on_loan() -> None:
+    cluster = started()
+    client, waiting = cluster.client(), []
+    for request in ("BLPOP $a 0", "BLMOVE $a $b LEFT LEFT 0"):
+        waiting.append(cluster.client().send(request))
+        cluster.simulation.run_for(0.2)
+    client("MULTI", "RPUSH $a 1 2", "INCR $c", "EXEC")
+    cluster.run_until(lambda: all(waiting), within_s=0.5)
+
+    assert waiting == [[[cluster.keys["$a"], b"1"]], [b"2"]]
+
+
 @pytest.mark.parametrize("racks", [[1, 1, 1], [3]])
 @pytest.mark.parametrize(("write", "read"), [("RPUSH $a", "LLEN $a"), ("SADD $a", "SCARD $a")])
 def test_large_value_is_sent_once(racks: list[int], write: str, read: str) -> None:

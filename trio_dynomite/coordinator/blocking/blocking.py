@@ -290,8 +290,9 @@ class Blocked(Request):
     def _called_here(self, stake: Stake) -> bool:
         was_busy = self.is_busy
         self.call(stake)
-        if stake.entry is not None and self.is_busy and not was_busy:
-            self.blocking.reserve(stake.entry)  # else all commands behind it would ask other nodes, too
+        if stake.entry is not None and (self.is_busy or stake.is_parked) and not was_busy:
+            # Else the commands behind it would ask other nodes, too, or pass it while its key is on loan.
+            self.blocking.reserve(stake.entry)
         return stake.entry is None
 
     def _attempt_there(self, stake: Stake, primary: Peer) -> None:
@@ -465,7 +466,7 @@ class Blocking:
     _of_peers: dict[tuple[Acceptor, int], QueueEntry] = field(factory=dict)
     """The places of other nodes' commands, by connection and token."""
     _reserved: dict[QueueEntry, None] = field(factory=dict)
-    """The places of this node's commands that were called, and try their earlier keys on other nodes."""
+    """The places of this node's commands that were called, and wait for other nodes."""
 
     def __attrs_post_init__(self) -> None:
         broadcasts = self.broadcasts
