@@ -217,6 +217,25 @@ def test_cutoffs_of_a_wiped_node_delete_no_keys_after_another_has_copied_them() 
     assert_whole(simulation)
 
 
+def test_wiped_node_takes_keys_that_are_older_than_its_cutoffs_from_its_first_sync() -> None:
+    simulation = on_disks(seeds="a")
+    stop_around_writes(simulation)
+    simulation.nodes["a"].disk = None
+    simulation.give_disks()
+    start(simulation, "a", 4.0)
+    make_tombstones(simulation, "a")
+    simulation.crash("a")
+    for node in simulation.nodes.values():
+        node.settings = evolve(node.settings, repair=Repair(interval=0))
+
+    start(simulation, "bc", 4.0)
+    start(simulation, "a")
+    wait_serving(simulation)
+    simulation.run_for(0.5)
+
+    assert [simulation.ask("a", Level.DC_ONE, b"GET", key) for key in KEYS] == [PAID] * len(KEYS)
+
+
 def test_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_undone() -> None:
     simulation = on_disks(seeds="ab")
     simulation.run_for(4.0)
