@@ -80,3 +80,24 @@ def test_replica_that_has_lost_its_data_is_no_copy() -> None:
 
     assert simulation.nodes["a"].engine.roster.peers["b"].is_up
     assert forget(simulation, b"d").startswith("ERR d has the last copy")
+
+
+def test_majority_that_may_have_the_only_copies_of_writes_is_forgotten_only_by_force() -> None:
+    simulation = nobody_yet()
+    for name in "abc":
+        simulation.add(a_node(name, f"rack-{name}"), seeds=["a"])
+    simulation.give_disks()
+    for node in simulation.nodes.values():
+        node.start()
+    wait_serving(simulation)
+    stop(simulation, "a")
+    assert simulation.ask("b", Level.DC_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
+    stop(simulation, "b", "c")
+    simulation.restart("a")
+    simulation.run_for(4.0)
+
+    assert forget(simulation, b"b").startswith("ERR b may have acknowledged writes")
+    simulation.restart("c")
+    simulation.run_for(1.0)
+    assert forget(simulation, b"b") == OK
+    assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"k") == b"$1\r\nv\r\n"

@@ -643,3 +643,25 @@ def test_pipelines_keep_their_order_when_their_keys_get_different_primaries(is_l
     simulation.run_for(1.0)
 
     assert [replies[-1] for replies in sent] == [2, 3] * 9
+
+
+def test_dead_nodes_keep_their_slots_while_only_they_may_have_some_writes() -> None:
+    simulation = cluster(2, 2, 2)
+    a, b, c = replicas = "d1r1n2", "d1r2n2", "d1r3n2"
+    table, moves = simulation.nodes[A].engine.table, simulation.nodes[A].engine.moves
+    key = next(key for key in KEYS if set(table.of_key(key).placement.all) == set(replicas))
+    simulation.crash(c)
+    simulation.run_for(2.0)
+    assert simulation.ask(A, Level.DC_QUORUM, b"SET", key, b"new") == b"+OK\r\n"
+    for name in (a, b):
+        simulation.crash(name)
+    simulation.restart(c)
+    until(simulation, lambda: simulation.nodes[c].is_serving)
+
+    ask(simulation, A, partial(changes.remove, names=[a, b], whole_racks=False))
+    until(simulation, lambda: "may have acknowledged writes" in moves.obstacle or a not in table.view.nodes)
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", key).startswith(b"-NOREPLICAS")
+    simulation.restart(b)
+    until(simulation, lambda: a not in table.view.nodes and not table.is_changing)
+
+    assert simulation.ask(A, Level.DC_QUORUM, b"GET", key) == b"$3\r\nnew\r\n"

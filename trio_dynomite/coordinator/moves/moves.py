@@ -220,9 +220,16 @@ class Moves:
         step = steps.next_step(plan, current, down)
         if (following := step.plan) is None:
             self.obstacle = step.obstacle
+        elif reason := self._why_not_without(down, following):
+            self.obstacle = f"{reason}, or use `remove --force`"
         else:
             gone = sorted(down - {share.name for share in following.shares})
             self._propose(plan, self._forgetting(gone, following))
+
+    def _why_not_without(self, down: set[str], following: Plan) -> str:
+        """Why a step must not take slots from nodes that are down: their successors may lack writes."""
+        losers = [one.name for one in following.shares if one.name in down and one.former != one.tokens]
+        return next(filter(None, map(self.roster.members.why_last_writes, losers)), "")
 
     def _propose(self, plan: Plan, following: Plan) -> None:
         def done(has_won: bool) -> None:

@@ -48,6 +48,8 @@ def forget(session: Session, args: list[bytes]) -> bytes:
             f"ERR {member.name} has the last copy of some keys, or their other replicas do not serve: start"
             " these, or start it and add a rack that copies them, or add FORCE to risk losing them"
         )
+    if not is_forced and (reason := members.why_last_writes(member.name)):
+        raise CommandError(f"ERR {reason}, or add FORCE to risk losing them")
     engine.turn.soon(lambda: members.forget(member.name))
     return OK
 
