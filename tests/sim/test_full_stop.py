@@ -236,6 +236,31 @@ def test_wiped_node_takes_keys_that_are_older_than_its_cutoffs_from_its_first_sy
     assert [simulation.ask("a", Level.DC_ONE, b"GET", key) for key in KEYS] == [PAID] * len(KEYS)
 
 
+def test_quorum_reads_while_a_wiped_node_meets_the_others_delete_no_keys() -> None:
+    wiped = "a"
+    simulation = on_disks(seeds=wiped)
+    for key in KEYS:
+        assert simulation.ask("b", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    for name in "abc":
+        simulation.crash(name)
+    simulation.nodes[wiped].disk = None
+    simulation.give_disks()
+    simulation.isolate([wiped])
+    start(simulation, "abc", 4.0)
+    make_tombstones(simulation, wiped)
+    replies: set[bytes] = set()
+
+    simulation.network.heal()
+    for turn in range(120):
+        for name in [name for name in "abc" if members(simulation, name) == "abc"]:
+            for key in KEYS[turn % 10 :: 10]:
+                simulation.call(name, Level.DC_QUORUM, [b"GET", key], replies.add)
+        simulation.run_for(0.005)
+
+    assert {reply for reply in replies if not reply.startswith(b"-")} == {PAID}
+    assert_whole(simulation)
+
+
 def test_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_undone() -> None:
     simulation = on_disks(seeds="ab")
     simulation.run_for(4.0)

@@ -211,7 +211,7 @@ class Acceptor:
 
     def _on_fetch(self, fetch: Fetch) -> None:
         roster = self.roster
-        deltas = deltas_for(roster.store, fetch.lacks)
+        deltas = deltas_for(roster.store, fetch.lacks, roster.replica.record_of)
         answer = Records(fetch.number, roster.replica.records_of(fetch.keys), deltas)
         roster.coordinator.hold_keys(
             keys_of(fetch), partial(self._write, answer), partial(self._again, fetch)

@@ -13,7 +13,7 @@ node therefore only **offers** it.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -38,20 +38,21 @@ CELL_BYTES = 64
 """Reading a cell counts like sending this many bytes."""
 
 
-def deltas_for(store: Store, lacks: Iterable[Lack]) -> tuple[Delta, ...]:
+def deltas_for(
+    store: Store, lacks: Iterable[Lack], record_of: Callable[[bytes], Record]
+) -> tuple[Delta, ...]:
     """Answer each lack. After about a page, the answers are empty, and the peer asks again."""
     deltas, room = [], PAGE_BYTES
     for lack in lacks:
-        delta, cost = _delta_for(store, lack) if room > 0 else (Delta(lack.key), 0)
+        delta, cost = _delta_for(store, lack, record_of(lack.key)) if room > 0 else (Delta(lack.key), 0)
         deltas.append(delta)
         room -= cost
     return tuple(deltas)
 
 
-def _delta_for(store: Store, lack: Lack) -> tuple[Delta, int]:
+def _delta_for(store: Store, lack: Lack, record: Record) -> tuple[Delta, int]:
     """Return the answer, and its cost in bytes."""
-    key, record = lack.key, store.get(store.slot_of(lack.key), lack.key)
-    body, theirs = record[COUNTS], unpack(lack.stamp)
+    key, body, theirs = lack.key, record[COUNTS], unpack(lack.stamp)
     if has_body(record) and newest(record) < theirs:
         return Delta(key, pack_record(ABSENT)), 0  # all of it was deleted or replaced there
     if is_divisible(key, record) and body.kind == lack.type:

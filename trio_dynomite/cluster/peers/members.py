@@ -24,7 +24,7 @@ from attrs import define, evolve, field
 
 from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.data.stamp import cutoff_at, pack
+from trio_dynomite.data.stamp import cutoff_at, pack, unpack
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
@@ -112,6 +112,7 @@ class Members:
 
     def __attrs_post_init__(self) -> None:
         self.plans = KnownPlan(self.roster.node.name)
+        self.roster.replica.unread_until = self._unread_until
         self.roster.broadcasts.listen(PlanChanged, self._on_plan)
         self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
         self.roster.broadcasts.listen(MembersChanged, self._on_news)
@@ -484,6 +485,19 @@ class Members:
         if news := {name: until for name, until in told if until > self.unknown_until.get(name, b"")}:
             self.unknown_until |= news
             self.roster.identity.keep()
+
+    def cutoffs_of(self, peer: Peer, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
+        """The cutoffs for merging a peer's records: those it has `told`, or ours from before it was known.
+
+        Its older records are not of deleted keys then, but of keys that this node never had."""
+        until, own = unpack(self.unknown_until.get(peer.name, b"")), self.roster.store.cutoffs
+        return told | {slot: own[slot] for slot in slots if told.get(slot, 0) < own[slot] <= until}
+
+    def _unread_until(self) -> int:
+        """As `Replica.unread_until`."""
+        late = [peer for name in self.unknown_until if (peer := self.roster.peers.get(name)) is not None]
+        unread = [one for one in late if not one.was_learned and self.roster.replica.slots_shared_with(one)]
+        return unpack(max([self.unknown_until[peer.name] for peer in unread], default=b""))
 
     def _is_news(self, member: Member) -> bool:
         known = self.known.get(member.name)

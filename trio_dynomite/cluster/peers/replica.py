@@ -23,8 +23,8 @@ from trio_dynomite.data.effect import (
     record_effect,
     unpack_record,
 )
-from trio_dynomite.data.record import COUNTS, digest
-from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, milliseconds
+from trio_dynomite.data.record import ABSENT, COUNTS, Record, digest, tombstone
+from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_partial, milliseconds
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Deltas, Gap
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
@@ -58,6 +58,8 @@ class Replica:
     initial sync is complete."""
     learned: frozenset[int] = frozenset()
     """Slots that this node copies before it owns them (`coordinator/moves/learning.py`)."""
+    unread_until: Callable[[], int] = lambda: 0
+    """Returns the time until which cutoffs were decided without a replica that this node has yet to read."""
 
     @property
     def store(self) -> Store:
@@ -116,6 +118,18 @@ class Replica:
             if theirs != mixed(self.store.digest_here(slot, key))
         ]
 
+    def record_of(self, key: bytes) -> Record:
+        """Return a key's record for a peer.
+
+        An unknown key counts as deleted at the cutoff, unless that could delete it on an unread replica."""
+        store = self.store
+        slot = store.slot_of(key)
+        if (record := store.records[slot].get(key)) is not None:
+            return record
+        if (cutoff := store.cutoffs[slot]) and not is_partial(cutoff) and cutoff <= self.unread_until():
+            return tombstone(store.floors[slot]) if store.floors[slot] else ABSENT
+        return store.absent(slot)
+
     def records_of(
         self,
         keys: list[bytes],
@@ -127,8 +141,7 @@ class Replica:
         store = self.store
         effects: Flat = []
         for key in keys:
-            slot, part = store.slot_of(key), part_of(key)
-            record = store.get(slot, key)
+            slot, part, record = store.slot_of(key), part_of(key), self.record_of(key)
             if may_offer and part is None and is_divisible(key, record):
                 effects += offer_effect(slot, key, record)
             else:
@@ -152,7 +165,8 @@ class Replica:
         """Read the records, or the parts of them, that a replica lacks. Return what sends them."""
         effects, origin, peer = self.records_of(gap.keys), self.node.id, link.peer
         body = encode_effects(origin, effects) if gap.keys else b""
-        deltas = Deltas(list(deltas_for(self.store, gap.lacks))).encoded() if gap.lacks else b""
+        answers = deltas_for(self.store, gap.lacks, self.record_of)
+        deltas = Deltas(list(answers)).encoded() if answers else b""
 
         def send() -> None:
             if link.is_closed:

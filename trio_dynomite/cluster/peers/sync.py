@@ -209,19 +209,11 @@ class Sync:
     def _learn(self, page: Slots, cutoffs: dict[int, int]) -> None:
         if not self.roster.store.when_here(page.effects[2::FIELDS], lambda: self._learn(page, cutoffs)):
             return
-        replica, cutoffs = self.roster.replica, self._as_decided_with_peer(page, cutoffs)
+        replica = self.roster.replica
+        cutoffs = self.roster.members.cutoffs_of(self.peer, page.effects[1::FIELDS], cutoffs)
         self.records += replica.merge_records(page.effects, cutoffs)
         offered = replica.offered(page.effects)
         Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
-
-    def _as_decided_with_peer(self, page: Slots, cutoffs: dict[int, int]) -> dict[int, int]:
-        """Raise the peer's cutoffs to those that this node got before the peer was known.
-
-        The peer's older records are not of deleted keys then, but of keys that this node never had."""
-        until = unpack(self.roster.members.unknown_until.get(self.peer.name, b""))
-        own = self.roster.store.cutoffs
-        slots = page.effects[1::FIELDS]
-        return cutoffs | {slot: own[slot] for slot in slots if cutoffs.get(slot, 0) < own[slot] <= until}
 
     def _pulled(self, page: Slots, pull: Pull) -> None:
         """Go on after a page: all of its records are here, unless the link has ended."""

@@ -173,12 +173,12 @@ class Comparison:
             if peer.link is None:
                 self._fail(f"{self.level.name}: {peer.name} went away during a repair")
                 return
+            keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
+            cutoffs = peer.link.roster.members.cutoffs_of(peer, map(keyspace.store.slot_of, keys), {})
             if peer.takes_deltas:
-                keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
-                pull = Pull(keyspace, peer.link.fetch, keys, lambda ended: self._learned(ended.is_complete))
-                pull.ask_for(len(keys))
+                Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs).ask_for(len(keys))
             else:
-                peer.link.fetch(self.keys, self._fetched)
+                peer.link.fetch(self.keys, partial(self._fetched, cutoffs))
 
     def _agreed(self) -> None:
         """Answer: all replicas are equal. If the reply is outdated, read and compare again."""
@@ -200,9 +200,12 @@ class Comparison:
         self.reply = self.answer()
         self._ask_all(compared)
 
-    def _fetched(self, answer: Any) -> None:
+    def _pulled(self, pull: Pull) -> None:
+        self._learned(pull.is_complete)
+
+    def _fetched(self, cutoffs: dict[int, int], answer: Any) -> None:
         if answer is not LOST and not self.is_over:
-            self.comparing.replica.merge_records(answer.effects)
+            self.comparing.replica.merge_records(answer.effects, cutoffs)
         self._learned(answer is not LOST)
 
     def _learned(self, is_complete: bool) -> None:

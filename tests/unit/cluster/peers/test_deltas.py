@@ -18,11 +18,16 @@ from trio_dynomite.errors import ProtocolError
 from trio_dynomite.protocol.messages import Delta, Lack
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
+from trio_dynomite.storage.store import Store
 from trio_dynomite.testing.storms.soundness import plain
 from trio_dynomite.topology.partitioner import redis_slot
 
 KEY, SLOT, SIZE = b"k", redis_slot(b"k"), 3000
 Pair = tuple[StoreKeyspace, StoreKeyspace]
+
+
+def answers(store: Store, lacks: list[Lack]) -> tuple[Delta, ...]:
+    return deltas_for(store, lacks, lambda key: store.get(store.slot_of(key), key))
 
 
 @pytest.fixture(params=["memory asks disk", "disk asks memory"])
@@ -53,7 +58,7 @@ def catch_up(
     """Return the bytes of each answer."""
     catching, sizes = CatchUp(here, KEY), []
     while True:
-        sent = msgspec.msgpack.encode(deltas_for(there.store, [catching.lack()])[0])
+        sent = msgspec.msgpack.encode(answers(there.store, [catching.lack()])[0])
         sizes.append(len(sent))
         if catching.take(msgspec.msgpack.decode(sent, type=Delta)):
             return sizes
@@ -96,7 +101,7 @@ def test_a_collection_that_expires_here_meanwhile_is_fetched_whole(pair: Pair) -
     there.expire(KEY, 0)
     catching = CatchUp(here, KEY)
     while True:
-        (delta,) = deltas_for(there.store, [catching.lack()])
+        (delta,) = answers(there.store, [catching.lack()])
         if delta.compared and not delta.deeper:
             here.store.set(SLOT, KEY, shell(here.store.get(SLOT, KEY)))
         if catching.take(delta):
@@ -124,7 +129,7 @@ def test_patches_come_in_steps_also_while_the_list_is_written(
 def test_answers_end_after_a_page(pair: Pair, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(deltas, "PAGE_BYTES", 1000)
     fill(*pair)
-    first, second = deltas_for(pair[1].store, [Lack(KEY, b""), Lack(KEY, b"")])
+    first, second = answers(pair[1].store, [Lack(KEY, b""), Lack(KEY, b"")])
     assert (first.record is None, second.record is None) == (False, True)
 
 
