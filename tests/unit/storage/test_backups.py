@@ -3,9 +3,13 @@
 import os
 import tempfile
 from collections.abc import Iterator
+from itertools import count
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
+import trio
+from rocksdict import Checkpoint
 
 from trio_dynomite.storage.backup_names import backups_in
 from trio_dynomite.storage.rocksdb.backups import Backups
@@ -82,4 +86,35 @@ def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path
     assert [backups.is_due(now_ms) for now_ms in (199_999, 200_000)] == [False, True]
     backups.is_complete = lambda: False
     assert not backups.is_due(200_000)
+    store.close()
+
+
+async def test_a_checkpoint_has_nothing_to_flush_however_busy_the_writers(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """It would hold up the whole node meanwhile."""
+    store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
+    database, stamps, released = store.disk.database, count(1), list[None]()
+    unflushed: list[int] = []
+
+    def write() -> None:
+        store.recover(0.0)
+        if store.when_writable(lambda: released.append(None)):
+            store.put(7, b"key", next(stamps), b"value", 0)
+            store.commit()
+
+    def flush() -> None:
+        database.flush()
+        trio.from_thread.run_sync(write)
+
+    def checkpoint(_: object) -> Checkpoint:
+        unflushed.append(database.property_int_value("rocksdb.num-entries-active-mem-table"))
+        return Checkpoint(database)
+
+    store.disk.database = Mock(wraps=database, flush=flush)
+    monkeypatch.setattr("trio_dynomite.storage.rocksdb.backups.Checkpoint", checkpoint)
+    await Backups(store=store, folder=tmp_path / "backups", kept=1, turn=print, log=print).make(1)
+    store.recover(0.0)
+
+    assert (unflushed, len(released), store.is_congested) == ([0], 1, False)
     store.close()

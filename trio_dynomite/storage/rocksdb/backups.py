@@ -4,9 +4,9 @@ A checkpoint is a directory with hard links to the tables, which never change. S
 space until the database replaces those tables. It has everything that was committed when it began. An
 incomplete one is never listed, and only the newest few are kept.
 
-Making one holds Python's global lock. So all data is written into tables first, and the checkpoint is made
-beside the database, where hard links work. If backups are on another file system, it is copied there
-afterwards.
+Making one holds Python's global lock, while RocksDB writes its buffers into tables and waits for compaction.
+So that is done first, in the end without writers, and the checkpoint is made beside the database, where hard
+links work. If backups are on another file system, it is copied there afterwards.
 
     backup_path / node / time, as 20261124T160844.123Z
 """
@@ -119,13 +119,22 @@ class Backups(Saver):
         beside, path = Path(database.path() + _BESIDE), next_backup(self.folder, time_ms)
         for left in (beside, Path(f"{beside}{_UNFINISHED}"), *self.folder.glob(f"*Z{_UNFINISHED}")):
             shutil.rmtree(left, ignore_errors=True)
-        database.flush()
-        Checkpoint(database).create_checkpoint(str(beside))
+        self._checkpoint(database, beside)
         write_last_run(beside, "rocksdb", BEHIND)
         _move(beside, path)
         for old in backups_in(self.folder)[: -self.kept]:
             shutil.rmtree(old)
         return path
+
+    def _checkpoint(self, database: Any, path: Path) -> None:
+        database.flush()
+        self.store.disk.is_paused = True
+        try:
+            database.flush()  # what was written during the first
+            database.flush()  # even an empty one waits for compaction, if the last has made too many tables
+            Checkpoint(database).create_checkpoint(str(path))
+        finally:
+            self.store.disk.is_paused = False
 
 
 def _move(source: Path, target: Path) -> None:

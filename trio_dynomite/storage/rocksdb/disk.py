@@ -51,6 +51,8 @@ class Disk:
         """Large deleted ranges, whose disk space is freed by compacting them (`tidying.py`)."""
         self.users = 0
         """Threads that use the database: it must not be closed."""
+        self.is_paused = False
+        """Whether writers should wait for a backup, whose thread sets this."""
         self.error: str | None = None
         """The error of the last commit. While it is set, nothing is committed, and changes stay pending."""
         self._lasting: dict[bytes, Area] = {}
@@ -166,6 +168,8 @@ class Disk:
         stops them."""
         if self.error is not None:
             return 0.0
+        if self.is_paused:
+            return inf
         number = self.database.property_int_value
         has_no_buffer = number("rocksdb.num-immutable-mem-table") >= max(1, self.tuning.write_buffers - 1)
         if has_no_buffer or number("rocksdb.is-write-stopped"):
