@@ -296,6 +296,27 @@ def test_another_type_is_nothing_to_most_and_the_end_of_a_group(cluster: Simulat
     assert len(pop) == 1
 
 
+@pytest.mark.parametrize(
+    ("command", "push"),
+    [
+        (b"BLPOP {k}a {k}b 0", b"RPUSH {k}b 1 2 3"),
+        (b"XREAD BLOCK 0 STREAMS {k}a {k}b $ $", b"XADD {k}b * f v"),
+    ],
+)
+def test_another_type_ends_a_wait_only_when_another_key_has_something(
+    cluster: Simulation, command: bytes, push: bytes
+) -> None:
+    if push.startswith(b"XADD"):
+        cluster.ask(NODES[0], QUORUM, *push.split())
+    waiting = [wait(cluster, name, *command.split()) for name in NODES]
+    cluster.ask(NODES[0], QUORUM, b"SET", b"{k}a", b"v")
+    cluster.run_for(0.1)
+    assert waiting == [[], [], []]
+    cluster.ask(NODES[0], QUORUM, *push.split())
+    cluster.run_for(0.1)
+    assert [reply[:10] for replies in waiting for reply in replies] == [b"-WRONGTYPE"] * 3
+
+
 def test_a_move_hears_that_its_destination_is_of_another_type(cluster: Simulation) -> None:
     cluster.ask(NODES[0], QUORUM, b"SET", b"{k}to", b"v")
     moves = [wait(cluster, name, b"BLMOVE", b"{k}", b"{k}to", b"LEFT", b"LEFT", b"0") for name in NODES]

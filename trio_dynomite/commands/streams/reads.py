@@ -130,6 +130,16 @@ def xreadgroup(ks: Keyspace, args: list[bytes]) -> bytes:
     return _answer(ks, reading, found)
 
 
+def has_new_entries(ks: Keyspace, args: list[bytes]) -> bool:
+    """Whether XREAD would find entries in those of its keys that are streams."""
+    reading = parse(args)
+    for key, text in zip(reading.keys, reading.ids, strict=True):
+        body = ks.stream_at(key).body if ks.kind(key) == "stream" else None
+        if body is not None and body.top_id > _after(body, text):
+            return True
+    return False
+
+
 def is_drained(ks: Keyspace, key: bytes, group: bytes) -> bool:
     """Whether the consumers of a group that wait for a stream would keep waiting."""
     body = ks.stream_at(key).body if ks.kind(key) == "stream" else None

@@ -22,10 +22,10 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import nothing_done
-from trio_dynomite.commands.keyspace import BLOCKED
+from trio_dynomite.commands.keyspace import BLOCKED, Keyspace
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.streams.read_options import parse
-from trio_dynomite.commands.streams.reads import is_drained, resolve_ids
+from trio_dynomite.commands.streams.reads import has_new_entries, is_drained, resolve_ids
 from trio_dynomite.commands.table import find, lookup
 from trio_dynomite.coordinator.blocking.moves import Move
 from trio_dynomite.coordinator.blocking.split import MOVES, STREAMS, check_groups, joined, split
@@ -270,12 +270,12 @@ class Blocked(Request):
         stake.is_due, stake.awaited_until_s = False, 0.0
         self._running, self.is_trying = stake, True
         try:
-            reply = blocking.run(self.row, stake.args, stake.route, self)
+            reply = blocking.run(self.row, stake.args, stake.route, self, is_queued=stake.entry is not None)
         finally:
             self.is_trying = False
         if reply is None:
             return
-        if stake.entry is not None and is_nothing(blocking.router, self.row, stake.args, reply):
+        if stake.entry is not None and reply is BLOCKED:
             blocking.release(stake.entry)
         elif reply is BLOCKED:
             stake.args = blocking.resolved(self.row, stake.args)
@@ -420,13 +420,16 @@ class Blocked(Request):
         self._go_on()
 
 
-def is_nothing(router: Router, row: Row, args: list[bytes], reply: bytes) -> bool:
-    """Whether the reply means that there is nothing to take. The key may have another type meanwhile."""
-    if reply is BLOCKED or row.name == "xreadgroup" or not reply.startswith(b"-WRONGTYPE"):
-        return reply is BLOCKED  # a reader of a group hears that its stream has gone, however it went
+def _has_only_other_types(keyspace: Keyspace, row: Row, args: list[bytes]) -> bool:
+    """Whether a key has got another type, and no key has something to take. The command waits on then."""
+    wanted = _TYPES.get(row.name[:2])
+    if wanted is None or row.name == "xreadgroup":
+        return False  # a reader of a group hears that its stream has gone, however it went
     keys = row.keys(args)[:1] if row.name in MOVES else row.keys(args)
-    wanted = _TYPES[row.name[:2]]
-    return any(router.keyspace.kind(key) not in (None, wanted) for key in keys)
+    kinds = {keyspace.kind(key) for key in keys}
+    if kinds <= {None, wanted}:
+        return False
+    return not (has_new_entries(keyspace, args) if row.name == "xread" else wanted in kinds)
 
 
 def _group_of(row: Row, args: list[bytes]) -> bytes | None:
@@ -506,8 +509,12 @@ class Blocking:
         """Whether these keys are in memory, and not on loan. If not, `then` is called to try again."""
         return self.when_free(keys, then) and self.store.when_here(keys, then)
 
-    def run(self, row: Row, args: list[bytes], route: Route, caller: Caller) -> bytes | None:
+    def run(
+        self, row: Row, args: list[bytes], route: Route, caller: Caller, *, is_queued: bool
+    ) -> bytes | None:
         """Try a command; this node is the primary. Return BLOCKED if there is nothing to take."""
+        if is_queued and _has_only_other_types(self.router.keyspace, row, args):
+            return BLOCKED  # it must not run: its error could wait for a quorum, and would be final then
         with self.router.executor.blocking():
             if row.write or not caller.read_level:
                 return self.router.submit_to(route, row, args, caller)
@@ -656,8 +663,8 @@ class Blocking:
         # The reply is None if this node is no longer primary for the keys.
         terms = (call.read_level, call.write_level, call.resp)
         attempt = Request(row, args, *terms, None, ReplyTo(answer))
-        reply = self.run(row, args, route, attempt)
-        if reply is BLOCKED or (number and reply is not None and is_nothing(self.router, row, args, reply)):
+        reply = self.run(row, args, route, attempt, is_queued=bool(number))
+        if reply is BLOCKED:
             number = number or self.room.next_number()
             entry = QueueEntry(number, keys, partial(self._call, acceptor, token), _group_of(row, args))
             self._of_peers[acceptor, token] = entry
