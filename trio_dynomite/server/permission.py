@@ -17,6 +17,7 @@ from trio_dynomite.access.words import DEFAULT
 from trio_dynomite.cluster.peers.broadcast import Entries, Topic
 from trio_dynomite.commands.row import Row
 from trio_dynomite.errors import ProtocolError
+from trio_dynomite.protocol.replies import error
 from trio_dynomite.server.answers.client.line import client_line
 from trio_dynomite.server.modes import MULTI
 
@@ -98,6 +99,7 @@ def after_change(server: Server, changed: Iterable[User], asking: Session | None
     """Apply a change of users, made by the session `asking` or by another node, to their sessions.
 
     Sessions of deleted users end, and those with subscriptions that their user may no longer have.
+    A blocked command that is now forbidden fails.
     """
     users = set(changed)
     for session in [session for session in server.sessions.values() if session.user in users]:
@@ -107,6 +109,18 @@ def after_change(server: Server, changed: Iterable[User], asking: Session | None
         elif not _may_go_on_listening(session):
             _end(session, asking, "its user may not listen to that channel any more")
         session.enter(user)
+        _check_blocked(session)
+
+
+def _check_blocked(session: Session) -> None:
+    server, request = session.server, session.last_blocking
+    blocked = server.engine.blocking.blocked.get(session)
+    if blocked is None or request is None:
+        return
+    denial = gate.denial(server.users, session.user, *request, session.database)
+    if denial is not None:
+        note(session, denial, TOPLEVEL)
+        blocked.end_with(error(denial.reply))
 
 
 def set_default_password(server: Server, kept: bytes | None) -> None:

@@ -80,6 +80,8 @@ class Session(Paced):
     skip_replies: int = 0
     """CLIENT REPLY SKIP: this many replies are not sent."""
     last_command: str = "NULL"
+    last_blocking: tuple[Row, list[bytes]] | None = None
+    """Its last request that has blocked, as the client sent it."""
     last_active_s: float = 0.0
     unconfirmed: Unconfirmed = field(factory=Unconfirmed)
     commands: int = 0
@@ -351,6 +353,8 @@ class Session(Paced):
             else:
                 reply = self.server.engine.submit(row, args, self)
             self._is_apart = was_apart
+            if reply is None and row.blocking is not None:
+                self.last_blocking = row, args
             if reply is None and row.write:
                 self.unanswered.add_requests(self.server.engine, [(row, args)])
         self.server.statistics.tallies.ran(self, row.name, args, perf_counter() - started)

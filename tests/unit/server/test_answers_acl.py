@@ -127,6 +127,23 @@ def test_subscriber_that_loses_permission_is_disconnected(subject: Subject, root
     assert [client.wire.closed_for is None for client in (one, two, three)] == [True, False, True]
 
 
+def test_blocked_command_that_loses_permission_takes_nothing() -> None:
+    subject = make_subject(hosts=("127.0.0.1",), racks=("r1",))
+    subject.server.share_users = lambda then: then()
+    root = subject.client()
+    make(root, "alice", "on nopass +@all ~*")
+    clients = {key: subject.client() for key in ("kept", "lost")}
+    for key, client in clients.items():
+        client("AUTH", "alice", "x")
+        assert client.raw("BLPOP", key, "0") == b""
+    make(root, "alice", "resetkeys ~kept")
+    for key in clients:
+        root("RPUSH", key, "x")
+    subject.server.end()
+    assert [client.wire.sent[-1][:7] for client in clients.values()] == [b"*2\r\n$4\r", b"-NOPERM"]
+    assert (root("LLEN", "kept"), root("LLEN", "lost")) == (0, 1)
+
+
 def test_changes_from_another_node_apply_to_the_sessions_here(subject: Subject, root: Client) -> None:
     make(root, "alice", "on nopass +@all ~* &*")
     client, other = subject.client(), make_subject()
