@@ -148,7 +148,13 @@ def test_transactions_across_primaries_are_shown_with_their_mean_time(dashboard:
     second = node("node2", rack="b", spanning_per_second=10, spanning_mean_seconds=0.009)
     dashboard.show(document(first, second))
     dashboard.sees("#verdict", "40 transactions a second span primaries")
-    dashboard.sees("#verdict", "They take 3.0 ms on average")
+    dashboard.sees("#verdict", "They take 3.0 ms on average. A hash tag would")
+
+
+def test_four_racks_are_not_promised_that_a_hash_tag_helps(dashboard: Dashboard) -> None:
+    nodes = [node(rack, rack=rack, spanning_per_second=1, spanning_mean_seconds=0.001) for rack in "abcd"]
+    dashboard.show(document(*nodes))
+    dashboard.sees("#verdict", "quorum writes count even if their keys have one hash tag")
 
 
 def test_texts_of_the_cluster_are_no_markup(dashboard: Dashboard) -> None:

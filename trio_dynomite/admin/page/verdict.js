@@ -195,6 +195,9 @@ function calm() {
   const slowest = Math.max(...nodes.map(node => node.latency_p99_seconds));
   const spanning = sum(nodes.map(node => node.spanning_per_second));
   const spent = sum(nodes.map(node => node.spanning_per_second * node.spanning_mean_seconds));
+  const advice = page.doc.datacenters.some(dc => dc.racks.length > 3)
+    ? "With four racks or more, quorum writes count even if their keys have one hash tag."
+    : "A hash tag would keep their keys on one node.";
   const waiting = sum(hints.map(hint => hint.hints));
   const isAll = nodes.every(node => kindOf(node) === "up");
   return [
@@ -221,7 +224,7 @@ function calm() {
         "pair",
         `${count(spanning)} transactions a second span primaries`,
         "",
-        `They take ${duration(spent / spanning)} on average. A hash tag would keep their keys on one node.`,
+        `They take ${duration(spent / spanning)} on average. ${advice}`,
       ),
   ];
 }
