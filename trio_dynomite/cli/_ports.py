@@ -3,6 +3,13 @@
 import socket
 
 FIRST_PORT = 7100
+_NEXT = 100
+
+
+def free_base(count: int) -> int:
+    """A base port from which `count` ports, and their shard ports, are free; the first if there is none."""
+    bases = range(FIRST_PORT, FIRST_PORT + 50 * _NEXT, _NEXT)
+    return next((base for base in bases if are_free(range(base, base + count))), FIRST_PORT)
 
 
 def are_free(ports: range) -> bool:

@@ -5,18 +5,16 @@ import os
 import secrets
 import sys
 from argparse import ArgumentParser, ArgumentTypeError, Namespace
-from collections.abc import Iterator
 from pathlib import Path
 
 from trio_dynomite.admin.words import many
-from trio_dynomite.cli._ports import FIRST_PORT, are_free
+from trio_dynomite.cli._ports import FIRST_PORT, free_base
 from trio_dynomite.cli._program import suggested
 from trio_dynomite.cli._running import CODES, DONE, FAILED, MISUSE, RefusedError
 
 SUMMARY = "write a commented cluster.toml that can be started as it is"
 
 _FILE = "cluster.toml"
-_NEXT = 100
 _COPIES = 3
 _NODES_MAX = 100
 _REFERENCE = (Path(__file__).parents[1] / "config" / "reference.toml", Path(__file__).parents[2] / _FILE)
@@ -96,7 +94,7 @@ def run(options: Namespace) -> int:
 
     path = Path(options.file)
     last = options.nodes * 10
-    port = options.port or next(_free_ports(last), FIRST_PORT)
+    port = options.port or free_base(last)
     if not 1 <= port <= 1 + 0xFFFF - last:
         raise RefusedError(
             f"--port {port}: must be from 1 to {1 + 0xFFFF - last} for {many(options.nodes, 'node')}", MISUSE
@@ -185,10 +183,3 @@ def _all_settings(port: int) -> str:
     first = nodes.partition("\n[[nodes]]\n")[0]
     remarks = "".join([f"# {line.removeprefix('# ')}\n" for line in first.strip().splitlines()])
     return sections.replace("\n# base_port = 7100", f"\nbase_port = {port}") + "\n# [[nodes]]\n" + remarks
-
-
-def _free_ports(count: int) -> Iterator[int]:
-    """Yield base ports from which `count` ports, and their shard ports, are free."""
-    for first in range(FIRST_PORT, FIRST_PORT + 50 * _NEXT, _NEXT):
-        if are_free(range(first, first + count)):
-            yield first

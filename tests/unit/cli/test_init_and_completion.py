@@ -11,7 +11,7 @@ import pytest
 from tests.servers import HoldPorts
 from tests.unit.cli.running import Typed
 from trio_dynomite import cli
-from trio_dynomite.cli import init
+from trio_dynomite.cli import _ports
 from trio_dynomite.config import load
 from trio_dynomite.membership.stored import decode_members
 from trio_dynomite.node.store_factory import folder_of
@@ -67,8 +67,8 @@ def test_ports_that_are_in_use_are_passed_over(
     typed: Typed, hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     first = hold_ports(20)[0]
-    monkeypatch.setattr(init, "FIRST_PORT", first)
-    monkeypatch.setattr(init, "_NEXT", 10)
+    monkeypatch.setattr(_ports, "FIRST_PORT", first)
+    monkeypatch.setattr(_ports, "_NEXT", 10)
     with socket.create_server(("127.0.0.1", first + 1)):
         assert typed("init", "--nodes", "1")[0] == 0
     assert load("cluster.toml", {}).nodes[0].client_port == first + 10

@@ -174,9 +174,16 @@ def run_all(settings: Settings, options: argparse.Namespace) -> int:
     if code == exits.CLEAN:
         say("Stopped.")
     elif code == exits.MISUSE and options.port is None:
-        again = shlex.join([*options.typed, "--port", "7100"])
-        say(f"If another program has the ports, take others:  {program.typed()} {again}")
+        say(f"If another program has the ports, take others:  {on_free_ports(options.typed, len(local))}")
     return code
+
+
+def on_free_ports(typed: Sequence[str], nodes: int) -> str:
+    """Return the command that starts these nodes on ports that are free now."""
+    from trio_dynomite.cli import _ports, _program
+    from trio_dynomite.config.ports import BLOCK
+
+    return f"{_program.typed()} {shlex.join([*typed, '--port', str(_ports.free_base(nodes * BLOCK))])}"
 
 
 def _check_leftovers(settings: Settings, file: str) -> None:

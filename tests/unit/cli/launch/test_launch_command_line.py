@@ -2,6 +2,7 @@
 
 import argparse
 import os
+import socket
 import subprocess
 import sys
 from pathlib import Path
@@ -10,8 +11,9 @@ import pytest
 import trio
 from structlog.testing import capture_logs
 
+from tests.servers import HoldPorts
 from trio_dynomite.__main__ import main
-from trio_dynomite.cli import _program
+from trio_dynomite.cli import _ports, _program
 from trio_dynomite.cli.launch import command_line, commands, machine
 from trio_dynomite.cli.launch.welcome import welcome
 from trio_dynomite.config import load
@@ -223,3 +225,13 @@ def test_an_open_peer_port_is_a_warning(overrides: list[str], warns: bool) -> No
     with capture_logs() as lines:
         commands.warn_of_open_peer_ports(settings, settings.nodes)
     assert [line["nodes"] for line in lines] == ([["node1"]] if warns else [])
+
+
+def test_advice_for_taken_ports_names_free_ones(
+    hold_ports: HoldPorts, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first = hold_ports(40)[0]
+    monkeypatch.setattr(_ports, "FIRST_PORT", first)
+    monkeypatch.setattr(_ports, "_NEXT", 20)
+    with socket.create_server(("127.0.0.1", first + 10)):
+        assert commands.on_free_ports(["my.toml"], 2).endswith(f" my.toml --port {first + 20}")
