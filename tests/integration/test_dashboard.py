@@ -143,6 +143,13 @@ def test_the_headline_says_whether_keys_can_be_read_and_written(dashboard: Dashb
     assert page.locator("#icon").get_attribute("href") == "page/critical.svg"
 
 
+def test_title_names_no_unavailable_keys_for_an_expiring_certificate(dashboard: Dashboard) -> None:
+    problem = {"kind": "certificate_expires", "severity": "critical", "nodes": ["node1"], "since": None}
+    problem |= {"text": "A certificate of node1 expires in 1 day", "detail": "", "advice": "", "command": ""}
+    page = dashboard.show(document() | {"status": "critical", "problems": [problem]})
+    assert page.title() == "has problems · shop"
+
+
 def test_transactions_across_primaries_are_shown_with_their_mean_time(dashboard: Dashboard) -> None:
     first = node("node1", spanning_per_second=30, spanning_mean_seconds=0.001)
     second = node("node2", rack="b", spanning_per_second=10, spanning_mean_seconds=0.009)

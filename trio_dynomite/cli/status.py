@@ -40,8 +40,8 @@ _COLUMNS = (
 def add_arguments(parser: ArgumentParser) -> None:
     """Add the command's arguments."""
     codes = (
-        "Exit codes, which are those of a check for Nagios or Icinga: 0 all is well, 1 every key can be\n"
-        "read and written but something is wrong, 2 keys are unavailable, 3 no node answered."
+        "Exit codes, which are those of a check for Nagios or Icinga: 0 all is well, 1 something is wrong,\n"
+        "2 keys are unavailable or a certificate is about to expire, 3 no node answered."
     )
     _options.add(parser, "trio-dynomite status --at 10.1.1.1:22222", codes)
     parser.add_argument("--all", action="store_true", help="all nodes and problems, however many there are")

@@ -27,8 +27,10 @@ export function drawVerdict(node) {
   const when = past();
   const isLost = when === "lost";
   const downs = doc.nodes.filter(each => each.liveness === "down").length;
-  const state =
-    { critical: "keys unavailable", ok: "healthy" }[doc.status] ?? (downs ? `${downs} down` : "has problems");
+  // A certificate that is about to expire is critical, too, while all keys are available.
+  const lacksKeys = doc.status === "critical" && doc.datacenters.some(dc => reach(dc) < 1);
+  const trouble = lacksKeys ? "keys unavailable" : downs ? `${downs} down` : "has problems";
+  const state = doc.status === "ok" ? "healthy" : trouble;
   const brief = isLost ? "no answer" : state;
   const tone = when ? "lost" : doc.status;
   document.documentElement.dataset.tone = node && !when ? toneOf(node) : tone;
