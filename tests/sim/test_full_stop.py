@@ -261,6 +261,78 @@ def test_quorum_reads_while_a_wiped_node_meets_the_others_delete_no_keys() -> No
     assert_whole(simulation)
 
 
+def test_cutoffs_of_a_wiped_node_bring_no_deleted_keys_back() -> None:
+    simulation = on_disks(seeds="a")
+    key = KEYS[0]
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    simulation.run_for(0.1)
+    simulation.crash("c")
+    assert simulation.ask("a", Level.DC_QUORUM, b"DEL", key) == b":1\r\n"
+    for name in "ab":
+        simulation.crash(name)
+    simulation.nodes["a"].disk = None
+    simulation.give_disks()
+    start(simulation, "a", 4.0)
+    make_tombstones(simulation, "a")
+
+    start(simulation, "b", 2.0)
+    start(simulation, "c", 3.0)
+
+    assert [simulation.ask(name, Level.DC_QUORUM, b"GET", key) for name in "abc"] == [b"$-1\r\n"] * 3
+
+
+def in_one_rack(seeds: str) -> Simulation:
+    simulation = nobody_yet()
+    simulation.settings = evolve(simulation.settings, repair=Repair(interval=0.2, tombstone_grace=1.0))
+    for name, token in (("a", 15), ("b", 47)):
+        simulation.add(a_node(name, "rack", (token,)), seeds=list(seeds))
+    simulation.give_disks()
+    return simulation
+
+
+def test_handoff_keeps_keys_that_are_older_than_the_cutoffs_of_a_node_that_ran_alone() -> None:
+    simulation = in_one_rack(seeds="ab")
+    start(simulation, "a", 4.0)
+    for key in KEYS:
+        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    simulation.crash("a")
+    start(simulation, "b", 4.0)
+    make_tombstones(simulation, "b")
+    start(simulation, "a")
+    while members(simulation, "b") != "ab":
+        simulation.run_for(0.0005)
+    for name in "ab":
+        simulation.crash(name)
+
+    start(simulation, "b", 4.0)
+    start(simulation, "a", 2.0)
+
+    assert_whole(simulation)
+
+
+def test_wiped_node_hands_over_the_writes_that_it_took_alone() -> None:
+    simulation = in_one_rack(seeds="a")
+    start(simulation, "ab")
+    wait_serving(simulation)
+    simulation.crash("a")
+    simulation.nodes["a"].disk = None
+    simulation.give_disks()
+    simulation.isolate("a")
+    start(simulation, "a", 4.0)
+    for key in KEYS:
+        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+        if simulation.nodes["b"].engine.table.of_key(key).is_replica:
+            assert simulation.ask("b", Level.DC_ONE, b"SET", key + b":session", b"v") == OK
+            simulation.ask("b", Level.DC_ONE, b"DEL", key + b":session")
+    simulation.run_for(5.0)
+    assert max(simulation.nodes["b"].engine.store.cutoffs)
+
+    simulation.network.heal()
+    simulation.run_for(3.0)
+
+    assert_whole(simulation)
+
+
 def test_new_cluster_of_wiped_nodes_reports_the_one_with_the_data_and_can_be_undone() -> None:
     simulation = on_disks(seeds="ab")
     simulation.run_for(4.0)

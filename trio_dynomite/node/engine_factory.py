@@ -6,8 +6,8 @@ from functools import partial
 from attrs import evolve
 
 from trio_dynomite.cluster.hints.queue import HintBudget
-from trio_dynomite.cluster.peers.broadcast import Broadcasts
-from trio_dynomite.cluster.peers.members import Members
+from trio_dynomite.cluster.peers.broadcast import Broadcasts, Topic
+from trio_dynomite.cluster.peers.members import LATE, Members
 from trio_dynomite.cluster.peers.neighbours import Neighbours
 from trio_dynomite.cluster.peers.own_state import OwnState
 from trio_dynomite.cluster.peers.peer import make_peer
@@ -105,6 +105,7 @@ def build_engine(
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
     roster.members = Members(roster, known, engine.adopt, engine.moves.follow)
+    engine.common.topics[LATE] = Topic(roster.members.late_entries, roster.members.merge_late)
     engine.moves.learning.rate = settings.repair.move_rate
     engine.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
     if settings.cluster.seeds is not None:

@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any
 import xxhash
 from attrs import define, evolve, field
 
+from trio_dynomite.cluster.peers.broadcast import Entries
 from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.data.stamp import cutoff_at, pack, unpack
@@ -29,7 +30,7 @@ from trio_dynomite.membership.member import Member, Status, after, decode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged
+from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
 from trio_dynomite.topology.view import View
 
@@ -45,6 +46,8 @@ UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
     " start this node once without cluster.seeds if there are none"
 )
+LATE = b"late members"
+"""The topic of `Members.unknown_until`."""
 Address = tuple[str, int]
 """Host and peer port."""
 
@@ -86,8 +89,8 @@ class Members:
     unknown_until: dict[str, bytes] = field(factory=dict)
     """For members that were met late: the packed timestamp until which they had no part in cutoffs.
 
-    They may read these cutoffs only after a restart, or from a third node. So `Identity` stores it, and syncs
-    pass it on."""
+    They may read these cutoffs only after a restart, or from a third node. So `Identity` stores it, and it is
+    passed on before any cutoff."""
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
@@ -462,7 +465,9 @@ class Members:
             self._update_ring()
             if newcomers:
                 self._note_newcomers(newcomers)
+                self._note_own_data(newcomers)
                 self.roster.identity.keep()
+                self.tell_unknown_until(self.roster.neighbours.chosen)
         if news:  # as they are now, or two nodes would keep sending each other a dropped guess
             self._spread([self.known[member.name] for member in news])
         if is_new_plan:
@@ -480,11 +485,41 @@ class Members:
         if until:
             self.unknown_until.update(dict.fromkeys(names, pack(until)))
 
+    def _note_own_data(self, newcomers: list[str]) -> None:
+        """Note that the others have collected tombstones without the writes that this node took alone.
+
+        They cannot know that if it was wiped. A backup or data of an older version may just be outdated."""
+        roster = self.roster
+        was_alone = self.known.keys() <= {self.own.name, *newcomers}
+        if was_alone and not (self._is_empty or self._lacks_members or roster.store.may_lack_writes):
+            self.unknown_until[self.own.name] = pack(cutoff_at(roster.turn.now_ms))
+
+    @property
+    def last_met(self) -> int:
+        """The timestamp until which cutoffs may have been decided without some member."""
+        return unpack(max(self.unknown_until.values(), default=b""))
+
+    def tell_unknown_until(self, peers: Iterable[Peer]) -> None:
+        """Send `unknown_until` to peers that may get this node's cutoffs. New links carry it anyway."""
+        for peer in list(peers):
+            if peer.is_open and self.unknown_until:
+                self.roster.broadcasts.send(peer, Share(LATE, self.late_entries()))
+
+    def late_entries(self) -> Entries:
+        """Pack `unknown_until`."""
+        return list(self.unknown_until.items())
+
+    def merge_late(self, entries: Entries) -> int:
+        """As `Topic.merge`. The times are of no writes, so the clock need not follow them."""
+        self.hear_unknown_until(entries)
+        return 0
+
     def hear_unknown_until(self, told: Iterable[tuple[str, bytes]]) -> None:
         """Merge `unknown_until` of a peer, before its cutoffs are taken."""
         if news := {name: until for name, until in told if until > self.unknown_until.get(name, b"")}:
             self.unknown_until |= news
             self.roster.identity.keep()
+            self.tell_unknown_until(self.roster.neighbours.chosen)
 
     def cutoffs_of(self, peer: Peer, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
         """The cutoffs for merging a peer's records: those it has `told`, or ours from before it was known.

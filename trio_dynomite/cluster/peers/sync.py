@@ -360,15 +360,20 @@ class Syncs:
                 roster.holdings.read.discard(name)
                 roster.peers[name].synced = False
 
-    def copy_again(self, peer: Peer, slots: list[int]) -> None:
-        """Read some slots of a peer, unless a sync with it is under way."""
+    def copy_again(
+        self, peer: Peer, slots: list[int], then: Callable[[bool], None] = lambda complete: None
+    ) -> None:
+        """Read some slots of a peer, unless a sync with it is under way. `then` is like `Sync.on_done`."""
         if peer.link is not None and peer.is_serving and peer.name not in self.under_way:
 
             def done(complete: bool) -> None:
                 del self.under_way[peer.name]
+                then(complete)
 
             sync = self.under_way[peer.name] = Sync(self.roster, peer, peer.link, sorted(slots), done)
             sync.start()
+        else:
+            then(False)
 
     def to_copy(self) -> list[Peer]:
         """Return the connected peers that may have missing data, and that no usual sync reads.

@@ -266,6 +266,32 @@ class AntiEntropy:
         answer: Callable[[Any], None],
         of_part: Sums | None = None,
     ) -> None:
+        """Compare keys. First read the slots that a late member hands over: it would drop what is older than
+        their cutoffs, and so would this node if that came as hints."""
+        peer, compare = acceptor.peer, partial(self._compare_keys, acceptor, call, answer, of_part)
+
+        def copied(is_complete: bool) -> None:
+            if is_complete:
+                with self.roster.store.beside_damage():
+                    compare()
+                    return
+            answer(None)
+
+        is_first = not (isinstance(call, ComparePart) and call.part)
+        if peer is not None and is_first and (slots := self._collected_without(peer, call)):
+            self.roster.syncs.copy_again(peer, slots, copied)
+        else:
+            compare()
+
+    def _collected_without(self, peer: Peer, call: CompareKeys) -> list[int]:
+        """Return the slots that a peer hands over, and whose cutoffs are from before it was met."""
+        until, own = unpack(self.roster.members.unknown_until.get(peer.name, b"")), self.roster.store.cutoffs
+        slots = {one.slot for one in call.slots if 0 < max(own[one.slot], unpack(one.cutoff)) <= until}
+        return list(slots.difference(self.roster.replica.slots_shared_with(peer))) if slots else []
+
+    def _compare_keys(
+        self, acceptor: Acceptor, call: CompareKeys, answer: Callable[[Any], None], of_part: Sums | None
+    ) -> None:
         """Return, for each slot, the records that differ, and the hashes of the keys that the peer should
         send.
 
@@ -273,7 +299,9 @@ class AntiEntropy:
         tombstones or builds a collection, or has not yet read the peer's records, or must read them again."""
         page = call.slots[: self.roster.store.slots_at_once(len(call.slots))]
         slots = [one.slot for one in page]
-        if not self.roster.store.when_open(slots, lambda: self._on_keys(acceptor, call, answer)):
+        if not self.roster.store.when_open(
+            slots, partial(self._compare_keys, acceptor, call, answer, of_part)
+        ):
             return
         answers: list[SlotDifference] = []
         room = PAGE_BYTES

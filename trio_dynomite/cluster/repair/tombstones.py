@@ -250,10 +250,16 @@ class TombstoneCollection:
         return True
 
     def adopt(self, slot: int, cutoff: int) -> None:
-        """Apply the cutoff of a replica whose records of the slot were all read."""
+        """Apply the cutoff of a replica whose records of the slot were all read.
+
+        If a member had no part in it, that one may lack tombstones. So they stay until the next round."""
         store = self.roster.store
-        if cutoff > store.cutoffs[slot]:
-            self.roster.keyspace.clock.hear(cutoff)
+        if cutoff <= store.cutoffs[slot]:
+            return
+        self.roster.keyspace.clock.hear(cutoff)
+        if cutoff <= self.roster.members.last_met:
+            store.set_cutoff(slot, cutoff)
+        else:
             gone, left = raise_cutoff(store, slot, cutoff)
             self._note(gone, [one for one in left if not isinstance(one, Emptied)])  # elements may follow
             self._hurry()
@@ -267,7 +273,7 @@ class TombstoneCollection:
                 self.on_emptied(one.key, one.cutoff)
 
     def adopt_all(self, slots: list[int], cutoff: int) -> None:
-        """Like `adopt`, for open slots and a cutoff that the clock has heard."""
+        """Apply the cutoff of a round to open slots. The clock has heard it."""
         gone, rest = self.roster.store.collect_plain(slots, cutoff)
         self.collected += gone
         for slot in rest:
