@@ -81,6 +81,7 @@ class AclSession:
     name: bytes = b""
     modes: int = 0
     database: int = 0
+    last_blocking: None = None
 
     def enter(self, user: User) -> None:
         self.user = user

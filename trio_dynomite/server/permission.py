@@ -114,8 +114,7 @@ def after_change(server: Server, changed: Iterable[User], asking: Session | None
 
 def _check_blocked(session: Session) -> None:
     server, request = session.server, session.last_blocking
-    blocked = server.engine.blocking.blocked.get(session)
-    if blocked is None or request is None:
+    if request is None or (blocked := server.engine.blocking.blocked.get(session)) is None:
         return
     denial = gate.denial(server.users, session.user, *request, session.database)
     if denial is not None:
