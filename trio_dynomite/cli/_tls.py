@@ -33,7 +33,7 @@ def context(trust: Trust) -> ssl.SSLContext:
             if path:
                 open(path, "rb").close()
         except OSError as error:
-            how = "; `trio-dynomite certs` makes certificates" if isinstance(error, FileNotFoundError) else ""
+            how = "; see `trio-dynomite certs --help`" if isinstance(error, FileNotFoundError) else ""
             raise RefusedError(f"{path} ({option}): {error.strerror}{how}", MISUSE) from None
     try:
         made = ssl.create_default_context(cafile=trust.ca or None)

@@ -104,7 +104,7 @@ def read(tls: Tls) -> Contexts:
             data = path.read_bytes()
             loaded += x509.load_pem_x509_certificates(data) if name != "key" else []
         except OSError as error:
-            how = "; `trio-dynomite certs` makes certificates" if isinstance(error, FileNotFoundError) else ""
+            how = "; see `trio-dynomite certs --help`" if isinstance(error, FileNotFoundError) else ""
             problems.append(ConfigProblem(f"tls.{name}", f"{path} cannot be read: {error.strerror}{how}"))
         except ValueError:
             problems.append(ConfigProblem(f"tls.{name}", f"{path} holds no certificate in PEM form"))

@@ -24,7 +24,8 @@ def restore(settings: Settings, node: str, source: str | None) -> tuple[Path, Pa
     possible."""
     engine = settings.engine_of(settings.node(node))
     if engine != kinds.ROCKSDB:
-        raise _refused("storage.engine", f"is {engine!r}: only a RocksDB has backups")
+        how = "only a RocksDB has backups. A snapshot is copied back as a file (docs/storage.md)"
+        raise _refused("storage.engine", f"is {engine!r}: {how}")
     target = store_factory.folder_of(settings, node)
     backup = _newest(settings, node) if source is None else Path(source)
     if not (backup / "CURRENT").is_file():
