@@ -363,6 +363,7 @@ def test_racks_that_cannot_run_it_hold_it(make_cluster: Any, module: Path, tmp_p
     assert able.command("PROBE.GET", key) == 5
     with client(cluster["node2"], QUORUM) as connected:
         assert connected.restore(elsewhere, 0, payload) in (True, b"OK")
+    assert wait_equal(cluster, "TYPE", elsewhere) == TYPE  # the quorum need not include node3
     assert able.command("PROBE.GET", elsewhere) == 5
     cluster["node2"].stop()
     cluster.start()
