@@ -2,7 +2,8 @@
 
     python -m tests.integration.rocks_writer PATH SEED
 
-Each line: the lengths of the logs when a sync began, and the number that was committed before it, as JSON.
+Each line has, as JSON: the lengths of the logs when a sync began, the number that was committed before it,
+and the timestamp of the last flush of its key.
 """
 
 import json
@@ -75,7 +76,7 @@ def main(path: Path, seed: int) -> None:
             turn(ks, rng, number)
         lengths = dict(logs(path))
         store.disk.database.flush_wal(True)
-        print(json.dumps([lengths, number]), flush=True)
+        print(json.dumps([lengths, number, store.floors[redis_slot(COUNTER)]]), flush=True)
 
 
 if __name__ == "__main__":

@@ -59,7 +59,7 @@ class Machine:
     def __init__(self, path: Path) -> None:
         self.path = path
         self.lengths: dict[str, int] = {}
-        self.number = 0
+        self.number = self.floor = 0
 
     def run(self, seed: int, for_s: float) -> None:
         """The writer runs for a while, then the machine stands still."""
@@ -73,7 +73,7 @@ class Machine:
             writer.kill()
             for line in [first, *writer.stdout]:
                 if line.endswith("\n"):
-                    self.lengths, self.number = json.loads(line)
+                    self.lengths, self.number, self.floor = json.loads(line)
 
     def copy_files(self) -> None:
         """Keep the files as they are now."""
@@ -98,5 +98,10 @@ def test_synced_writes_survive_a_power_failure_whole(tmp_path: Path, seed: int) 
         machine.lose_power()
         store = opened(machine.path)
         assert not faults(store)
-        assert int(keyspace(store, rng).get(COUNTER) or 0) >= machine.number > 0
+        assert machine.number > 0
+        if (number := keyspace(store, rng).get(COUNTER)) is None:
+            # A flush is a commit of its own, so a later one may be the last that has reached the disk.
+            assert store.floors[SLOTS.slot(COUNTER)] > machine.floor
+        else:
+            assert int(number) >= machine.number
         store.close()
