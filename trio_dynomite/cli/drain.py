@@ -3,7 +3,8 @@
 import threading
 import time
 from argparse import ArgumentParser, Namespace
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from operator import itemgetter
 
 from trio_dynomite.admin import words
 from trio_dynomite.cli import _options
@@ -22,7 +23,7 @@ FIELDS = ("node", "state", "led_ratio", "clients", "is_safe")
 _SERVING, _DRAINED = "NORMAL", "STANDBY"
 _POLL_S, _LOG_S = 0.3, 30.0
 _TAKEOVER_S = 15.0
-"""How long other replicas get to become primary."""
+"""How long other replicas get to catch up, and then to become primary."""
 
 
 def add_arguments(parser: ArgumentParser) -> None:
@@ -41,6 +42,10 @@ def run(options: Namespace) -> int:
     """Run the command, and return the exit code."""
     asked = targets(options)
     answered, document = ask(asked, "/api/cluster")
+    until_s = time.monotonic() + _TAKEOVER_S
+    while not (options.undo or options.force) and _awaits_replicas(document, options.node, until_s):
+        time.sleep(_POLL_S)
+        answered, document = ask(asked, "/api/cluster")
     node = nodes_by_name(document).get(options.node)
     if node is None:
         known = ", ".join(sorted(nodes_by_name(document)))
@@ -74,6 +79,16 @@ def run(options: Namespace) -> int:
         time.sleep(_POLL_S)
         document = fetch(place, "/api/cluster")
     return _show(options, document, request.unsent_to)
+
+
+def _awaits_replicas(document: Document, name: str, until_s: float) -> bool:
+    """Whether a node is needed only because serving replicas do not count yet, as just after a move."""
+    nodes = nodes_by_name(document)
+    if name not in nodes or time.monotonic() > until_s:
+        return False
+    running = {other for other, node in nodes.items() if sign(node) == SERVES}
+    later = needed_for(document, nodes[name], lambda part: len(running.intersection(part["replicas"])))
+    return not later and needed_for(document, nodes[name]) > 0
 
 
 def _is_taking_over(document: Document) -> bool:
@@ -129,15 +144,19 @@ def admin_port(node: Document, places: Iterable[AdminPort]) -> AdminPort:
     )
 
 
-def needed_for(document: Document, node: Document) -> float:
-    """The share of its datacenter's keys that is unavailable without this node."""
+def needed_for(
+    document: Document, node: Document, serving: Callable[[Document], int] = itemgetter("serving")
+) -> float:
+    """The share of its datacenter's keys that is unavailable without this node.
+
+    `serving` counts the replicas that serve a range."""
     if sign(node) != SERVES:
         return 0.0
     places = 0
     datacenter = next(each for each in document["datacenters"] if each["name"] == node["datacenter"])
     needed = max(datacenter["read_replicas_needed"], datacenter["write_replicas_needed"])
     for part in datacenter["ranges"]:
-        if node["name"] in part["replicas"] and part["serving"] - 1 < needed:
+        if node["name"] in part["replicas"] and serving(part) - 1 < needed:
             places += part["last"] + 1 - part["first"]
     return float(places / document["cluster"]["ring_size"])
 

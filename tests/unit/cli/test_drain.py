@@ -64,6 +64,23 @@ def test_a_drain_waits_until_the_others_are_primary(typed: Typed) -> None:
     assert not writable
 
 
+def test_a_drain_waits_for_replicas_that_are_catching_up(typed: Typed) -> None:
+    with serving({}) as admin:
+        admin.answers |= answers(admin.port, node("n2", rack="b"), node("n3", rack="c"))
+        cluster, counted = admin.answers["/api/cluster"], [2] * 5
+
+        def slowly(body: Any) -> Any:
+            found = cluster(body)
+            if counted:
+                assert not admin.posted
+                found["datacenters"][0]["ranges"][0]["serving"] = counted.pop()
+            return found
+
+        admin.answers["/api/cluster"] = slowly
+        assert typed("drain", "n1", "--at", admin.at)[0] == 0
+    assert not counted
+
+
 def test_a_node_that_is_needed_is_not_safe_to_stop(typed: Typed) -> None:
     with serving({}) as admin:
         admin.answers |= answers(admin.port, node("n2", rack="b"), down("n3", rack="c"))
