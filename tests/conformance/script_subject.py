@@ -33,7 +33,7 @@ def make_host(**more: Any) -> ScriptHost:
     """A host that is no part of a cluster, as the server that it is compared with."""
     calls = Calls(lookup, beyond=beyond)
     more.setdefault("make_bridge", lua_bridge(LUA_LIBRARY))
-    return ScriptHost(calls=calls, clock=time.monotonic, begin_undo=Undo, in_cluster=False, **more)
+    return ScriptHost(calls=calls, clock=time.monotonic, begin_undo=Undo, **more)
 
 
 @define

@@ -44,7 +44,6 @@ from trio_dynomite.protocol.replies import OK, PONG, bulk, integer
 from trio_dynomite.server.answers.answer import time_reply
 from trio_dynomite.server.script_clock import ScriptClock
 from trio_dynomite.storage.undo import Undo
-from trio_dynomite.topology.partitioner import SLOTS
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
@@ -99,7 +98,6 @@ def host_scripts(server: Server) -> ScriptHost:
         time_max_s=server.settings.timeouts.script,
         seed=engine.keyspace.rng.randrange(1 << 31),
         is_full=lambda: engine.eviction.is_full,
-        in_cluster=engine.table.view.partitioner.name == SLOTS,
         log=lambda level, text: engine.log("script.log", level=level, text=text.decode("utf-8", "replace")),
         on_new_script=lambda change: engine.common.send_ahead(SCRIPTS, _learn(server, change)),
         on_libraries=lambda: _keep_libraries(server),

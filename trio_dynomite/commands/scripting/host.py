@@ -38,7 +38,6 @@ VERSIONS: Mapping[str, str | int] = {
 
 _TOO_MANY_KEYS = "ERR Number of keys can't be greater than number of args"
 _NEGATIVE_KEYS = "ERR Number of keys can't be negative"
-_NO_CLUSTER = "ERR Can not run script on cluster, 'no-cluster' flag is set."
 _WRITING_SCRIPT = "ERR Can not execute a script with write flag using *_ro command."
 _NO_FUNCTION = "ERR Function not found"
 _BAD_KEY_COUNT = "ERR Bad number of keys provided"
@@ -96,8 +95,6 @@ class ScriptHost:
     """Set for a run whose result may be dropped anyway; see `Machine.is_futile`."""
     seed: int = 0
     """The seed of math.random."""
-    in_cluster: bool = True
-    """Whether scripts with the flag no-cluster are refused."""
     log: Callable[[int, bytes], None] = _nothing
     """Receives the messages of redis.log: the level, 0 (debug) to 3 (warning), and the text."""
     is_full: Callable[[], bool] = lambda: False
@@ -305,8 +302,7 @@ class ScriptHost:
                 undo.commit()
 
     def _check_flags(self, flags: frozenset[str], readonly: bool) -> None:
-        if self.in_cluster and "no-cluster" in flags:
-            raise CommandError(_NO_CLUSTER)
+        """`no-cluster` refuses nothing: it marks a script that needs keys of any slots, which it gets."""
         if readonly and "no-writes" not in flags:
             raise CommandError(_WRITING_SCRIPT)
         if self.is_full() and not flags & {"allow-oom", "no-writes"}:

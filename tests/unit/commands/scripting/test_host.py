@@ -101,10 +101,8 @@ def test_a_read_only_script_writes_nothing(node: Node, command: str) -> None:
     )
 
 
-def test_a_script_for_one_server_is_refused_in_a_cluster(make_node: Callable[..., Node]) -> None:
-    script = "#!lua flags=no-cluster\nreturn 1"
-    assert make_node().eval(script) == b"-ERR Can not run script on cluster, 'no-cluster' flag is set.\r\n"
-    assert make_node(in_cluster=False).eval(script) == b":1\r\n"
+def test_a_script_for_one_server_runs(node: Node) -> None:
+    assert node.eval("#!lua flags=no-cluster\nreturn 1") == b":1\r\n"
 
 
 def test_a_mistake_of_ours_comes_out_as_one(make_node: Callable[..., Node]) -> None:
