@@ -634,6 +634,22 @@ def test_key_that_is_persisted_at_the_borrower_does_not_expire() -> None:
     assert client.all("SMEMBERS $a", "GET $b", "DBSIZE") == [[b"m"], None, 1]
 
 
+def test_reading_script_keeps_its_own_error() -> None:
+    client = started().client()
+    for error in ("UNKNOWN_USER 7", "UNKNOWN user 7"):
+        assert client(["EVAL_RO", "return redis.error_reply(ARGV[1])", "2", "$a", "$b", error]) == error
+
+
+def test_reading_script_whose_borrower_dies_is_not_called_a_write() -> None:
+    cluster = started()
+    cluster.simulation.network.slow[cluster.borrower] = 0.2
+    replies = cluster.client().send(["EVAL_RO", "return 1", "2", "$a", "$b"])
+    cluster.simulation.run_for(0.05)
+    cluster.simulation.nodes[cluster.borrower].crash()
+    cluster.run_until(lambda: replies)
+    assert replies[0].startswith("TIMEOUT")
+
+
 def test_full_lender_refuses_what_needs_memory() -> None:
     cluster = started()
     client = cluster.client()

@@ -117,11 +117,17 @@ def nothing_done(reason: str) -> bytes:
 
 
 _UNDONE = (b"-NOREPLICAS", b"-TIMEOUT", b"-OVERLOADED", b"-OOM", b"-MISCONF")
+_UNKNOWN_ENDS = (b" may be kept\r\n", b" may have happened\r\n", b" has the write\r\n")
 
 
 def is_undone(failure: bytes) -> bool:
     """Whether an error means that nothing was written."""
     return failure.startswith(_UNDONE)
+
+
+def is_unknown(reply: bytes) -> bool:
+    """Whether a node says that a request may have written. A script's own error can begin alike."""
+    return reply.startswith(b"-UNKNOWN ") and reply.endswith(_UNKNOWN_ENDS)
 
 
 def partly_done(failure: bytes) -> bytes:

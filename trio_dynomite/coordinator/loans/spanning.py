@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.batch import is_unknown, nothing_done
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
@@ -169,7 +169,7 @@ class Joint(Request):
                 spanning.parking.call(self.start_in_turn)
                 return
             counters.spanning += 1
-            if not self.row.write and reply.startswith(b"-UNKNOWN"):
+            if not self.row.write and is_unknown(reply):
                 reply = _LOST_READ
         self.reply, joints = reply, self.client.joints
         joints.remove(self)
