@@ -83,3 +83,53 @@ def test_a_stored_result_is_a_new_key_only_if_there_was_none() -> None:
     cluster.client()("SADD $a 1", "SUNIONSTORE $b $a", "SUNIONSTORE $b $a", "ZUNIONSTORE $b 1 $a")
     cluster.client()("SORT $a STORE $b")
     assert heard("$b") == {"new"}
+
+
+def poll(cluster: Cluster, seconds: float) -> None:
+    """Keep two keys on loan."""
+    client = cluster.client()
+    for _ in range(round(seconds / 0.05)):
+        client("MULTI", "EXISTS $a", "EXISTS $b", "EXEC")
+        cluster.simulation.run_for(0.05)
+
+
+@pytest.mark.parametrize("write", ["SET $a 1", "SADD $a 1"])
+@pytest.mark.parametrize(("others", "skew_ms"), [([], 0), ([], 300), ([], -300), ([[1]], 0)])
+def test_a_key_that_expires_on_loan_and_is_overwritten_expires_once(
+    write: str, others: list[list[int]], skew_ms: int
+) -> None:
+    borrower = started([1, 1, 1], *others).borrower
+
+    def prepare(simulation: Simulation) -> None:
+        simulation.nodes[borrower].skew_ms = skew_ms
+
+    cluster = started([1, 1, 1], *others, prepare=prepare)
+    heard, client = listen(cluster), cluster.client()
+    client(write, "PEXPIRE $a 200")
+    poll(cluster, 0.6)
+    client("MULTI", write, "EXISTS $b", "EXEC")
+    assert heard("$a") == {"new expire expired new"}
+
+
+@pytest.mark.parametrize("write", ["HSET $a field 2", "HSET $a other 2"])
+def test_a_field_that_expires_on_loan_does_so_before_the_next_write(write: str) -> None:
+    cluster = started()
+    heard, client = listen(cluster), cluster.client()
+    client("HSETEX $a PX 200 FIELDS 1 field 1")
+    poll(cluster, 0.3)
+    client("MULTI", write, "EXISTS $b", "EXEC")
+    assert heard("$a") == {"new del new"}
+
+
+def test_keys_and_fields_expire_although_they_stay_on_loan() -> None:
+    cluster = started()
+    listener = cluster.client()
+    listener("CONFIG SET notify-keyspace-events Exh", "SET $a 1 PX 200", "HSETEX $b PX 200 FIELDS 1 field 1")
+    listener("HELLO 3")
+    listener.connection.send([[b"PSUBSCRIBE", b"__keyevent*expired"]], [])
+    poll(cluster, 0.4)
+    keys = sorted([cluster.keys["$a"], cluster.keys["$b"]])
+    assert sorted([event[3] for event in listener.pushed[1:]]) == keys
+    borrowed = cluster.count("borrowed")
+    poll(cluster, 0.2)
+    assert cluster.count("borrowed") == borrowed

@@ -56,6 +56,24 @@ def expire_key(store: Store, key: bytes, now_ms: int, fields_max: int | None = N
     if key in store.hidden.loans:  # the borrower may have changed its expiry time
         store.check_again(key, now_ms + 1)
         return 0, 0
+    return _expire(store, key, now_ms, fields_max)
+
+
+def is_overdue(store: Store, key: bytes, now_ms: int) -> bool:
+    """Whether a key still has a value or fields that have expired."""
+    record = store.records[store.slot_of(key)].get(key, ABSENT)
+    fields_ms = record[COUNTS].due_ms if isinstance(record[COUNTS], Cells) else 0
+    return record[VALUE] is not None and (0 < record[EXPIRES] <= now_ms or 0 < fields_ms <= now_ms)
+
+
+def expire_before_loan(store: Store, key: bytes, now_ms: int) -> None:
+    """Remove what has expired of a key that is about to be lent, perhaps again. Only now can the borrower
+    have no later version, and a key that it uses all the time would never expire otherwise."""
+    if store.expires_actively and is_overdue(store, key, now_ms):
+        _expire(store, key, now_ms, FIELDS_A_SLICE)
+
+
+def _expire(store: Store, key: bytes, now_ms: int, fields_max: int | None) -> tuple[int, int]:
     slot = store.slot_of(key)
     record = store.records[slot].get(key, ABSENT)
     is_empty, body = record[VALUE] is None, record[COUNTS]

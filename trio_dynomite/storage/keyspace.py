@@ -134,13 +134,15 @@ class StoreKeyspace(Reads):
         if self.on_event is not None:
             self.on_event(name, key)
 
-    def expire_if_due(self, key: bytes, at_ms: int) -> None:
+    def expire_if_due(self, key: bytes, at_ms: int) -> bool:
         """Let a key expire before a write at that time, if its events are wanted: no later check would find
-        it."""
+        it. Return whether it was due."""
         if self.store.expires_actively and not self.event_classes.isdisjoint("xn"):
             record = self.store.get(self.store.slot_of(key), key)
             if record[VALUE] is not None and 0 < record[EXPIRES] <= at_ms:
                 expire_key(self.store, key, at_ms)
+                return True
+        return False
 
     def hash_at(self, key: bytes) -> HashView:
         """The hash at `key`."""

@@ -408,7 +408,8 @@ class Borrower:
         def are_lent(keys: Iterable[bytes]) -> bool:
             job.keys |= dict.fromkeys(keys)
             self._stay_alive(job)
-            return len(job.keys) == known or (len(job.keys) <= KEYS_MAX and not job.borrow(ledger))
+            is_as_before = len(job.keys) == known and not ledger.copies.overdue
+            return is_as_before or (len(job.keys) <= KEYS_MAX and not job.borrow(ledger))
 
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
         eviction.lenders_are_full = is_full

@@ -20,11 +20,13 @@ from attrs import define, field
 from trio_dynomite.coordinator.execute import Executor
 from trio_dynomite.coordinator.loans.messages import WINDOW
 from trio_dynomite.coordinator.requests.internal_commands import Reach
+from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import FIELDS, PATCH, Flat, record_effect, unpack_record
-from trio_dynomite.data.record import ABSENT
+from trio_dynomite.data.record import ABSENT, COUNTS
 from trio_dynomite.data.stamp import unpack
 from trio_dynomite.protocol.frames import decode_body, decode_effects
+from trio_dynomite.storage.expiry import FIELDS_A_SLICE, is_overdue, strip
 from trio_dynomite.storage.expiry_index import NoExpiryIndex
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
@@ -120,12 +122,17 @@ class Noting(Executor):
     """An executor that notes the keys of all commands, also within scripts."""
 
     run: Run = field(factory=Run)
+    overdue: set[bytes] = field(factory=set)
+    """As in `Copies`."""
 
     def execute(
         self, row: Row, args: list[bytes], resp: int, route: Route | None = None, batch: Batch | None = None
     ) -> bytes:
         """As for any executor."""
-        self.run.keys.update(dict.fromkeys(row.keys(args)))
+        keyspace, keys = self.keyspace, row.keys(args)
+        self.run.keys.update(dict.fromkeys(keys))
+        if keyspace.wants_events:
+            self.overdue.update([key for key in keys if is_overdue(keyspace.store, key, keyspace.now_ms)])
         return Executor.execute(self, row, args, resp, route)
 
     def note_found(self, keys: list[bytes]) -> None:
@@ -140,6 +147,14 @@ class Borrowed(StoreKeyspace):
     uses: dict[bytes, tuple[int | None, int]] = field(factory=dict)
     """For each key, its LFU counter and the wall-clock milliseconds of its last use."""
     on_told: Callable[[], None] = lambda: None
+    lapsed: set[bytes] = field(factory=set)
+    """Keys that have expired here. The request that overwrites one reports that, or else its lender."""
+
+    def expire_if_due(self, key: bytes, at_ms: int) -> bool:
+        """As for any keyspace, and noted."""
+        if is_due := StoreKeyspace.expire_if_due(self, key, at_ms):
+            self.lapsed.add(key)
+        return is_due
 
     @property
     def told_ms(self) -> int:
@@ -168,6 +183,9 @@ class Copies:
     """That of the journal, which gets the effects."""
     inherited: set[bytes] = field(factory=set)
     """Keys whose first patch must be sent as the whole value."""
+    overdue: set[bytes] = field(factory=set)
+    """Keys in which a request has met something expired. They are borrowed again, so that their lenders
+    report that before any later event."""
     _unsure: set[bytes] = field(factory=set)
     """Keys whose lenders may lack cutoffs."""
     _executor: Noting = field(init=False)
@@ -183,6 +201,7 @@ class Copies:
         keyspace = Borrowed(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
         self._keyspace = keyspace
         self._executor = Noting(keyspace, counters=own.counters, log=own.log, on_failed=own.on_failed)
+        self._executor.overdue = self.overdue
 
     # Records
 
@@ -195,6 +214,7 @@ class Copies:
         """Take what a lender has sent of a key. False: its changes do not fit, and the copy is dropped."""
         store, slot = self._store, self._store.slot_of(key)
         store.on_new = None  # only requests make new keys
+        self.overdue.discard(key)
         if copy.record is not None:
             self._drop(key)
             if copy.record:
@@ -210,7 +230,15 @@ class Copies:
         is_right = not copy.changes or self.digest_of(key) == copy.digest
         if not is_right:
             self._drop(key)
+        elif copy.record is None:
+            self._strip_fields(slot, key)
         return is_right
+
+    def _strip_fields(self, slot: int, key: bytes) -> None:
+        """Remove the expired fields of a kept copy, as its lender has. Else it would stay overdue."""
+        record, now_ms = self._store.records[slot].get(key, ABSENT), self._keyspace.now_ms
+        if isinstance(body := record[COUNTS], Cells) and 0 < body.due_ms <= now_ms:
+            strip(self._store, slot, key, record, body.expired(now_ms, FIELDS_A_SLICE))
 
     def whole(self, key: bytes) -> Flat | None:
         """Return an effect with the whole copy of a key, if there is one."""
@@ -226,6 +254,7 @@ class Copies:
         """End the use of a copy. Return whether it is kept, so that the next loan need not send it."""
         self.need(key)
         self.inherited.discard(key)
+        self.overdue.discard(key)
         self._unsure.discard(key)
         self._keyspace.uses.pop(key, None)
         size = weight_of_any(key, self._store.records[self._store.slot_of(key)].get(key, ABSENT))
@@ -246,6 +275,7 @@ class Copies:
             self._drop(key)
 
     def _drop(self, key: bytes) -> None:
+        self._keyspace.lapsed.discard(key)
         slot = self._store.slot_of(key)
         if key in self._store.records[slot]:
             self._store.forget(slot, key)
@@ -272,7 +302,6 @@ class Copies:
         keyspace.effects = effects = list[Any]()
         self._executor.run = run = Run()
         self._store.may_lack_cutoffs = bool(self._unsure)
-        self._store.on_expired = lambda name, key: self._expired(run, name, key)
         self._store.on_new = partial(own.event, "new") if "n" in own.event_classes else None
         undo = Undo(keyspace)
         undo.keep(row.keys(args))
@@ -290,6 +319,8 @@ class Copies:
         own.hits, own.misses = own.hits + hits, own.misses + misses
         run.events = undo.close()
         run.effects = [effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS)]
+        if self._keyspace.lapsed:
+            self._report_expiries(run)
         if self.inherited:
             self._replace_patches(run)
         return run
@@ -337,10 +368,11 @@ class Copies:
         finally:
             scripts.is_futile = None
 
-    def _expired(self, run: Run, name: str, key: bytes) -> None:
-        """Report the expiry of a key that a request overwrites. Its lender reports any other."""
-        if name == "expired" and key in run.written:
-            self.own.keyspace.on_expiry(name, key)
+    def _report_expiries(self, run: Run) -> None:
+        """Put the expiries of the keys that a request has overwritten before its events."""
+        keys = sorted(run.written & self._keyspace.lapsed)
+        self._keyspace.lapsed.difference_update(keys)
+        run.events[:0] = [partial(self.own.keyspace.on_expiry, "expired", key) for key in keys]
 
     def _replace_patches(self, run: Run) -> None:
         keys = {key: None for kind, _, key, *_ in run.effects if kind == PATCH and key in self.inherited}

@@ -46,6 +46,8 @@ class Loan:
     used_s: float
     serves: float = 0
     """The number of the last request that may use the copy; 0: there is no valid copy."""
+    asked: int = 0
+    """The number of the last request when the copy was asked for."""
     since_s: float = 0.0
     effects: list[Effect] = field(factory=list)
     """In order; the lender may lack them."""
@@ -144,8 +146,14 @@ class Ledger:
 
     def lacking(self, keys: Iterable[bytes], number: int) -> list[bytes]:
         """Return those of some keys that the request with this number may not use yet."""
-        loans = self.loans
-        return [key for key in keys if key not in loans or loans[key].serves < number]
+        loans, overdue = self.loans, self.copies.overdue
+        return [
+            key
+            for key in keys
+            if key not in loans
+            or loans[key].serves < number
+            or (key in overdue and loans[key].asked < number)
+        ]
 
     def want(self, keys: Iterable[bytes]) -> None:
         """Borrow keys that a request lacks."""
@@ -342,7 +350,7 @@ class Ledger:
             for key, copy in zip(keys, answer.copies, strict=True):
                 loan = self.loans[key]
                 loan.serves = serves if self.copies.take(key, copy) else 0
-                loan.is_full, loan.is_awaited = answer.is_full, copy.is_awaited
+                loan.is_full, loan.is_awaited, loan.asked = answer.is_full, copy.is_awaited, number
                 loan.since_s = loan.used_s = self._now_s
 
         for key in keys:

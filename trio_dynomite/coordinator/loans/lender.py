@@ -20,10 +20,11 @@ from trio_dynomite.coordinator.loans.trails import Trails
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import OFFER, RECORD, pack_record
-from trio_dynomite.data.record import ABSENT, STAMP, VALUE, digest, written
+from trio_dynomite.data.record import ABSENT, EXPIRES, STAMP, VALUE, digest, written
 from trio_dynomite.data.stamp import NODE_BITS, pack
 from trio_dynomite.protocol.calls import Applied, Apply, Borrow, Copy, GiveBack, Lent
 from trio_dynomite.protocol.frames import encode_body
+from trio_dynomite.storage.expiry import expire_before_loan
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.broadcast import Reply
@@ -96,6 +97,7 @@ class Lender:
         def change() -> None:
             for key, kept in zip(call.keys, call.digests, strict=True):
                 slot = store.slot_of(key)
+                expire_before_loan(store, key, keyspace.now_ms)
                 lent.copies.append(self._copy(route, slot, key, kept))
                 # A replica acknowledges an offer when it has this version: the borrower reads no other.
                 offer = mixed(store.digest_here(slot, key))
@@ -111,6 +113,8 @@ class Lender:
         """Describe a key for the borrower, which has the version with the digest `kept`."""
         store, keyspace = self.post.roster.store, self.post.roster.keyspace
         record = store.records[slot].get(key, ABSENT)
+        if record[VALUE] is None and 0 < record[EXPIRES] <= keyspace.now_ms:
+            kept = 0  # expiry changes no digest, and a copy with the value would report it again
         now, trail = mixed(digest(record)), self.trails.end(key)
         changes = trail.bodies if trail is not None and trail.digest == kept != now else []
         is_kept = kept != 0 and (kept == now or bool(changes))

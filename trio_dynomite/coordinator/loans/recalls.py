@@ -4,8 +4,8 @@ So the borrower runs nothing but requests on several primaries, and all other co
 Waiting commands run in the turn in which the keys come back, in their order, before the next loan can begin.
 Another replica cannot count on such a moment, and passes its reads to the primary.
 
-Flushes recall the keys of their range, and SCAN and DBSIZE the changed ones. Expiry and eviction leave lent
-keys alone.
+Flushes recall the keys of their range, and SCAN and DBSIZE the changed ones. Eviction leaves lent keys
+alone, and so does expiry until they are lent again.
 """
 
 from __future__ import annotations
