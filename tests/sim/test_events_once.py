@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 import pytest
 
-from tests.sim.spanning import Cluster, started
+from tests.sim.spanning import QUORUM, Cluster, started
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE
 from trio_dynomite.testing.simulation import Simulation
 
@@ -83,6 +83,17 @@ def test_a_stored_result_is_a_new_key_only_if_there_was_none() -> None:
     cluster.client()("SADD $a 1", "SUNIONSTORE $b $a", "SUNIONSTORE $b $a", "ZUNIONSTORE $b 1 $a")
     cluster.client()("SORT $a STORE $b")
     assert heard("$b") == {"new"}
+
+
+@pytest.mark.parametrize("write", ["SADD $a 1", "HSET $a 1 1", "ZADD $a 1 1"])
+def test_a_collection_that_a_quorum_read_repairs_while_it_expires_does_so_once(write: str) -> None:
+    cluster = started()
+    heard, client = listen(cluster), cluster.client(level=QUORUM)
+    client(write, "PEXPIRE $a 30")
+    for _ in range(40):
+        client("EXISTS $a")
+        cluster.simulation.run_for(0.005)
+    assert heard("$a") == {"new expire expired"}
 
 
 def poll(cluster: Cluster, seconds: float) -> None:

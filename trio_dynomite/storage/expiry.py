@@ -7,7 +7,7 @@ Many fields may expire together. They are removed in slices, and `views.Expiring
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.merge import refresh_value
-from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, VALUE, Record, newest, shell
+from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, EXPIRY, VALUE, Record, newest, shell
 from trio_dynomite.data.stamp import CLOCKS_MS, milliseconds
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.store import Store
@@ -77,11 +77,12 @@ def _expire(store: Store, key: bytes, now_ms: int, fields_max: int | None) -> tu
     slot = store.slot_of(key)
     record = store.records[slot].get(key, ABSENT)
     is_empty, body = record[VALUE] is None, record[COUNTS]
+    was_reported = store.revived.pop(key, None) == record[EXPIRY]
     if is_empty and not isinstance(body, Cells):
         return 0, 0
     if 0 < record[EXPIRES] <= now_ms:
         store.set(slot, key, shell(record))  # an empty one, too: others may have had it full
-        if not is_empty:
+        if not (is_empty or was_reported):
             store.on_expired("expired", key)
         return 0, 0
     if record[EXPIRES]:

@@ -99,6 +99,9 @@ class Store(Listing):
     """Slots with collections that may have tombstones for elements."""
     patches: Patches = field(factory=Patches)
     expiry_index: Calendar = field(factory=ExpiryIndex)
+    revived: dict[bytes, int] = field(factory=dict)
+    """Collections that have expired here, and got their elements back from a replica where they had not yet;
+    each with the timestamp of its expiry time. They are removed again without an event."""
     expires_actively: bool = True
     """Whether expired keys are removed in the background. Tests may turn it off."""
     dated_fields: int = 0
@@ -430,6 +433,9 @@ class Store(Listing):
         new = merge(old, record)
         if (new == old and fingerprint_of(new) == fingerprint) or newest(new) < self.floors[slot]:
             return False
+        was_stripped = type(old[COUNTS]) is int and old[EXPIRES] and new[EXPIRY] == old[EXPIRY]
+        if was_stripped and new[VALUE] is not None:
+            self.revived[key] = new[EXPIRY]
         self.set(slot, key, new, before)
         return True
 
