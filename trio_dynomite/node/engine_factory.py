@@ -7,7 +7,8 @@ from attrs import evolve
 
 from trio_dynomite.cluster.hints.queue import HintBudget
 from trio_dynomite.cluster.peers.broadcast import Broadcasts, Topic
-from trio_dynomite.cluster.peers.members import LATE, Members
+from trio_dynomite.cluster.peers.latecomers import LATECOMERS
+from trio_dynomite.cluster.peers.members import Members
 from trio_dynomite.cluster.peers.neighbours import Neighbours
 from trio_dynomite.cluster.peers.own_state import OwnState
 from trio_dynomite.cluster.peers.peer import make_peer
@@ -105,7 +106,7 @@ def build_engine(
     known = {member.name: Member.of(member, 0) for member in members}
     known[name] = Member.of(node, now_ms)
     roster.members = Members(roster, known, engine.adopt, engine.moves.follow)
-    engine.common.topics[LATE] = Topic(roster.members.late_entries, roster.members.merge_late)
+    engine.common.topics[LATECOMERS] = Topic(roster.latecomers.entries, roster.latecomers.hear)
     engine.moves.learning.rate = settings.repair.move_rate
     engine.moves.proposals.weights = {one.name: one.weight for one in settings.nodes}
     if settings.cluster.seeds is not None:

@@ -384,8 +384,8 @@ class Slots(Message):
     """Slots of which the sync lacks keys, because their writes are in doubt. Needs `Ability.GUARDS`."""
     parts: tuple[tuple[int, int], ...] = ()
     """Named slots that are huge, with their numbers of parts. Needs `Ability.PARTS`."""
-    all_unknown_until: tuple[tuple[str, bytes], ...] = ()
-    """`unknown_until` of each member that has one. It must travel with the cutoffs."""
+    latecomers: tuple[tuple[str, bytes], ...] = ()
+    """`unknown_until` of each member that has one (`peers/latecomers.py`)."""
 
 
 # Forwarded requests

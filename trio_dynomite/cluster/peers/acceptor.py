@@ -260,9 +260,8 @@ class Acceptor:
             self._on_sync(asked)
         else:
             assert self.peer is not None
-            unknown_until = self.roster.members.unknown_until
-            page.unknown_until = unknown_until.get(self.peer.name, b"")
-            page.all_unknown_until = tuple(unknown_until.items())
+            page.latecomers = tuple(self.roster.latecomers.entries())
+            page.unknown_until = dict(page.latecomers).get(self.peer.name, b"")
             self.peer.synced_view = self.roster.own.view_number
             self.roster.coordinator.hold_page(
                 self.peer, page, partial(self._write_page, page), partial(self._again, asked)

@@ -77,7 +77,7 @@ class Identity:
         if self.run:
             self.founders = frozenset(() if is_copy else kept["founders"])
             self.data = kept["data"] if is_own else self.run
-        roster.members.unknown_until = dict(kept.get("unknown_until", {}))
+        roster.latecomers.recall(kept.get("unknown_until", {}).items())
         roster.members.begin()
         if self.run:
             roster.runs.begin({} if is_copy else kept, roster.turn.now_ms, is_own=is_own)
@@ -95,7 +95,7 @@ class Identity:
         }
         if store.capabilities.can_list:
             stored["holdings"] = self.roster.holdings.stored()
-            stored["unknown_until"] = self.roster.members.unknown_until
+            stored["unknown_until"] = dict(self.roster.latecomers.entries())
             stored |= self.roster.runs.stored(self.roster.peers)
         if self.run and (identity := _encode(stored)) != store.identity:
             store.keep_identity(identity)

@@ -22,15 +22,14 @@ from typing import TYPE_CHECKING, Any
 import xxhash
 from attrs import define, evolve, field
 
-from trio_dynomite.cluster.peers.broadcast import Entries
 from trio_dynomite.cluster.peers.known_plan import KnownPlan
 from trio_dynomite.cluster.peers.peer import Liveness
-from trio_dynomite.data.stamp import cutoff_at, pack, unpack
+from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
+from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
 from trio_dynomite.topology.view import View
 
@@ -46,8 +45,6 @@ UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
     " start this node once without cluster.seeds if there are none"
 )
-LATE = b"late members"
-"""The topic of `Members.unknown_until`."""
 Address = tuple[str, int]
 """Host and peer port."""
 
@@ -86,11 +83,6 @@ class Members:
     """All known addresses were connected at the last check."""
     silent: Collection[Address | str] = ()
     """Seeds that did not answer the last question, and SOURCE if their list could not be read."""
-    unknown_until: dict[str, bytes] = field(factory=dict)
-    """For members that were met late: the packed timestamp until which they had no part in cutoffs.
-
-    They may read these cutoffs only after a restart, or from a third node. So `Identity` stores it, and it is
-    passed on before any cutoff."""
     _has_begun: bool = False
     _lacks_members: bool = False
     """The data is of an older version, which did not store the members."""
@@ -115,7 +107,6 @@ class Members:
 
     def __attrs_post_init__(self) -> None:
         self.plans = KnownPlan(self.roster.node.name)
-        self.roster.replica.unread_until = self._unread_until
         self.roster.broadcasts.listen(PlanChanged, self._on_plan)
         self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
         self.roster.broadcasts.listen(MembersChanged, self._on_news)
@@ -466,8 +457,7 @@ class Members:
             if newcomers:
                 self._note_newcomers(newcomers)
                 self._note_own_data(newcomers)
-                self.roster.identity.keep()
-                self.tell_unknown_until(self.roster.neighbours.chosen)
+                self.roster.latecomers.spread()
         if news:  # as they are now, or two nodes would keep sending each other a dropped guess
             self._spread([self.known[member.name] for member in news])
         if is_new_plan:
@@ -479,11 +469,9 @@ class Members:
         """Note that the tombstones so far were collected without these nodes, which may bring data."""
         roster = self.roster
         if roster.has_served and not self._is_empty:  # a round may be under way
-            until = cutoff_at(roster.turn.now_ms)
-        else:  # data of an older version may have known them
-            until = 0 if self._lacks_members else max(roster.store.cutoffs)
-        if until:
-            self.unknown_until.update(dict.fromkeys(names, pack(until)))
+            roster.latecomers.note(names, cutoff_at(roster.turn.now_ms))
+        elif not self._lacks_members:  # data of an older version may have known them
+            roster.latecomers.note(names, max(roster.store.cutoffs))
 
     def _note_own_data(self, newcomers: list[str]) -> None:
         """Note that the others have collected tombstones without the writes that this node took alone.
@@ -492,47 +480,7 @@ class Members:
         roster = self.roster
         was_alone = self.known.keys() <= {self.own.name, *newcomers}
         if was_alone and not (self._is_empty or self._lacks_members or roster.store.may_lack_writes):
-            self.unknown_until[self.own.name] = pack(cutoff_at(roster.turn.now_ms))
-
-    @property
-    def last_met(self) -> int:
-        """The timestamp until which cutoffs may have been decided without some member."""
-        return unpack(max(self.unknown_until.values(), default=b""))
-
-    def tell_unknown_until(self, peers: Iterable[Peer]) -> None:
-        """Send `unknown_until` to peers that may get this node's cutoffs. New links carry it anyway."""
-        for peer in list(peers):
-            if peer.is_open and self.unknown_until:
-                self.roster.broadcasts.send(peer, Share(LATE, self.late_entries()))
-
-    def late_entries(self) -> Entries:
-        """Pack `unknown_until`."""
-        return list(self.unknown_until.items())
-
-    def merge_late(self, entries: Entries) -> int:
-        """As `Topic.merge`. The times are of no writes, so the clock need not follow them."""
-        self.hear_unknown_until(entries)
-        return 0
-
-    def hear_unknown_until(self, told: Iterable[tuple[str, bytes]]) -> None:
-        """Merge `unknown_until` of a peer, before its cutoffs are taken."""
-        if news := {name: until for name, until in told if until > self.unknown_until.get(name, b"")}:
-            self.unknown_until |= news
-            self.roster.identity.keep()
-            self.tell_unknown_until(self.roster.neighbours.chosen)
-
-    def cutoffs_of(self, peer: Peer, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
-        """The cutoffs for merging a peer's records: those it has `told`, or ours from before it was known.
-
-        Its older records are not of deleted keys then, but of keys that this node never had."""
-        until, own = unpack(self.unknown_until.get(peer.name, b"")), self.roster.store.cutoffs
-        return told | {slot: own[slot] for slot in slots if told.get(slot, 0) < own[slot] <= until}
-
-    def _unread_until(self) -> int:
-        """As `Replica.unread_until`."""
-        late = [peer for name in self.unknown_until if (peer := self.roster.peers.get(name)) is not None]
-        unread = [one for one in late if not one.was_learned and self.roster.replica.slots_shared_with(one)]
-        return unpack(max([self.unknown_until[peer.name] for peer in unread], default=b""))
+            roster.latecomers.note([self.own.name], cutoff_at(roster.turn.now_ms))
 
     def _is_news(self, member: Member) -> bool:
         known = self.known.get(member.name)

@@ -30,6 +30,7 @@ from trio_dynomite.cluster.peers.delivery import Delivery
 from trio_dynomite.cluster.peers.gossip_view import NoGossip
 from trio_dynomite.cluster.peers.holdings import Holdings
 from trio_dynomite.cluster.peers.identity import Identity
+from trio_dynomite.cluster.peers.latecomers import Latecomers
 from trio_dynomite.cluster.peers.link import Link
 from trio_dynomite.cluster.peers.loan_gate import LoanGate
 from trio_dynomite.cluster.peers.members import Members
@@ -97,6 +98,7 @@ class Roster:
     identity: Identity = field(init=False)
     holdings: Holdings = field(init=False)
     runs: Runs = field(init=False)
+    latecomers: Latecomers = field(init=False)
     busy_s: float = -inf
     """When this node last told its peers that it runs a long script."""
     has_served: bool = False
@@ -126,6 +128,7 @@ class Roster:
         self.identity = Identity(self)
         self.holdings = Holdings(self.node.name)
         self.runs = Runs(self.holdings)
+        self.latecomers = Latecomers(self)
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)

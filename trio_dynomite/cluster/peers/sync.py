@@ -63,8 +63,6 @@ class Sync:
     """The ring that those routes belong to."""
     withheld: set[int] = field(factory=set)
     """Slots of which the peer has left out keys, because their writes are in doubt."""
-    _unknown_until: int = 0
-    """The timestamp until which the peer served without knowing this node."""
     _at: int = 0
     _own_view: int = 0
     _named: list[NamedSlot] = field(factory=list)
@@ -145,8 +143,7 @@ class Sync:
             self._fail()
             return
         self.token, self.primaries, self.ring = page.view_number, page.primaries, page.ring
-        self._unknown_until = unpack(page.unknown_until)
-        self.roster.members.hear_unknown_until(page.all_unknown_until)
+        self.roster.latecomers.hear([(self.roster.node.name, page.unknown_until), *page.latecomers])
         self.withheld.update(page.withheld)
         if self._parts is not None:
             self._learn_part(page, self._parts.slot)
@@ -210,7 +207,7 @@ class Sync:
         if not self.roster.store.when_here(page.effects[2::FIELDS], lambda: self._learn(page, cutoffs)):
             return
         replica = self.roster.replica
-        cutoffs = self.roster.members.cutoffs_of(self.peer, page.effects[1::FIELDS], cutoffs)
+        cutoffs = self.roster.latecomers.cutoffs_of(self.peer, page.effects[1::FIELDS], cutoffs)
         self.records += replica.merge_records(page.effects, cutoffs)
         offered = replica.offered(page.effects)
         Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
@@ -278,7 +275,8 @@ class Sync:
         store = self.roster.store
         is_old = (store.is_restored and not self.peer.was_learned) or slot in self.roster.replica.regained
         is_old |= self.is_outdated
-        return cutoff > max(store.cutoffs[slot], self._unknown_until) and (is_old or is_partial(cutoff))
+        late_until = self.roster.latecomers.until(self.roster.node.name)
+        return cutoff > max(store.cutoffs[slot], late_until) and (is_old or is_partial(cutoff))
 
 
 def knows_formers(roster: Roster) -> bool:

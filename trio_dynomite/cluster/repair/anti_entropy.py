@@ -285,7 +285,7 @@ class AntiEntropy:
 
     def _collected_without(self, peer: Peer, call: CompareKeys) -> list[int]:
         """Return the slots that a peer hands over, and whose cutoffs are from before it was met."""
-        until, own = unpack(self.roster.members.unknown_until.get(peer.name, b"")), self.roster.store.cutoffs
+        until, own = self.roster.latecomers.until(peer.name), self.roster.store.cutoffs
         slots = {one.slot for one in call.slots if 0 < max(own[one.slot], unpack(one.cutoff)) <= until}
         return list(slots.difference(self.roster.replica.slots_shared_with(peer))) if slots else []
 

@@ -185,7 +185,7 @@ class Handoff:
                 break
         self._hold_links()
         if peer is not None and peer.link is not None:
-            roster.members.tell_unknown_until([peer])
+            roster.latecomers.tell(peer)
             self._refused = peer.hints.refused
             self._comparison = Comparison(self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False)
             self._comparison.start()

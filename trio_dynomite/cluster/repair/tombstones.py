@@ -257,7 +257,7 @@ class TombstoneCollection:
         if cutoff <= store.cutoffs[slot]:
             return
         self.roster.keyspace.clock.hear(cutoff)
-        if cutoff <= self.roster.members.last_met:
+        if cutoff <= store.disputed_until:
             store.set_cutoff(slot, cutoff)
         else:
             gone, left = raise_cutoff(store, slot, cutoff)
