@@ -163,10 +163,11 @@ def test_a_node_in_memory_is_not_drained_while_its_hints_wait_for_their_rate(are
     settings = layout([1], [1])
     simulation = Simulation(evolve(settings, hints=evolve(settings.hints, rate=30_000)), seed=1)
     if are_in_files:
-        simulation.give_disks()  # by its settings, the node keeps no records there
+        simulation.give_disks()
     simulation.start()
     here, there = simulation.nodes
     engine = simulation.nodes[here].engine
+    engine.roster.identity.durable_nodes = ()  # the disk has only its hints
     simulation.isolate([there])
     simulation.run_for(4)
     pairs = [word for number in range(2 * HINTS_A_FRAME) for word in (b"%d" % number, bytes(100))]

@@ -39,8 +39,6 @@ def stop_all(simulation: Simulation) -> None:
 def start(simulation: Simulation, *names: str) -> None:
     for name in names or simulation.nodes:
         simulation.restart(name)
-        durable = [other.name for other in simulation.nodes.values() if other.disk is not None]
-        simulation.nodes[name].engine.roster.identity.durable_nodes = durable
 
 
 def edit(simulation: Simulation, nodes: tuple[NodeSettings, ...]) -> None:
