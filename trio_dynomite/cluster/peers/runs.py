@@ -28,24 +28,27 @@ class Runs:
     """As in `History`; empty until the store is open. New data begins with 0."""
     _met_ms: dict[str, int] = field(factory=dict)
     """When the last run of each peer began that this node has met, also in earlier runs."""
-    _gone_back: set[str] = field(factory=set)
-    """Peers whose data did not know the run that this node had met before."""
+    _lost_ms: dict[str, int] = field(factory=dict)
+    """For peers that have gone back in time: when a run began that this node has met, and their data does not
+    know. It is stored, because a peer may crash before it has noted that."""
 
     def begin(self, stored: Mapping[str, Any], now_ms: int, *, is_own: bool) -> None:
         """Add this run. It begins after the earlier ones, whatever the clock says."""
         earlier_ms = stored.get("runs_ms", [0]) if is_own else [0]
         self._runs_ms = (*earlier_ms, max(now_ms, earlier_ms[-1] + 1))[-_RUNS_MAX:]
         self._met_ms = dict(stored.get("peers_started_ms", {}))
+        self._lost_ms = dict(stored.get("peers_lost_ms", {}))
 
     def stored(self, peers: Collection[str]) -> dict[str, Any]:
         """The runs of this node and these peers, in the form that `begin` reads."""
         met_ms = {name: self._met_ms[name] for name in peers if name in self._met_ms}
-        return {"runs_ms": self._runs_ms, "peers_started_ms": met_ms}
+        lost_ms = {name: ms for name, ms in self._lost_ms.items() if name in peers}
+        return {"runs_ms": self._runs_ms, "peers_started_ms": met_ms, "peers_lost_ms": lost_ms}
 
     def forget(self, name: str) -> None:
         """Forget the runs under a name, which a new member has now."""
         self._met_ms.pop(name, None)
-        self._gone_back.discard(name)
+        self._lost_ms.pop(name, None)
         self.were_behind.discard(name)
 
     def caught_up(self) -> None:
@@ -59,7 +62,7 @@ class Runs:
         `ring` is the caller's, if it needs to know the ranges before that."""
         history = History(self._runs_ms, self.holdings.is_behind)
         if caller is not None:
-            history.saw_later_run = caller.name in self._gone_back
+            history.saw_later_run = caller.name in self._lost_ms
             history.elders = self._elders_of(caller, members)
         if ring is not None:
             history.former_ranges = tuple(self.holdings.ranges_before(ring))
@@ -74,16 +77,20 @@ class Runs:
 
     def hear(self, name: str, history: History) -> bool:
         """Note a peer's history, and what it knows of this node. Return whether anything must be stored."""
-        holdings, runs_ms, met_ms = self.holdings, history.runs_ms, self._met_ms.get(name, 0)
-        before = met_ms, holdings.is_behind, len(holdings.elders), len(holdings.told)
-        if self._runs_ms and runs_ms and runs_ms[-1] != met_ms:
-            has_gone_back = met_ms not in runs_ms and met_ms > min(runs_ms)
-            (self._gone_back.add if has_gone_back else self._gone_back.discard)(name)
-            met_ms = self._met_ms[name] = runs_ms[-1]
-        if history.is_behind or name in self._gone_back:
+        holdings, runs_ms, before = self.holdings, history.runs_ms, self._known_of(name)
+        if self._runs_ms and runs_ms:
+            met = self._met_ms.get(name, 0), self._lost_ms.pop(name, 0)
+            if lost := [ms for ms in met if ms not in runs_ms and ms > min(runs_ms)]:
+                self._lost_ms[name] = max(lost)
+            self._met_ms[name] = runs_ms[-1]
+        if history.is_behind or name in self._lost_ms:
             self.were_behind.add(name)
         holdings.is_behind |= history.saw_later_run and not holdings.has_caught_up
         holdings.elders.update(history.elders)
         if holdings.ring is None:
             holdings.told.update(history.former_ranges)
-        return before != (met_ms, holdings.is_behind, len(holdings.elders), len(holdings.told))
+        return before != self._known_of(name)
+
+    def _known_of(self, name: str) -> object:
+        holdings, met = self.holdings, (self._met_ms.get(name), self._lost_ms.get(name))
+        return met, holdings.is_behind, len(holdings.elders), len(holdings.told)
