@@ -13,7 +13,7 @@ from attrs import define
 
 from tests.conformance.contract_engines import ENGINES, LISTING, Engine, known, sent
 from trio_dynomite.data.effect import Flat, record_effect, unpack_record
-from trio_dynomite.data.record import Record
+from trio_dynomite.data.record import COUNTS, VALUE, Record
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock, cutoff_at
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
@@ -119,6 +119,45 @@ def put(*elements: bytes) -> Act:
 
 def remove(element: bytes) -> Act:
     return lambda ks: ks.hash_at(KEY).remove([element])
+
+
+def fields(one: Replica) -> set[bytes]:
+    one.engine.lapse(one.store)
+    return {element for element, cell in one.told()[COUNTS].cells.items() if cell[VALUE] is not None}
+
+
+@pytest.mark.parametrize("size", [1, 600])
+@pytest.mark.parametrize("is_late_here", [False, True])
+def test_disputed_cutoff_deletes_no_elements(
+    here: Replica, there: Replica, size: int, is_late_here: bool
+) -> None:
+    late, alone = (here, there) if is_late_here else (there, here)
+    old, new = ([b"%s%d" % (age, at) for at in range(size)] for age in (b"old", b"new"))
+    late.run(put(*old), 1)
+    alone.collect(2)
+    alone.run(put(*new), 3)
+    here.store.disputed_until = there.store.disputed_until = cutoff_at(NOW + 4)
+    older, newer = late.told(), alone.told()
+
+    assert late.merge(newer, cutoff_at(NOW + 2))
+    assert alone.merge(older, cutoff_at(NOW + 2))
+
+    assert fields(here) == fields(there) == {*old, *new}
+    assert here.known() == there.known()
+
+
+def test_disputed_cutoff_hides_no_deletion(here: Replica, there: Replica) -> None:
+    there.run(put(b"deleted"), 1)
+    outdated = there.told()
+    there.run(lambda ks: ks.delete(KEY), 2)
+    here.collect(3)
+    here.run(put(b"new"), 4)
+    here.store.disputed_until = cutoff_at(NOW + 5)
+
+    here.merge(there.told(), cutoff_at(NOW + 3))
+    here.merge(outdated, cutoff_at(NOW + 3))
+
+    assert fields(here) == {b"new"}
 
 
 def test_collected_elements_do_not_come_back_with_a_record(here: Replica, there: Replica) -> None:

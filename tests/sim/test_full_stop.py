@@ -126,6 +126,54 @@ def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped: str, seeds: st
     assert_whole(simulation)
 
 
+@pytest.mark.parametrize("size", [1, 2000])
+def test_collections_that_a_wiped_node_begins_alone_delete_no_older_elements(size: int) -> None:
+    simulation = on_disks(seeds="a")
+    old, new = ([b"%s element %d" % (age, at) for at in range(size)] for age in (b"old", b"new"))
+    assert simulation.ask("b", Level.DC_QUORUM, b"SADD", KEYS[0], *old) == b":%d\r\n" % size
+    assert simulation.ask("b", Level.DC_QUORUM, b"HSET", KEYS[1], b"old", b"1") == b":1\r\n"
+    for name in "abc":
+        simulation.crash(name)
+    simulation.nodes["a"].disk = None
+    simulation.give_disks()
+    start(simulation, "a", 4.0)
+    make_tombstones(simulation, "a")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SADD", KEYS[0], *new) == b":%d\r\n" % size
+    assert simulation.ask("a", Level.DC_QUORUM, b"HINCRBY", KEYS[1], b"new", b"1") == b":1\r\n"
+
+    start(simulation, "bc", 5.0)
+
+    for name in "abc":
+        assert simulation.ask(name, Level.DC_ONE, b"SCARD", KEYS[0]) == b":%d\r\n" % (2 * size)
+        assert simulation.ask(name, Level.DC_ONE, b"HLEN", KEYS[1]) == b":2\r\n"
+
+
+@pytest.mark.parametrize("after_s", [0.0, 0.0008, 0.002])
+def test_wiped_node_is_no_quorum_although_both_crashed_just_after_meeting(after_s: float) -> None:
+    simulation = on_disks(seeds="a")
+    simulation.crash("b")
+    simulation.run_for(1.5)
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", KEYS[0], b"paid") == OK
+    for name in "ac":
+        simulation.crash(name)
+    simulation.nodes["a"].disk = None
+    simulation.give_disks()
+    start(simulation, "a", 4.0)
+    start(simulation, "b")
+    while members(simulation, "a") != "abc":
+        simulation.run_for(0.0005)
+    simulation.run_for(after_s)
+    for name in "ab":
+        simulation.crash(name)
+
+    start(simulation, "ab", 4.0)
+
+    for name in "ab":
+        assert simulation.ask(name, Level.DC_QUORUM, b"GET", KEYS[0]).startswith(b"-NOREPLICAS")
+    start(simulation, "c", 2.0)
+    assert simulation.ask("a", Level.DC_QUORUM, b"GET", KEYS[0]) == PAID
+
+
 def test_data_without_members_is_no_quorum_until_another_node_is_met() -> None:
     simulation = on_disks()
     stop_around_writes(simulation)

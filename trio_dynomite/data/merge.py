@@ -35,7 +35,7 @@ from trio_dynomite.data.record import (
 )
 from trio_dynomite.data.sequence import LIST, ListBody, unpack_list
 from trio_dynomite.data.shelf import MEMORY, Shelf
-from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_partial
+from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_cutoff, is_partial
 from trio_dynomite.data.stream import StreamBody
 
 STREAM = "stream"
@@ -135,6 +135,20 @@ def drop_collected(theirs: Record, mine: Record, cutoff: int) -> None:
         is_old = max(cell[STAMP], cell[EXPIRY]) <= cutoff and not may_be_new
         if is_old and known.cells.get(element) is None:
             body.forget(element, cell)
+
+
+def sparing(record: Record, other: Record, disputed_until: int, floor: int) -> Record:
+    """Return `record` with the reset of `other`, if it was begun on a disputed cutoff and `other` knows more.
+
+    Such a cutoff says only that its node had nothing older. It must delete no elements, and it must not hide
+    a deletion, or a third replica would bring back what that has deleted."""
+    reset, lower, body = record[STAMP], other[STAMP], other[COUNTS]
+    if not (lower < reset <= disputed_until and is_cutoff(reset) and isinstance(record[COUNTS], Cells)):
+        return record
+    is_written = lower > floor and not (is_cutoff(lower) or is_partial(lower))
+    if is_written or (isinstance(body, Cells) and any(one[STAMP] < reset for _, one in body.cells.items())):
+        return (max(lower, floor), record[VALUE], record[EXPIRY], record[EXPIRES], record[COUNTS])
+    return record
 
 
 def tears(record: Record, other: Record) -> bool:

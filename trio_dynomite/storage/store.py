@@ -46,7 +46,7 @@ from trio_dynomite.data.effect import (
     unpack_record,
 )
 from trio_dynomite.data.elements import CELLS
-from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge, tears
+from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge, sparing, tears
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
@@ -432,7 +432,8 @@ class Store(Listing):
         if cutoff_there < cutoff:
             drop_collected(record, old, cutoff)
         before, fingerprint = self.digest_here(slot, key), fingerprint_of(old)
-        new = merge(old, record)
+        disputed = self.disputed_until, self.floors[slot]
+        new = merge(sparing(old, record, *disputed), sparing(record, old, *disputed))
         if (new == old and fingerprint_of(new) == fingerprint) or newest(new) < self.floors[slot]:
             return False
         was_stripped = type(old[COUNTS]) is int and old[EXPIRES] and new[EXPIRY] == old[EXPIRY]
