@@ -13,20 +13,12 @@ A cutoff may reach a latecomer only after a restart, or from a third node. So th
 every node passes all of them on before any cutoff.
 """
 
-from __future__ import annotations
-
-from collections.abc import Collection, Iterable
-from typing import TYPE_CHECKING
+from collections.abc import Callable, Collection, Iterable
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.broadcast import Entries
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.protocol.calls import Share
-
-if TYPE_CHECKING:
-    from trio_dynomite.cluster.peers.peer import Peer
-    from trio_dynomite.cluster.peers.roster import Roster
+from trio_dynomite.storage.store import Store
 
 LATECOMERS = b"late members"
 """The name of their topic."""
@@ -36,11 +28,10 @@ LATECOMERS = b"late members"
 class Latecomers:
     """The latecomers that one node knows of. It may be one itself."""
 
-    roster: Roster
+    store: Store
+    on_heard: Callable[[], None] = lambda: None
+    """Called when a peer has told news, to store them and pass them on."""
     _until: dict[str, int] = field(factory=dict)
-
-    def __attrs_post_init__(self) -> None:
-        self.roster.replica.unread_until = self._unread_until
 
     def until(self, name: str) -> int:
         """The timestamp until which a member had no part in cutoffs; 0 if it had in all."""
@@ -51,43 +42,30 @@ class Latecomers:
         news = [name for name in names if until > self.until(name)]
         if news:
             self._until.update(dict.fromkeys(news, until))
-            self.roster.store.disputed_until = max(self.roster.store.disputed_until, until)
+            self.store.disputed_until = max(self.store.disputed_until, until)
         return bool(news)
 
     def recall(self, entries: Iterable[tuple[str, bytes]]) -> bool:
         """Note the `entries` of an earlier run or of a peer. Return whether any is news."""
         return any([self.note([name], unpack(until)) for name, until in entries])
 
-    def entries(self) -> Entries:
+    def entries(self) -> list[tuple[str, bytes]]:
         """The names, each with its packed timestamp."""
         return [(name, pack(until)) for name, until in self._until.items()]
 
     def hear(self, entries: Iterable[tuple[str, bytes]]) -> int:
         """As `Topic.merge`. The timestamps are of no writes, so the clock need not follow them."""
         if self.recall(entries):
-            self.spread()
+            self.on_heard()
         return 0
 
-    def spread(self) -> None:
-        """Store the latecomers, and tell the neighbours."""
-        self.roster.identity.keep()
-        for peer in list(self.roster.neighbours.chosen):
-            self.tell(peer)
-
-    def tell(self, peer: Peer) -> None:
-        """Tell a peer that may get this node's cutoffs. A new link carries the latecomers anyway."""
-        if peer.is_open and self._until:
-            self.roster.broadcasts.send(peer, Share(LATECOMERS, self.entries()))
-
-    def cutoffs_of(self, peer: Peer, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
-        """The cutoffs for merging a peer's records: those it has `told`, or ours from before it was met.
+    def cutoffs_of(self, name: str, slots: Iterable[int], told: dict[int, int]) -> dict[int, int]:
+        """The cutoffs for merging a member's records: those it has `told`, or ours from before it was met.
 
         Its older records are not of deleted keys then, but of keys that this node never had."""
-        until, own = self.until(peer.name), self.roster.store.cutoffs
+        until, own = self.until(name), self.store.cutoffs
         return told | {slot: own[slot] for slot in slots if told.get(slot, 0) < own[slot] <= until}
 
-    def _unread_until(self) -> int:
-        """As `Replica.unread_until`."""
-        late = [peer for name in self._until if (peer := self.roster.peers.get(name)) is not None]
-        unread = [one for one in late if not one.was_learned and self.roster.replica.slots_shared_with(one)]
-        return max([self._until[peer.name] for peer in unread], default=0)
+    def latest(self, is_wanted: Callable[[str], bool]) -> int:
+        """The highest `until` of the members that are wanted."""
+        return max([until for name, until in self._until.items() if is_wanted(name)], default=0)

@@ -23,13 +23,14 @@ import xxhash
 from attrs import define, evolve, field
 
 from trio_dynomite.cluster.peers.known_plan import KnownPlan
+from trio_dynomite.cluster.peers.latecomers import LATECOMERS
 from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.data.stamp import cutoff_at
 from trio_dynomite.membership.member import Member, Status, after, decode_member, encode_member
 from trio_dynomite.membership.ring import as_owner, is_on_ring, is_token_taken, overruled, why_not_beside
 from trio_dynomite.membership.stored import decode_members, encode_members
 from trio_dynomite.model import Node, NodeState
-from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged
+from trio_dynomite.protocol.calls import ExchangeMembers, KnownMembers, MembersChanged, PlanChanged, Share
 from trio_dynomite.protocol.frames import PROTOCOL, Ability
 from trio_dynomite.topology.view import View
 
@@ -107,6 +108,8 @@ class Members:
 
     def __attrs_post_init__(self) -> None:
         self.plans = KnownPlan(self.roster.node.name)
+        self.roster.latecomers.on_heard = self._spread_latecomers
+        self.roster.replica.unread_until = partial(self.roster.latecomers.latest, self._is_unread)
         self.roster.broadcasts.listen(PlanChanged, self._on_plan)
         self.roster.broadcasts.listen(ExchangeMembers, self._on_all)
         self.roster.broadcasts.listen(MembersChanged, self._on_news)
@@ -457,7 +460,7 @@ class Members:
             if newcomers:
                 self._note_newcomers(newcomers)
                 self._note_own_data(newcomers)
-                self.roster.latecomers.spread()
+                self._spread_latecomers()
         if news:  # as they are now, or two nodes would keep sending each other a dropped guess
             self._spread([self.known[member.name] for member in news])
         if is_new_plan:
@@ -481,6 +484,20 @@ class Members:
         was_alone = self.known.keys() <= {self.own.name, *newcomers}
         if was_alone and not (self._is_empty or self._lacks_members or roster.store.may_lack_writes):
             roster.latecomers.note([self.own.name], cutoff_at(roster.turn.now_ms))
+
+    def _spread_latecomers(self) -> None:
+        self.roster.identity.keep()
+        for peer in list(self.roster.neighbours.chosen):
+            self.tell_latecomers(peer)
+
+    def tell_latecomers(self, peer: Peer) -> None:
+        """Send the latecomers to a peer that may get this node's cutoffs. A new link carries them anyway."""
+        if peer.is_open and (entries := self.roster.latecomers.entries()):
+            self.roster.broadcasts.send(peer, Share(LATECOMERS, entries))
+
+    def _is_unread(self, name: str) -> bool:
+        peer = self.roster.peers.get(name)
+        return peer is not None and not peer.was_learned and bool(self.roster.replica.slots_shared_with(peer))
 
     def _is_news(self, member: Member) -> bool:
         known = self.known.get(member.name)

@@ -128,7 +128,7 @@ class Roster:
         self.identity = Identity(self)
         self.holdings = Holdings(self.node.name)
         self.runs = Runs(self.holdings)
-        self.latecomers = Latecomers(self)
+        self.latecomers = Latecomers(self.store)
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)

@@ -207,7 +207,7 @@ class Sync:
         if not self.roster.store.when_here(page.effects[2::FIELDS], lambda: self._learn(page, cutoffs)):
             return
         replica = self.roster.replica
-        cutoffs = self.roster.latecomers.cutoffs_of(self.peer, page.effects[1::FIELDS], cutoffs)
+        cutoffs = self.roster.latecomers.cutoffs_of(self.peer.name, page.effects[1::FIELDS], cutoffs)
         self.records += replica.merge_records(page.effects, cutoffs)
         offered = replica.offered(page.effects)
         Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()

@@ -185,7 +185,7 @@ class Handoff:
                 break
         self._hold_links()
         if peer is not None and peer.link is not None:
-            roster.latecomers.tell(peer)
+            roster.members.tell_latecomers(peer)
             self._refused = peer.hints.refused
             self._comparison = Comparison(self, peer, peer.link, slots[:_SLOTS_MAX], now_s, is_whole=False)
             self._comparison.start()

@@ -174,7 +174,7 @@ class Comparison:
                 self._fail(f"{self.level.name}: {peer.name} went away during a repair")
                 return
             keys, keyspace = list(dict.fromkeys(self.keys)), self.comparing.replica.keyspace
-            cutoffs = peer.link.roster.latecomers.cutoffs_of(peer, map(keyspace.store.slot_of, keys), {})
+            cutoffs = peer.link.roster.latecomers.cutoffs_of(peer.name, map(keyspace.store.slot_of, keys), {})
             if peer.takes_deltas:
                 Pull(keyspace, peer.link.fetch, keys, self._pulled, cutoffs).ask_for(len(keys))
             else:
