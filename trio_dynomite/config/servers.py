@@ -98,7 +98,7 @@ class Redis:
     tls_verify: kinds.Flag = True
     """Whether the server's certificate must be valid, and for its host."""
     memory: kinds.BytesOrZero = 0
-    """The memory limit of a managed server (Redis: maxmemory); 0: no limit."""
+    """The memory limit of a managed server; 0: no limit."""
     memory_policy: kinds.Policy = "noeviction"
     modules: Modules = ()
     """The modules that a managed server loads: paths, each with its arguments."""
@@ -108,6 +108,11 @@ class Redis:
     """The connection is closed if a reply is due and the server is silent for this time."""
     output: kinds.Bytes = 256 * 2**20
     """Unsent bytes to it that are too many, if that lasts as long."""
+
+    @property
+    def is_limited_by_node(self) -> bool:
+        """Whether the node evicts to keep a managed server below `memory`, which that server is not told."""
+        return self.stamps and self.address is None and self.memory > 0 and self.memory_policy != "noeviction"
 
 
 @frozen(kw_only=True)

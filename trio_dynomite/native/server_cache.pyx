@@ -166,6 +166,14 @@ cdef class ServerCache(Clocked):
             entry.listed |= WAS_USED
         return entry != NULL
 
+    def take_use(self, int slot, bytes key not None) -> bool:
+        """Whether a key was used since the last call, as far as the table remembers."""
+        cdef Entry* entry = self._held(slot, key)
+        if entry == NULL or not entry.listed & WAS_USED:
+            return False
+        entry.listed &= ~WAS_USED
+        return True
+
     def get(self, int slot, bytes key not None, elsewhere):
         """Return the record of a key; None if it has none; `elsewhere` if the table does not have the key."""
         cdef Entry* entry = self._held(slot, key)

@@ -38,6 +38,7 @@ WARNINGS = {
     "disk.full": _CHECK_DISK,
     "disk.damaged": "check the disk, and give the node an empty directory or a backup",
     "memory.full": "delete keys, or give the storage server more memory (redis.memory)",
+    "eviction.refused": "permit EVAL_RO, SCAN, OBJECT and MEMORY USAGE on the storage server",
     "hints.damaged": _CHECK_DISK,
     "hints.log_failed": _CHECK_DISK,
     "snapshot.failed": _CHECK_DISK,

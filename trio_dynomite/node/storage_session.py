@@ -30,8 +30,10 @@ from trio_dynomite.node.events import log_event
 from trio_dynomite.node.passthrough.store import PassthroughStore
 from trio_dynomite.protocol.memcached_replies import MetaReplyScanner
 from trio_dynomite.protocol.resp_replies import ReplyScanner
+from trio_dynomite.storage.redis.evictions import Clearing
 from trio_dynomite.storage.redis.library import load_steps, size_step
 from trio_dynomite.storage.redis.modules import commands_step
+from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.servers.connection import Connection
@@ -201,7 +203,7 @@ def facts_of(connection: Connection, managed: ManagedServer | None) -> dict[str,
 def _managed_redis(redis: Redis, folder: Path) -> ManagedServer:
     # Without timestamps, every session begins with an empty server.
     options = RedisOptions(
-        memory=redis.memory,
+        memory=0 if redis.is_limited_by_node else redis.memory,
         policy=redis.memory_policy,
         append_only=redis.append_only if redis.stamps else "no",
         modules=redis.modules,
@@ -287,10 +289,14 @@ class StorageSession:
 
     def up(self, pipe: ServerPipe) -> None:
         """Begin: the server is connected."""
-        self.store.connection = pipe
-        if isinstance(self.store, ListedStore):
-            self.store.module_commands = frozenset([row.name for row in learn(self.modules)])
-        self.store.begin(self._begun)
+        store = self.store
+        store.connection, begin = pipe, partial(store.begin, self._begun)
+        if isinstance(store, ListedStore):
+            store.module_commands = frozenset([row.name for row in learn(self.modules)])
+        if isinstance(store, ListedStore) and isinstance(store.room, Room) and self.keys:
+            Clearing(store, store.room, begin).begin()
+        else:
+            begin()
 
     def count(self, keys: int) -> None:
         """Note how many keys the server has."""

@@ -138,6 +138,8 @@ def _on_redis(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     # Of a server that has a file, and was started by the node, the disk is looked at.
     has_disk = settings.redis.address is None and settings.redis.append_only != NO_FILE
     room = Room(lambda: shutil.disk_usage(path).free, settings.storage.reserve) if has_disk else Room()
+    if settings.redis.is_limited_by_node:
+        room.managed = settings.redis.memory, settings.redis.memory_policy
 
     def on_server(partitioner: Partitioner) -> Store:
         slot_of = compiled("ring", "slot_function", attrgetter("slot"))(partitioner)  # a fetch calls it often

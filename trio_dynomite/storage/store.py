@@ -276,6 +276,18 @@ class Store(Listing):
         """Like `is_open`. If not yet, `then` is called when they can be read."""
         return True
 
+    def when_collectable(self, slots: Sequence[int], cutoff: int, then: Callable[[], None]) -> bool:
+        """Like `when_open`, for `walk_garbage` up to this cutoff."""
+        return self.when_open(slots, then)
+
+    def slots_to_collect(self, most: int) -> int:
+        """Like `slots_at_once`, for `when_collectable`."""
+        return self.slots_at_once(most)
+
+    def walk_garbage(self, slot: int, cutoff: int) -> Iterable[tuple[bytes, Record]]:
+        """Like `walk`. Records without tombstones may be left out, unless they expire by the cutoff."""
+        return self.walk(slot)
+
     def slots_at_once(self, most: int) -> int:
         """How many of `most` slots to read together."""
         return most

@@ -111,7 +111,7 @@ def raise_cutoff(store: Store, slot: int, cutoff: int) -> tuple[int, list[Left]]
         return 0, [Sweep(slot, cutoff, store.keys(slot))]
     gone, rest = 0, list[Left]()
     with store.beside_damage():
-        gone, rest = _collect_all(store, slot, cutoff, store.walk(slot))
+        gone, rest = _collect_all(store, slot, cutoff, store.walk_garbage(slot, cutoff))
     return gone, rest
 
 

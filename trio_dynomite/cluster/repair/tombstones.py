@@ -290,7 +290,8 @@ class TombstoneCollection:
 
     def _hurry(self) -> None:
         is_sweeping = self._sweeps and self.roster.store.capabilities.is_in_memory  # comparisons wait
-        if (is_sweeping or (self.is_hurried and self.is_busy)) and not self._goes_on:
+        is_due = self.is_hurried and self.is_busy and not self._opening  # else it goes on when those are open
+        if (is_sweeping or is_due) and not self._goes_on:
             self._goes_on = True
             self.roster.turn.soon(self._go_on)
 
@@ -305,8 +306,10 @@ class TombstoneCollection:
         elif not self._opening and self._slots:
             self._opening = self._next_slots()
             store = self.roster.store
-            if store.capabilities.is_in_memory or store.when_open(
-                [slot for slot, _ in self._opening if has_garbage(store, slot)], self._adopt_opened
+            if store.capabilities.is_in_memory or store.when_collectable(
+                [slot for slot, _ in self._opening if has_garbage(store, slot)],
+                max([cutoff for _, cutoff in self._opening]),
+                self._adopt_opened,
             ):
                 self._adopt_opened()
         if self._pages and self.roster.store.when_here([self._pages[0].key], lambda: None):
@@ -320,7 +323,7 @@ class TombstoneCollection:
         """Return the slots for one turn."""
         found: list[tuple[int, int]] = []
         looked, records = 0, self.roster.store.records
-        most = self.roster.store.slots_at_once(len(self._slots))
+        most = self.roster.store.slots_to_collect(len(self._slots))
         records_max = _READ_A_TURN if self.roster.store.capabilities.is_on_disk else RECORDS_A_TURN
         while self._slots and looked < records_max and len(found) < most:
             slot, cutoff = self._slots.popleft()

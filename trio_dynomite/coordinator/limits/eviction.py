@@ -13,6 +13,7 @@ has read (`RemoteReads`). This is advice and may be lost.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -269,9 +270,9 @@ class Eviction:
         for _ in range(most):
             if usage.used <= usage.limit or before - usage.used >= goal:
                 break
-            victim = usage.victim(self._may_evict)
+            victim = usage.victim(self.may_evict)
             if victim is not None:
-                self._evict(victim)
+                self.evict(victim)
             elif not self.store.expires_actively or not expire(self.store, self.keyspace.now_ms, most):
                 break
         return before - usage.used
@@ -280,14 +281,15 @@ class Eviction:
         """Whether a key is on loan, or commands wait for it. A trail may miss an eviction."""
         return self.store.watched.lent.get(key, 0) > (key in self.executor.followed)
 
-    def _may_evict(self, key: bytes) -> bool:
+    def may_evict(self, key: bytes) -> bool:
         """Whether this node may evict a key now."""
         store = self.store
         if not self.table.of_key(key).is_ready or self.is_held(key) or is_hidden(key):
             return False
         return is_live(store.get(store.slot_of(key), key), self.keyspace.now_ms)
 
-    def _evict(self, key: bytes) -> None:
+    def evict(self, key: bytes) -> None:
+        """Delete a key on all replicas."""
         keyspace = self.keyspace
         route = self.table.of_key(key)
         self.executor.collect(route, route.batch)
@@ -310,6 +312,7 @@ class RemoteReads:
     turn: Turn
     table: RouteTable
     broadcasts: Broadcasts
+    on_heard: Callable[[list[bytes]], None] = lambda keys: None
     _next_s: float = 0.0
 
     def __attrs_post_init__(self) -> None:
@@ -324,6 +327,10 @@ class RemoteReads:
         keys, accesses.read = accesses.read, set()
         is_secondary = any([route.is_replica and not route.is_primary for route in self.table.routes])
         accesses.reads_left = _READS_MAX if is_secondary else 0
+        self.send(keys)
+
+    def send(self, keys: Iterable[bytes]) -> None:
+        """Tell other primaries that these keys were used."""
         by_peer: dict[Peer, list[bytes]] = {}
         for key in keys:
             primary = self.table.of_key(key).primary
@@ -334,6 +341,7 @@ class RemoteReads:
 
     def _heard(self, read: KeysRead) -> int:
         store, accesses = self.keyspace.store, self.keyspace.accesses
+        self.on_heard(read.keys)
         if accesses is None:
             return 1
         for key in read.keys:

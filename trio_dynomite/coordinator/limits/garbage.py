@@ -24,6 +24,7 @@ before the loan. It gets no partial one, which would delete the counts that the 
 from __future__ import annotations
 
 from collections import deque
+from collections.abc import Callable
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -95,8 +96,10 @@ class EarlyCollection:
     table: RouteTable
     tombstones: TombstoneCollection
     terms: Terms
-    _limit: int = 0
-    _policy: str = NO_EVICTION
+    limit: int = 0
+    policy: str = NO_EVICTION
+    measure: Callable[[], tuple[int, int]] = field(init=False)
+    """Returns the bytes that are used, and those of tombstones."""
     _hints_max: int = field(init=False)
     _awaited: int = 0
     """The number of outstanding answers."""
@@ -109,22 +112,27 @@ class EarlyCollection:
     """Set while some replicas may get a partial cutoff before the counts of another datacenter."""
 
     def __attrs_post_init__(self) -> None:
-        self._hints_max = self.roster.hints.bytes_max
+        self._hints_max, self.measure = self.roster.hints.bytes_max, self._in_memory
         self.roster.own.abilities |= int(Ability.PARTIAL_CUTOFFS)
         self.tombstones.on_partial = self._expect_partial
 
+    def _in_memory(self) -> tuple[int, int]:
+        usage = self.roster.store.usage
+        return (0, 0) if usage is None else (usage.used, usage.garbage)
+
     def configure(self, limit: int, policy: str) -> None:
         """Follow `maxmemory` and its policy."""
-        self._limit, self._policy, self.tombstones.is_hurried = limit, policy, limit > 0
-        share = max(limit // _PARTS, _HINTS_LEAST) if limit else self._hints_max
+        self.limit, self.policy, self.tombstones.is_hurried = limit, policy, limit > 0
+        is_shared = limit and self.roster.store.capabilities.is_in_memory
+        share = max(limit // _PARTS, _HINTS_LEAST) if is_shared else self._hints_max
         self.roster.hints.bytes_max = min(self._hints_max, share)
         self.check_replicas()
 
     def check_replicas(self) -> None:
         """Update whether a replica may have a partial cutoff that this node lacks."""
         # Other engines have no limit themselves, but their replicas in memory may.
-        may_be_limited = self._limit or not self.roster.store.capabilities.is_in_memory
-        routes = self.table.routes if may_be_limited and self._policy.startswith("volatile") else ()
+        may_be_limited = self.limit or not self.roster.store.capabilities.is_in_memory
+        routes = self.table.routes if may_be_limited and self.policy.startswith("volatile") else ()
         self.roster.store.may_lack_cutoffs = self._expected_until_s is not None or any(
             not (peer.is_open and peer.synced)
             for route in routes
@@ -140,13 +148,13 @@ class EarlyCollection:
 
     def tick(self) -> None:
         """Begin a round if there are too many tombstones."""
-        usage, bound, now_s = self.roster.store.usage, self._limit // _PARTS, self.roster.turn.mono_s
+        bound, now_s = self.limit // _PARTS, self.roster.turn.mono_s
         if self._expected_until_s is not None and now_s > self._expected_until_s:
             self._expected_until_s = None
             self.check_replicas()
-        if usage is None or not self._limit or self._awaited or self._steps:
+        if not self.limit or self._awaited or self._steps:
             return
-        garbage = usage.garbage
+        _, garbage = self.measure()
         self._least = min(self._least, garbage)
         is_due = garbage > bound and (garbage > self._least + bound // 2 or now_s >= self._again_s)
         if is_due and self.tombstones.may_begin and not self.tombstones.is_busy:
@@ -194,7 +202,7 @@ class EarlyCollection:
         }
         serving = [peer for peer in replicas if peer.may_be_primary]
         is_majority = not route.remote and len(serving) >= route.others_needed
-        may_lose = self._policy != NO_EVICTION if is_majority else self._must_evict_unseen_keys
+        may_lose = self.policy != NO_EVICTION if is_majority else self._must_evict_unseen_keys
         are_able = all([not peer.ring or peer.abilities & Ability.PARTIAL_CUTOFFS for peer in replicas])
         needed = serving if may_leave_out and may_lose and are_able else replicas
         if not links.keys() >= set(needed):
@@ -207,9 +215,8 @@ class EarlyCollection:
     @property
     def _must_evict_unseen_keys(self) -> bool:
         """Whether any key may be evicted, and keys and tombstones together exceed both their bounds."""
-        usage = self.roster.store.usage
-        is_full = usage is not None and usage.used + usage.garbage > self._limit + 2 * (self._limit // _PARTS)
-        return is_full and self._policy.startswith("allkeys")
+        is_full = sum(self.measure()) > self.limit + 2 * (self.limit // _PARTS)
+        return is_full and self.policy.startswith("allkeys")
 
     def _ask(self, question: Question, cutoff: int) -> None:
         roster = self.roster
@@ -253,25 +260,31 @@ class EarlyCollection:
         self._steps.extend([step for step in steps if step[2]])
 
     def _step(self) -> None:
-        """Give some slots their cutoff, and then tell the replicas.
+        """Open the next slots."""
+        _, cutoff, left = self._steps[0]
+        store, slots, looked = self.roster.store, list[int](), 0
+        records, most = store.records, store.slots_to_collect(len(left))
+        while len(slots) < most and looked < RECORDS_A_TURN:
+            slots.append(left.pop())
+            looked += len(records[slots[-1]]) + 1
+        if store.when_collectable(slots, cutoff, partial(self._collect, slots)):
+            self._collect(slots)
+
+    def _collect(self, opened: list[int]) -> None:
+        """Give open slots their cutoff, and then tell the replicas.
 
         In this order, no count arrives with a base that a partial cutoff has deleted (`may_count_on`)."""
         question, cutoff, left = self._steps[0]
-        store, slots, looked = self.roster.store, list[int](), 0
-        if question.is_valid:
-            records, lent = store.records, store.hidden.slots if is_partial(cutoff) else ()
-            while left and looked < RECORDS_A_TURN:
-                if (slot := left.pop()) not in lent:
-                    slots.append(slot)
-                    looked += len(records[slot]) + 1
+        is_valid, lent = question.is_valid, self.roster.store.hidden.slots if is_partial(cutoff) else ()
+        slots = [slot for slot in opened if slot not in lent]
+        if is_valid and slots:
             self.tombstones.adopt_all(slots, cutoff)
-        if slots:
             self.roster.coordinator.send_batches()
             for peer, equal in question.equal.items():
                 if peer.link is question.links[peer]:
                     call = RaiseCutoff(pack(cutoff), list(filter(equal.__contains__, slots)))
                     self.roster.broadcasts.send(peer, call)
-        if not (left and slots):
+        if not (left and is_valid):
             self._steps.popleft()
         if self._steps:
             self.roster.turn.soon(self._step)

@@ -15,11 +15,13 @@ from trio_dynomite.coordinator.engine import Engine
 from trio_dynomite.coordinator.forwarding.forward import Forward
 from trio_dynomite.coordinator.remote import modules
 from trio_dynomite.coordinator.remote.cache_warmup import CacheWarmup
+from trio_dynomite.coordinator.remote.eviction import ServerEviction
 from trio_dynomite.coordinator.remote.read_through import is_passable, read_through
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.errors import CommandError
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.replies import error
+from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.remote.listed import ListedStore
 from trio_dynomite.storage.remote.store import RemoteStore
 from trio_dynomite.storage.remote.unlisted import UnlistedStore
@@ -42,12 +44,15 @@ class FetchingEngine(Engine):
     warm_up_s: float = 0.0
     """For how long other replicas are asked for keys that a restarted server has lost; 0: never."""
     warmup: CacheWarmup = field(init=False)
+    server_eviction: ServerEviction | None = field(init=False, default=None)
 
     def __attrs_post_init__(self) -> None:
         Engine.__attrs_post_init__(self)
         assert isinstance(self.store, RemoteStore)
         self.store.observe = self.keyspace.clock.observe
         self.warmup = CacheWarmup(self.store, self.turn, self.replica, self.log, self.warm_up_s)
+        if isinstance(self.store, ListedStore) and isinstance(self.store.room, Room):
+            self.server_eviction = ServerEviction(self, self.store, self.store.room)
 
     def set_state(self, state: NodeState) -> None:
         """Change the state, and start the warm-up of the cache with the first NORMAL."""
@@ -66,6 +71,8 @@ class FetchingEngine(Engine):
         """Do the periodic work."""
         Engine.tick(self)
         self.warmup.tick()
+        if self.server_eviction is not None:
+            self.server_eviction.tick()
 
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command. Commands of modules without keys go to this node's server."""

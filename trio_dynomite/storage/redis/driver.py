@@ -66,7 +66,7 @@ class RedisDriver:
 
     def found(self, key: bytes, reply: Reply) -> Entry:
         """Return the record. Without a head, another program has written the key."""
-        answer = _value_in(reply, "read a key")
+        answer = value_in(reply, "read a key")
         record = record_in(key, answer, NATIVE_CELLS if self.has_core else ShelvedCells)
         head = answer[0] or b""
         if head and record is not None and type(record[COUNTS]) is NATIVE_CELLS:
@@ -168,7 +168,7 @@ class RedisDriver:
         return {key: int(float(score)) for key, score in _pairs_in(reply).items()}
 
 
-def _value_in(reply: bytes, what: str) -> Any:
+def value_in(reply: bytes, what: str) -> Any:
     """Return the value in a reply. Raises ProtocolError if it is an error."""
     if error := failed(reply):
         raise ProtocolError(f"the server cannot {what}: {error}")
@@ -189,5 +189,5 @@ def _bulk_in(reply: bytes) -> bytes | Literal[False] | None:
 
 def _pairs_in(reply: bytes) -> dict[bytes, bytes]:
     """Return a hash from a reply in either protocol."""
-    pairs = _value_in(reply, "list its keys")
+    pairs = value_in(reply, "list its keys")
     return pairs if isinstance(pairs, dict) else dict(zip(pairs[::2], pairs[1::2], strict=True))

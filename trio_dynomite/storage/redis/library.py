@@ -11,6 +11,8 @@ from trio_dynomite.storage.servers.handshake import Step, failed, packed, takes_
 
 NAME = b"trio_dynomite_4"
 SOURCE = (files(__package__) / "library.lua").read_bytes()
+SAMPLE, LACKING = [(files(__package__) / name).read_bytes() for name in ("sample.lua", "lacking.lua")]
+"""Scripts for eviction. They are not among the functions, since a full server could not load new ones."""
 
 
 def load_steps() -> list[Step]:

@@ -5,6 +5,10 @@ that writes a tombstone. So the last sixteenth of its memory is reserved for del
 server, and it has a file, the disk is checked, too.
 
 The calendar (`remote/calendar.py`) leaves another sixteenth, so that a start never ends the clients' writes.
+
+A server that evicts would take values, heads, cells and notes one by one, and unknown to the replicas. So the
+node evicts instead (`coordinator/remote/eviction.py`). A managed server then has no limit of its own, and an
+external one is kept well below it.
 """
 
 from collections.abc import Callable
@@ -13,10 +17,15 @@ from math import inf
 from attrs import define
 
 from trio_dynomite.storage.servers.handshake import packed
+from trio_dynomite.storage.usage import NO_EVICTION
 
 _LOOK_EVERY_S = 0.25
 _KEPT = 16
 """The reserved part of the memory, as a divisor."""
+_EXTERNAL = 3 / 4
+"""The part of its limit above which keys are evicted from an external server."""
+_WRITTEN = 64
+"""While keys may be evicted, the server is measured whenever this part of the limit was written."""
 _DATE_BYTES = 110
 """A member of a sorted set, without its name."""
 _MEMORY = packed("INFO", "memory", "stats")
@@ -30,9 +39,19 @@ class Room:
     """Returns the free bytes on the server's disk; None if it has no file, or this is unknown."""
     reserve: int = 0
     """Bytes that should stay free there."""
+    managed: tuple[int, str] | None = None
+    """The limit and policy of a managed server that has been given no limit, so that it never evicts."""
+    on_measured: Callable[[], None] = lambda: None
     used: int = 0
+    counted: int = 0
+    """The part of it that counts for eviction."""
     limit: int = 0
     """Bytes; 0: no limit."""
+    policy: str = NO_EVICTION
+    is_stuck: bool = False
+    """Whether the node has found no key to evict."""
+    lost: int = 0
+    """The number of keys that the server has evicted in this session."""
     evicted: int = 0
     """The number of keys that the server has evicted."""
     shortage: str | None = None
@@ -49,6 +68,39 @@ class Room:
     """The part of them that the next reply includes."""
     _next_s: float = 0.0
     _is_asked: bool = False
+    _is_known: bool = False
+    _written: int = 0
+    """Bytes since the last request."""
+
+    @property
+    def evicts(self) -> bool:
+        """Whether keys are evicted when memory is short."""
+        return self.limit > 0 and self.policy != NO_EVICTION
+
+    @property
+    def only_volatile(self) -> bool:
+        """Whether keys without an expiry time must stay."""
+        return self.policy.startswith("volatile")
+
+    @property
+    def target(self) -> int:
+        """The bytes above which the node evicts."""
+        return self.limit if self.managed else int(self.limit * _EXTERNAL)
+
+    @property
+    def excess(self) -> int:
+        """The bytes that evictions must free."""
+        return self.counted - self.target if self.evicts else 0
+
+    @property
+    def step(self) -> float:
+        """The bytes that may be written between two measurements."""
+        return self.limit / _WRITTEN if self.evicts else inf
+
+    def wrote(self, size: int) -> bytes | None:
+        """Count a write. Return the request for the server's memory if much was written."""
+        self._written += size
+        return self.request_now() if self._written > self.step and not self._is_asked else None
 
     def request(self, now_s: float) -> bytes | None:
         """Return the request for the server's memory if it is time, and check the disk."""
@@ -66,7 +118,7 @@ class Room:
 
     def request_now(self) -> bytes:
         """Return the request for the server's memory."""
-        self._is_asked, self._claimed_before = True, self._claimed
+        self._is_asked, self._claimed_before, self._written = True, self._claimed, 0
         return _MEMORY
 
     def received(self, reply: bytes) -> None:
@@ -74,19 +126,30 @@ class Room:
         self._is_asked = False
         lines = reply.decode("utf-8", "replace").splitlines()
         facts = dict([line.split(":", 1) for line in lines if ":" in line])
-        self.used, self.limit = int(facts.get("used_memory", 0)), int(facts.get("maxmemory", 0))
-        self.evicted, self.shortage = int(facts.get("evicted_keys", 0)), None
+        own = int(facts.get("maxmemory", 0)), facts.get("maxmemory_policy", NO_EVICTION)
+        self.used, (self.limit, self.policy) = int(facts.get("used_memory", 0)), self.managed or own
+        self.counted = self.used - int(facts.get("mem_not_counted_for_evict", 0))
+        evicted = int(facts.get("evicted_keys", self.evicted))
+        self.lost += max(0, evicted - self.evicted) if self._is_known else 0
+        self.evicted, self.shortage, self._is_known = evicted, None, self._is_known or "evicted_keys" in facts
         self._claimed, self._claimed_before = self._claimed - self._claimed_before, 0
-        self._spare, self.is_freeing = inf, False
-        if self.limit and facts.get("maxmemory_policy") == "noeviction":
+        self._spare = inf
+        self.is_freeing = self.limit > 0 and int(facts.get("lazyfree_pending_objects", 0)) > 0
+        self.is_stuck &= self.excess > 0
+        if self.is_stuck:
+            self.shortage = (
+                f"its storage server takes {self.counted} bytes, more than {self.target},"
+                f" and {self.policy} finds no key to evict"
+            )
+        elif self.limit and not self.evicts:
             allowed = self.limit - self.limit // _KEPT
             self._spare = allowed - self.limit // _KEPT - self.used
-            self.is_freeing = int(facts.get("lazyfree_pending_objects", 0)) > 0
             if self.used > allowed:
                 self.shortage = (
                     f"its storage server takes {self.used} of {self.limit} bytes (maxmemory),"
                     " and the last sixteenth is for deletes"
                 )
+        self.on_measured()
 
     def claim(self, key: bytes) -> bool:
         """Whether the calendar has room for another key, which is then counted."""

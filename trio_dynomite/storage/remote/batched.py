@@ -39,6 +39,7 @@ class BatchedStore(RemoteStore):
     """The one that is being filled."""
     _unanswered: int = 0
     """Bytes of the parcels that are on their way."""
+    _is_paused: bool = False
 
     # Fetching
 
@@ -94,17 +95,32 @@ class BatchedStore(RemoteStore):
             self.sent += len(parcel.entries) + len(parcel.changes)
             request, count = parcel.bundle.request()
             self._unanswered += len(request)
-            self.is_congested |= self._unanswered > UNANSWERED_MAX
+            self.is_congested |= self._unanswered > self._unanswered_max
             self.connection.send_all(request, count, partial(self._replied, parcel, len(request)))
+            if self.room is not None and (measure := self.room.wrote(len(request))) is not None:
+                self.ask(measure, self.room.received, lambda _: None)
+
+    @property
+    def _unanswered_max(self) -> float:
+        return UNANSWERED_MAX if self.room is None else min(UNANSWERED_MAX, 2 * self.room.step)
+
+    def pause(self, *, is_paused: bool) -> None:
+        """Let writers wait until keys are evicted, or go on."""
+        self._is_paused = is_paused
+        self.is_congested |= is_paused
+        self._release_writers()
+
+    def _release_writers(self) -> None:
+        if self.is_congested and not self._is_paused and self._unanswered <= self._unanswered_max // 2:
+            for go_on in self._end_congestion():
+                go_on()
 
     def _replied(self, parcel: Parcel, size: int, replies: Reply) -> None:
         if replies is LOST:
             return
         self._unanswered -= size
         self._delivered(parcel, replies)
-        if self.is_congested and self._unanswered <= UNANSWERED_MAX // 2:
-            for go_on in self._end_congestion():
-                go_on()
+        self._release_writers()
 
     def _delivered(self, parcel: Parcel, replies: Reply) -> None:
         sent, commits = parcel.entries, parcel.commits

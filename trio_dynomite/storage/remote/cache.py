@@ -101,6 +101,14 @@ class Cache:
                 self.keep(key, entry)
         return entry
 
+    def take_use(self, key: bytes) -> bool:
+        """Whether a key was used since the last call. Its entry becomes old, so that the next use shows."""
+        entry = self.young.pop(key, None)
+        if entry is not None:
+            self.old[key] = entry
+            self.weight, self.old_weight = self.weight - entry.weight, self.old_weight + entry.weight
+        return entry is not None
+
     def lock(self, key: bytes) -> None:
         """Hide the entry of `key`, which is in the cache."""
         entry = self.find(key)

@@ -29,7 +29,7 @@ class ServerCalendar:
 
     driver: CalendarDriver
     ask: Callable[..., None]
-    """As `RemoteStore._ask`."""
+    """As `RemoteStore.ask`."""
     room: Room | None
     keys_max: int
     """How many keys memory has."""

@@ -142,6 +142,13 @@ class Room(Protocol):
     is_freeing: bool
     """Whether deleted keys still take some of it."""
 
+    @property
+    def step(self) -> float:
+        """The bytes that may be written between two measurements."""
+
+    def wrote(self, size: int) -> bytes | None:
+        """Count a write. Return the request that asks for the room, if much was written."""
+
     def claim(self, key: bytes) -> bool:
         """Whether the calendar has room for another key, which is then counted."""
 

@@ -76,6 +76,10 @@ class SplitCache(Cache):
             self.changed(key, entry)
         return entry
 
+    def take_use(self, key: bytes) -> bool:
+        """As in `Cache`."""
+        return Cache.take_use(self, key) or self.in_core.take_use(self.slot_of(key), key)
+
     def clear(self) -> None:
         """As in `Cache`."""
         Cache.clear(self)

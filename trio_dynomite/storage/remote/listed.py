@@ -14,8 +14,8 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.data.record import ABSENT, tombstone
-from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.data.record import ABSENT, Record, tombstone
+from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
 from trio_dynomite.storage.remote.batched import BatchedStore
@@ -29,12 +29,14 @@ _FLOOR, _CUTOFF, _IDENTITY, _MEMBERS, _LIBRARIES = b"F", b"C", b"I", b"N", b"L"
 _UNSETTLED, _SERVER_RUN = b"U", b"S"
 _TRIAL = b"T"
 """The name of a note that is written only to see whether the server accepts writes."""
-_SKEW_MS = 5000
+SKEW_MS = 5000
 """A value that is gone so shortly before its time has expired, by the server's clock."""
 _CACHE_BYTES_A_DATE = 2048
 """The calendar in memory has one key for so many bytes of the cache. That takes a tenth as much."""
 _SLOTS_A_ROUND = 1024
 """So many are listed together at the start. The server holds their replies in memory."""
+_SLOTS_COLLECTED = 128
+"""A step takes several turns, and must keep up with a cache that makes tombstones in each."""
 _STRINGS = ("get", "strlen", "getrange")
 _COLLECTIONS = ("llen", "lindex", "lrange", "scard", "sismember", "smismember", "zcard", "zrank", "zrevrank")
 PASSED = frozenset((*_STRINGS, *_COLLECTIONS))
@@ -69,7 +71,7 @@ class ListedStore(BatchedStore):
 
     def __attrs_post_init__(self) -> None:
         keys_max = self.cache_bytes // _CACHE_BYTES_A_DATE
-        self.expiry_index = ServerCalendar(self.driver, self._ask, self.room, keys_max)
+        self.expiry_index = ServerCalendar(self.driver, self.ask, self.room, keys_max)
         super().__attrs_post_init__()
 
     def _make_slots(self) -> list[ListedSlot]:
@@ -79,7 +81,7 @@ class ListedStore(BatchedStore):
 
     def begin(self, then: Callable[[], None]) -> None:
         """Read what the server has, and call `then`."""
-        self._ask(self.driver.notes(), self.driver.noted, partial(self._begin, then))
+        self.ask(self.driver.notes(), self.driver.noted, partial(self._begin, then))
 
     def _begin(self, then: Callable[[], None], notes: dict[bytes, bytes]) -> None:
         self.identity, self.members = notes.get(_IDENTITY, b""), notes.get(_MEMBERS, b"")
@@ -108,11 +110,11 @@ class ListedStore(BatchedStore):
         if room is None:
             measured(None)
         else:
-            self._ask(room.request_now(), room.received, measured)
+            self.ask(room.request_now(), room.received, measured)
 
     def _list_from(self, first: int, then: Callable[[], None]) -> None:
         for slot in range(first, min(first + _SLOTS_A_ROUND, SLOTS)):
-            self._ask(self.driver.heads(slot), self.driver.listed, partial(self._count, slot, then))
+            self.ask(self.driver.heads(slot), self.driver.listed, partial(self._count, slot, then))
 
     def _count(self, slot: int, then: Callable[[], None], heads: dict[bytes, Head]) -> None:
         """Take the heads of a slot."""
@@ -163,13 +165,34 @@ class ListedStore(BatchedStore):
         self.look(slots, then, is_full=is_full)
         return False
 
+    def when_collectable(self, slots: Sequence[int], cutoff: int, then: Callable[[], None]) -> bool:
+        """As in `Store`. Reading the other records would count as their use, and displace the cache."""
+        if self.is_open(slots):
+            return True
+        self.look(slots, then, is_full=False, cutoff=cutoff)
+        return False
+
+    def slots_to_collect(self, most: int) -> int:
+        """As in `Store`."""
+        return min(most, _SLOTS_COLLECTED)
+
+    def walk_garbage(self, slot: int, cutoff: int) -> Iterable[tuple[bytes, Record]]:
+        """As in `Store`."""
+        return self.found(slot, self._with_garbage(slot, cutoff))
+
+    def _with_garbage(self, slot: int, cutoff: int) -> list[bytes]:
+        until_ms, heads = milliseconds(cutoff), self.heads(slot).items()
+        return [
+            key for key, one in heads if one.kind is None or one.has_dead or 0 < one.expires_ms <= until_ms
+        ]
+
     def slots_at_once(self, most: int) -> int:
         """As in `Store`."""
         return min(most, SLOTS_OPEN)
 
-    def look(self, slots: Iterable[int], then: Callable[[], None], *, is_full: bool) -> None:
+    def look(self, slots: Iterable[int], then: Callable[[], None], *, is_full: bool, cutoff: int = 0) -> None:
         """Call `then` in a later turn, when these slots can be read."""
-        look = Look(list(slots), then, is_full)
+        look = Look(list(slots), then, is_full, cutoff)
         for slot in look.slots:
             records = self.records[slot]
             records.users += 1
@@ -188,7 +211,7 @@ class ListedStore(BatchedStore):
             return
         self._waiting[slot] = [look]
         self.records[slot].changes, self._has_listed = {}, True
-        self._ask(self.driver.heads(slot), self.driver.listed, partial(self._listed, slot))
+        self.ask(self.driver.heads(slot), self.driver.listed, partial(self._listed, slot))
 
     def _note_unsent(self) -> None:
         """Add to the listings that were just requested what reaches the server after them."""
@@ -211,8 +234,9 @@ class ListedStore(BatchedStore):
 
     def _ready(self, look: Look) -> None:
         """Check whether the records are there, too: all listings have arrived."""
-        if look.is_full:
-            keys = [key for slot in look.slots for key in self.records[slot]]
+        if look.is_full or look.cutoff:
+            needed = self.heads if look.is_full else partial(self._with_garbage, cutoff=look.cutoff)
+            keys = [key for slot in look.slots for key in needed(slot)]
             fresh = [key for key in keys if key not in look.pinned and self.cache.has(key)]
             self.pin(fresh)
             look.pinned.update(fresh)
@@ -257,10 +281,17 @@ class ListedStore(BatchedStore):
             return
         entry.record, entry.held = (head.reset, b"", 0, head.expires_ms, None), None  # as it is counted
         self.set(slot, key, left or tombstone(head.newest), head.digest)
-        if left is None or head.expires_ms > self.now_ms() + _SKEW_MS:
+        if left is None or head.expires_ms > self.now_ms() + SKEW_MS:
             self.forget(slot, key)
         else:
             self.on_expired("expired", key)
+
+    def drop_leftovers(self, key: bytes) -> None:
+        """Delete the cells or groups of a fetched key that has no record, since the server evicted that."""
+        entry = self.cache.find(key)
+        if entry is not None and entry.record is None and key not in self.cache.busy:
+            entry.held = None  # so the write replaces everything
+            self.cache.changed(key, entry)
 
     # Without a look at what there is
 
@@ -384,7 +415,7 @@ class ListedStore(BatchedStore):
     def _wipe(self, slot: int) -> None:
         self._unwiped[slot] = None
         wiped = partial(self._unwiped.pop, slot, None)
-        self._ask(self.driver.wipe(slot), self.driver.done, lambda _: wiped(), partial(self._not_wiped, slot))
+        self.ask(self.driver.wipe(slot), self.driver.done, lambda _: wiped(), partial(self._not_wiped, slot))
 
     def _not_wiped(self, slot: int, why: str) -> None:
         self._unwiped[slot] = None  # an earlier wipe may have ended meanwhile

@@ -116,6 +116,8 @@ class Look:
     then: Callable[[], None]
     is_full: bool
     """Whether it needs all records, too."""
+    cutoff: int = 0
+    """Otherwise, it needs those with garbage up to this cutoff, if there is one."""
     left: int = 0
     """Listings that have not arrived."""
     pinned: set[bytes] = field(factory=set)

@@ -164,7 +164,7 @@ class RemoteStore(Store):
         for key in keys:
             self.cache.unpin(key)
 
-    def _ask(
+    def ask(
         self,
         request: bytes,
         read: Callable[[Reply], Read],
@@ -209,7 +209,7 @@ class RemoteStore(Store):
         self._read(key)
 
     def _read(self, key: bytes) -> None:
-        self._ask(self.driver.read(key), partial(self.driver.found, key), partial(self._found, key))
+        self.ask(self.driver.read(key), partial(self.driver.found, key), partial(self._found, key))
 
     def _found(self, key: bytes, found: Entry) -> None:
         found.record = cut(found.record, self.floors[self.slot_of(key)])
@@ -353,7 +353,7 @@ class RemoteStore(Store):
     def recover(self, now_s: float) -> None:
         """Check now and then how much room the server has, and whether it accepts what it refused."""
         if self.room is not None and (request := self.room.request(now_s)) is not None:
-            self._ask(request, self.room.received, lambda _: None)
+            self.ask(request, self.room.received, lambda _: None)
         self._judge()
         trial = self.unwritten.to_try(now_s)
         if trial is None:
@@ -391,7 +391,7 @@ class RemoteStore(Store):
             self.unwritten.subjects[about] = None
             self._not_taken([], commits, why)
 
-        self._ask(self._requests[about], self.driver.done, lambda _: self._written(about, commits), refused)
+        self.ask(self._requests[about], self.driver.done, lambda _: self._written(about, commits), refused)
 
     def _written(self, about: bytes, commits: list[Commit]) -> None:
         for commit in commits:

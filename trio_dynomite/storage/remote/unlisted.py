@@ -72,7 +72,7 @@ class UnlistedStore(RemoteStore):
         def found(own: Entry) -> None:
             then(own.record[VALUE] or b"" if own.record else b"")
 
-        self._ask(self.driver.read(key), partial(self.driver.found, key), found)
+        self.ask(self.driver.read(key), partial(self.driver.found, key), found)
 
     def keep_identity(self, identity: bytes) -> None:
         """Store the owner's identity, until memcached evicts it."""
@@ -106,7 +106,7 @@ class UnlistedStore(RemoteStore):
         """Delete an item and add it again: that works whichever version the server has, if any."""
         for entry in (Entry(None), Entry((TICK | 1, value, 0, 0, None))):
             request = self.driver.write(key, entry, self.now_ms())
-            self._ask(request, partial(self.driver.wrote, entry), lambda is_written: None, lambda why: None)
+            self.ask(request, partial(self.driver.wrote, entry), lambda is_written: None, lambda why: None)
 
     def is_unknown(self, key: bytes) -> bool:
         """Whether the server did not have this cached key."""
@@ -137,7 +137,7 @@ class UnlistedStore(RemoteStore):
         self.sent += 1
         commits, entry.commits = entry.commits, []
         request = self.driver.write(key, entry, self.now_ms())
-        self._ask(
+        self.ask(
             request,
             partial(self.driver.wrote, entry),
             partial(self._wrote, key, entry, commits, entry.record is not None),

@@ -95,13 +95,13 @@ def _other_owner(owner: str, database: int, reply: bytes) -> str:
 
 
 def run_step(on_run: Callable[[bytes], None]) -> Step:
-    """Return the step that asks for an id which changes when the server restarts, or has been a replica.
+    """Return the step that asks for an id which changes when the server restarts, evicts or was a replica.
 
     It is empty if the server does not tell."""
 
     def run(reply: bytes) -> str:
         ids = re.findall(rb"^(?:run_id|master_replid):(\w+)", reply, re.MULTILINE)
-        on_run(b" ".join(ids))
+        on_run(b" ".join(ids + re.findall(rb"^evicted_keys:([1-9]\d*)", reply, re.MULTILINE)))
         return ""
 
     return Step(packed("INFO"), run)

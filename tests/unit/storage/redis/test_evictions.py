@@ -1,0 +1,73 @@
+"""Which keys a server offers for eviction, and what becomes of those that it has evicted in part."""
+
+import pytest
+
+from tests.unit.storage.redis.node import SLOT_OF, RemoteNode
+from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.storage.redis import evictions
+from trio_dynomite.storage.redis.evictions import Clearing, Sample, sample, sample_in
+from trio_dynomite.storage.redis.layout import cells_at, heads_at
+from trio_dynomite.storage.redis.room import Room
+from trio_dynomite.storage.remote.listed import ListedStore
+
+TAG = next(tag for tag in [b"{%d}" % number for number in range(10_000)] if SLOT_OF(tag) < 32)
+
+
+def store_of(node: RemoteNode) -> ListedStore:
+    assert isinstance(node.store, ListedStore)
+    return node.store
+
+
+def offered(wire: SyncConnection, policy: str) -> list[bytes]:
+    samples: list[Sample] = []
+    wire.send(sample(b"0", 100, policy), lambda reply: samples.append(sample_in(reply)))
+    wire.pump()
+    assert not samples[0].refusal
+    return [one.key for one in sorted(samples[0].candidates, key=lambda one: one.worth)]
+
+
+def test_only_keys_of_clients_are_offered_as_the_policy_allows(wire: SyncConnection) -> None:
+    node = RemoteNode(wire)
+    node.run(b"HSET", b"lasting", b"a", b"1")
+    node.run(b"SET", b"late", b"v", b"EX", b"200")
+    node.run(b"SET", b"soon", b"v", b"EX", b"100")
+    assert sorted(offered(wire, "allkeys-lru")) == [b"lasting", b"late", b"soon"]
+    assert offered(wire, "volatile-ttl") == [b"soon", b"late"]
+
+
+def test_cells_without_a_key_are_offered_and_dropped(wire: SyncConnection) -> None:
+    node = RemoteNode(wire)
+    wire.ask("HSET", cells_at(b"gone"), "a", "1")
+    assert offered(wire, "allkeys-lru") == [b"gone"]
+    node.turn(lambda: store_of(node).drop_leftovers(b"gone"), {b"gone"})
+    assert wire.ask("DBSIZE") == 0
+
+
+@pytest.mark.parametrize("size", [1, 10_000])
+def test_a_use_of_a_cached_key_is_taken_once(wire: SyncConnection, size: int) -> None:
+    node = RemoteNode(wire)
+    node.run(b"SET", b"k", b"v" * size)
+    take_use = store_of(node).cache.take_use
+    assert [take_use(b"k"), take_use(b"k"), take_use(b"other")] == [True, False, False]
+    node.run(b"GET", b"k")
+    assert [take_use(b"k"), take_use(b"k")] == [True, False]
+
+
+def test_half_evicted_keys_are_removed(wire: SyncConnection, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(evictions, "SLOTS", 32)
+    node = RemoteNode(wire)
+    kept, lost = [b"whole", b"emptied", b"deleted", b"expired"], [b"no value", b"no cells", b"few cells"]
+    for name in kept + lost:
+        node.run(b"HSET", TAG + name, b"a", b"1", b"b", b"2")
+    node.run(b"HDEL", TAG + b"emptied", b"a", b"b")
+    node.run(b"DEL", TAG + b"deleted")
+    node.run(b"PEXPIRE", TAG + b"expired", b"1")
+    wire.ask("DEL", TAG + b"expired", TAG + b"no value", cells_at(TAG + b"no cells"))
+    wire.ask("HDEL", cells_at(TAG + b"few cells"), "a")
+    store, ended = store_of(RemoteNode(wire)), list[bool]()
+    Clearing(store, Room(managed=(1 << 30, "allkeys-lru")), lambda: ended.append(True)).begin()
+    wire.pump()
+    assert (ended, store.may_lack_writes) == ([True], True)
+    heads = heads_at(SLOT_OF(TAG))
+    assert [name for name in kept + lost if wire.ask("HEXISTS", heads, TAG + name)] == kept
+    assert not any([wire.ask("EXISTS", TAG + name, cells_at(TAG + name)) for name in lost])

@@ -1,0 +1,214 @@
+"""Evict keys from a Redis, which must not do that itself (`storage/redis/room.py`).
+
+As in memory, an eviction is a delete by the key's primary, for all replicas (`limits/eviction.py`). A node
+above its limit works in rounds: it samples keys on its server, chooses the least valuable fifth, deletes
+those that it is primary for, and measures again. It leaves the others to their primaries, whose servers are
+about as full. A node that is fuller than these soon finds no key of its own among the least valuable, so it
+does not lose all of them. Well above its limit, it asks the primaries to delete the keys: they may have more
+memory, or an older version.
+
+Writers wait while the node is behind with its own part. The server does not see reads of cached keys, so a
+sampled key that was used since it was last sampled goes last, and the server and the primary are told.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from math import ceil
+from typing import TYPE_CHECKING
+
+from attrs import define
+
+from trio_dynomite.commands.table import lookup
+from trio_dynomite.coordinator.requests.lanes import Lanes
+from trio_dynomite.coordinator.requests.request import ReplyTo, Request
+from trio_dynomite.data.databases import is_hidden
+from trio_dynomite.data.record import EXPIRES, is_live
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.replies import integer
+from trio_dynomite.storage.redis.evictions import Candidate, Sample, sample, sample_in, touch
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.storage.redis.room import Room
+    from trio_dynomite.storage.remote.listed import ListedStore
+
+_SAMPLED_MIN, _SAMPLED_MAX, _CHOSEN = 100, 1000, 0.2
+_PAUSE_AT, _ASK_AT = 33 / 32, 9 / 8
+"""Parts of the limit, above which writers wait, and other primaries are asked."""
+_PAUSE_S = 0.2
+"""Then writers go on for a moment, so that requests keep their deadlines and the deletes of peers arrive."""
+_EMPTY_MAX, _PASSES = 32, 2
+"""Samples in a row without a candidate, after which writes are refused. Two passes over all keys do, too."""
+_FRUITLESS_MAX, _REFUSE_AT = 20, 5 / 4
+"""So are they after so many rounds in a row have deleted nothing, above this part of the limit."""
+_TOMBSTONE = 100
+"""About the server's bytes for a tombstone and its place in the calendar, without two copies of its name."""
+_CHECK_S = 0.1
+"""The pause after a round in which this node could delete nothing, unless much is written."""
+
+
+@define(eq=False)
+class ServerEviction:
+    """Keeps the server of one node below its limit."""
+
+    engine: Engine
+    store: ListedStore
+    room: Room
+    _is_running: bool = False
+    _next_s: float = 0.0
+    _least: int = 0
+    """The server's fewest bytes in the last round."""
+    _cursor: bytes = b"0"
+    _to_free: int = 0
+    """Bytes of the excess for which no victims are chosen yet."""
+    _empty: int = 0
+    _fruitless: int = 0
+    _asked: int = 0
+    """Deletes that other primaries have not answered."""
+    _key_bytes: int = 0
+    """The mean length of the sampled names."""
+    _size: int = 1
+    """The mean size of the sampled keys."""
+    _paused_s: float | None = None
+    """Since when writers wait."""
+    _refusal: str = ""
+
+    def __attrs_post_init__(self) -> None:
+        self.room.on_measured = self._begin
+        self.engine.eviction.garbage.measure = self._measure
+        self.engine.eviction.remote_reads.on_heard = self._touch
+
+    def tick(self) -> None:
+        """Follow the server's limit and policy, and end the session if it has evicted keys itself."""
+        room, garbage = self.room, self.engine.eviction.garbage
+        if room.evicts and (garbage.limit, garbage.policy) != (room.target, room.policy):
+            garbage.configure(room.target, room.policy)
+        elif not room.evicts and garbage.limit:
+            self.engine.eviction.configure()
+        if room.lost and self.engine.roster.has_served:
+            self.store.connection.close(
+                f"it has evicted {room.lost} keys by itself, so the node checks what is left;"
+                " give it more memory, and let no other program write to it"
+            )
+
+    def _measure(self) -> tuple[int, int]:
+        return self.room.counted, sum(self.store.dead[:]) * (_TOMBSTONE + 2 * self._key_bytes)
+
+    def _begin(self) -> None:
+        room, engine = self.room, self.engine
+        is_free = not (self._is_running or room.is_freeing) and engine.roster.has_served
+        if room.excess <= 0:
+            self._fruitless = 0
+        elif is_free and (engine.turn.mono_s >= self._next_s or room.counted > self._least + room.step):
+            self._is_running, self._to_free, self._least = True, room.excess, room.counted
+            self._next_s, self._fruitless = engine.turn.mono_s + _CHECK_S, self._fruitless + 1
+            self._sample()
+
+    def _sample(self) -> None:
+        """Measure again, too: the deletes of other primaries may have arrived."""
+        self._pause(is_behind=self.room.counted > self.room.target * _PAUSE_AT)
+        self.store.ask(self.room.request_now(), self.room.received, lambda _: None)
+        count = min(max(int(self._to_free / self._size / _CHOSEN), _SAMPLED_MIN), _SAMPLED_MAX)
+        self.store.ask(sample(self._cursor, count, self.room.policy), sample_in, self._choose)
+
+    def _end(self) -> None:
+        self._is_running = False
+        self._pause(is_behind=False)
+
+    def _pause(self, *, is_behind: bool) -> None:
+        now_s = self.engine.turn.mono_s
+        since_s = now_s if self._paused_s is None else self._paused_s
+        self._paused_s = since_s if is_behind and now_s < since_s + _PAUSE_S else None
+        self.store.pause(is_paused=self._paused_s is not None)
+
+    def _choose(self, sampled: Sample) -> None:
+        """Choose victims among the candidates, and fetch those that this node deletes."""
+        self._cursor, of_key = sampled.cursor, self.engine.table.of_key
+        if sampled.refusal != self._refusal and sampled.refusal:
+            self.engine.log("eviction.refused", reason=sampled.refusal)
+        self._refusal = sampled.refusal
+        found = [one for one in sampled.candidates if self._may_go(one.key)]
+        if not found:
+            self._found_none()
+            return
+        room = self.room
+        self._empty, self._to_free = 0, min(self._to_free, room.excess)
+        self._least = min(self._least, room.counted)
+        room.is_stuck = self._fruitless > _FRUITLESS_MAX and room.counted > room.target * _REFUSE_AT
+        self._key_bytes = sum([len(one.key) for one in found]) // len(found)
+        self._size = sum([one.size for one in found]) // len(found)
+        own: list[bytes] = []
+        beyond = 0 if self._asked else room.counted - int(room.target * _ASK_AT)
+        for one in self._ranked(found)[: ceil(len(found) * _CHOSEN)]:
+            if self._to_free <= 0:
+                break
+            if of_key(one.key).is_ready:
+                own.append(one.key)
+            elif beyond > 0:
+                self._ask_primary(one.key)
+            self._to_free, beyond = self._to_free - one.size, beyond - one.size
+        if not own:
+            self._end()
+            return
+        if self.store.when_here(own, partial(self._evict, own)):
+            self._evict(own)
+
+    def _may_go(self, key: bytes) -> bool:
+        engine = self.engine
+        return engine.table.of_key(key).is_replica and not is_hidden(key) and not engine.eviction.is_held(key)
+
+    def _found_none(self) -> None:
+        self._empty += _EMPTY_MAX // _PASSES if self._cursor == b"0" else 1
+        if self._empty < _EMPTY_MAX:
+            self._sample()
+            return
+        self.room.is_stuck = not self._refusal  # then the server makes room
+        self._end()
+
+    def _ranked(self, found: list[Candidate]) -> list[Candidate]:
+        """Return the candidates, the least valuable first."""
+        used: set[bytes] = set()
+        if self.room.policy != "volatile-ttl":
+            used = {one.key for one in found if self.store.cache.take_use(one.key)}
+        self._touch([*used])
+        self.engine.eviction.remote_reads.send(used)
+        return sorted(found, key=lambda one: (one.key in used, one.worth))
+
+    def _touch(self, keys: list[bytes]) -> None:
+        if keys and self.room.evicts:
+            self.store.connection.send(touch(keys), lambda reply: None)
+
+    def _evict(self, keys: list[bytes]) -> None:
+        """Delete the keys that may still go, and continue."""
+        engine, store, room = self.engine, self.store, self.room
+        before = engine.eviction.evicted
+        for key in keys if store.failure is None else ():
+            record = store.get(store.slot_of(key), key)
+            if not is_live(record, engine.keyspace.now_ms):
+                store.drop_leftovers(key)
+            elif engine.eviction.may_evict(key) and (record[EXPIRES] or not room.only_volatile):
+                engine.eviction.evict(key)
+        if engine.eviction.evicted == before:
+            self._end()
+            return
+        self._next_s, self._fruitless = 0.0, 0
+        if self._to_free > 0:
+            engine.turn.soon(self._sample)  # after the deletes were sent
+        else:
+            self._end()
+
+    def _ask_primary(self, key: bytes) -> None:
+        """Send a delete, as a client does. A key that has lost its expiry time meanwhile may have to stay."""
+        args = [b"PEXPIREAT", key, b"1", b"XX"] if self.room.only_volatile else [b"DEL", key]
+        row, engine = lookup(args), self.engine
+        self._asked += 1
+        caller = Request(row, args, Level.DC_ONE, Level.DC_ONE, 2, Lanes(), ReplyTo(self._answered))
+        if (reply := engine.submit(row, args, caller)) is not None:
+            self._answered(reply)
+
+    def _answered(self, reply: bytes) -> None:
+        self._asked -= 1
+        if reply == integer(1):
+            self.engine.eviction.evicted += 1
+            self._next_s, self._fruitless = 0.0, 0
