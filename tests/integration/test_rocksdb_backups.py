@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from tests.clusters import SUSPICIOUS
 from tests.integration import forking
 from tests.integration.cluster import HASTY, QUORUM, Writers, client, stat, wait_missed
 from tests.integration.conftest import MakeCluster
@@ -76,7 +77,7 @@ def test_a_cluster_is_restored_from_backups_that_were_made_under_load(
 def test_a_node_restored_from_an_old_backup_brings_nothing_back(
     make_cluster: MakeCluster, tmp_path: Path
 ) -> None:
-    cluster = make_cluster({"dc1": [1, 1, 1]}, sections(tmp_path, **HASTY))
+    cluster = make_cluster({"dc1": [1, 1, 1]}, sections(tmp_path, **HASTY, **SUSPICIOUS))
     first, _, third = cluster
     with client(first, QUORUM) as connected:
         connected.mset({f"key:{number}": "v" for number in range(KEYS)})
