@@ -1,4 +1,7 @@
-"""A turn: what a node does between two waits for its sockets. Its time stands still meanwhile."""
+"""A turn: what a node does between two waits for its sockets. Its time stands still meanwhile.
+
+Only the time of commands moves on, between two requests of a long turn (`Engine.keep_time`).
+"""
 
 from __future__ import annotations
 
@@ -18,6 +21,8 @@ class Turn:
     """The monotonic clock."""
     steady_ms: float = 0.0
     """The wall clock, except that it never goes back. Deadlines between nodes are given by it."""
+    spent_ms: int = 0
+    """How long the turn has taken so far; 0 unless that is long."""
     _soon: deque[Callable[[], None]] = field(factory=deque)
 
     def begin(self, now_ms: int, mono_s: float) -> tuple[float, float]:
@@ -25,9 +30,18 @@ class Turn:
         the wall clock has moved."""
         lapse_s = mono_s - self.mono_s
         leap_ms = now_ms - self.now_ms - lapse_s * 1000
-        self.now_ms, self.mono_s = now_ms, mono_s
+        self.now_ms, self.mono_s, self.spent_ms = now_ms, mono_s, 0
         self.steady_ms = max(now_ms, self.steady_ms + lapse_s * 1000) if self.steady_ms else now_ms
         return lapse_s, leap_ms
+
+    @property
+    def present_ms(self) -> int:
+        """The wall clock for a request that starts now."""
+        return self.now_ms + self.spent_ms
+
+    def after(self, seconds: float) -> float:
+        """Return the monotonic time at which a client's wait ends if it starts now."""
+        return self.mono_s + self.spent_ms / 1000 + seconds
 
     @property
     def has_more(self) -> bool:

@@ -19,6 +19,7 @@ OTHER = "d1r2n1"
 LOOK_S = 0.1
 """The virtual time between two looks of Lua at its clock, which are 2000 instructions apart."""
 FOUR_SECONDS = b"for i = 1, 80000 do end return redis.call('INCR', KEYS[1])"
+HALF_A_SECOND = "for i = 1, 10000 do end"
 ENDLESS = b"redis.call('INCR', KEYS[1]) while true do end"
 
 
@@ -207,6 +208,56 @@ def borrower_with_clock() -> tuple[Cluster, list[float]]:
 
     cluster.simulation.nodes[cluster.borrower].front.scripts.clock = look
     return cluster, looks
+
+
+def with_slow_scripts(*, has_core: bool) -> Cluster:
+    """Return a cluster in which time passes during the scripts of its borrower, the primary of `$c`."""
+
+    def prepare(simulation: Simulation) -> None:
+        for node in simulation.nodes.values():
+            node.has_core = has_core
+
+    cluster = started(prepare=prepare)
+    simulation, node = cluster.simulation, cluster.simulation.nodes[cluster.borrower]
+
+    def look() -> float:
+        node.keep_busy(LOOK_S + 1e-3)
+        simulation.run_for(LOOK_S)
+        return simulation.timeline.now_s
+
+    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
+    return cluster
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("is_forwarded", [True, False])
+@pytest.mark.parametrize("keys", [["1", "$c"], ["2", "$c", "$a"]])
+def test_time_goes_on_behind_a_long_script_but_not_in_its_transaction(
+    has_core: bool, is_forwarded: bool, keys: list[str]
+) -> None:
+    cluster = with_slow_scripts(has_core=has_core)
+    client = cluster.client("" if is_forwarded else cluster.borrower)
+    slow = ["EVAL", HALF_A_SECOND, *keys]
+    lock = ["EVAL", "return redis.call('SET', KEYS[1], 'mine', 'NX', 'PX', 300)", *keys]
+
+    for take in ("SET $c mine NX PX 300", lock):
+        client("SET $c old PX 200")
+        assert client(slow, take) == b"OK"
+        assert client("GET $c") == b"mine"
+
+    client("SET $c old PX 200")
+    assert client.all("MULTI", slow, "GET $c", "EXEC", "GET $c")[-2:] == [[None, b"old"], None]
+
+
+@pytest.mark.parametrize("wait", ["BLPOP $c 0.4", "WAIT 3 400"])
+def test_a_wait_behind_a_long_script_gets_all_its_time(wait: str) -> None:
+    cluster = with_slow_scripts(has_core=True)
+    client, timeline = cluster.client(cluster.borrower), cluster.simulation.timeline
+    began_s = timeline.now_s
+
+    client(["EVAL", HALF_A_SECOND, "1", "$c"], wait)
+
+    assert 0.89 < timeline.now_s - began_s < 1.2
 
 
 def test_a_script_does_not_loop_on_keys_that_are_not_borrowed_yet() -> None:

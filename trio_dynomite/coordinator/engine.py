@@ -87,6 +87,8 @@ if TYPE_CHECKING:
 
 LAPSE_S = 0.2
 """A node without a turn for this long may have been paused: it checks whether it is still primary."""
+_LONG_TURN_S = 0.02
+"""From then on, the time of commands moves on. The native core moves it for the first 10 ms by itself."""
 LEAP_MS = 50
 """If the wall clock gains this much on the monotonic one, it leapt or the machine slept: peers are
 notified."""
@@ -123,6 +125,8 @@ class Engine:
     parking: Parking = field(factory=Parking)
     look_at_clock: Callable[[], None] = lambda: None
     """Called before a request with a deadline: begins the turn again if the process was paused."""
+    read_mono_s: Callable[[], float] = lambda: -inf
+    """Reads the monotonic clock within a turn."""
     on_state: Callable[[NodeState], None] = lambda state: None
     on_routes: Callable[[], None] = lambda: None
     """Called after a peer, a lease, a primary or the ring has changed."""
@@ -158,6 +162,7 @@ class Engine:
         self.unsettled = Unsettled(roster, self.table, self.doubts)
         self.sender = Sender(self.node, self.turn, self.table, self.deadlines, self.unsettled)
         self.executor = Executor(self.keyspace, self.sender.mark_dirty, self.counters, self.log)
+        self.executor.keep_time = self.keep_time
         groups = GroupSender(self.turn, self.load, self.deadlines, self.read_your_writes, self.counters)
         self.blocking = Blocking(self, self.store, self.turn, self.broadcasts, self.parking, groups)
         self.written_keys = WrittenKeys(self.store, self.blocking)
@@ -220,6 +225,13 @@ class Engine:
         elif lapse_s > LAPSE_S:
             self.roster.check_leases()
         self.roster.advance_clock()
+
+    def keep_time(self) -> None:
+        """Between two requests, move the time of commands on if the turn has become long.
+
+        Otherwise, a lock that is taken behind a long script would have expired when its client gets it."""
+        if (spent_s := self.read_mono_s() - self.turn.mono_s) > _LONG_TURN_S:
+            self.roster.spend(int(spent_s * 1000))
 
     def end(self) -> None:
         """End the turn: write to storage and send what was collected."""

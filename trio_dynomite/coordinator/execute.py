@@ -40,6 +40,10 @@ class Executor:
     log: Callable[..., None] = lambda event, **facts: None
     on_failed: Callable[[Row, str], None] = lambda row, text: None
     """Called with every request that failed here, and its error message."""
+    keep_time: Callable[[], None] = field(default=lambda: None, init=False)
+    """Called after each request, which may have taken long. Within one, the time stands still."""
+    is_in_transaction: bool = field(default=False, init=False)
+    """Whether the native core runs the commands of one, and calls `keep_time` after them."""
     route: Route | None = field(default=None, init=False)
     """The route of the running command; a script may use no other."""
     followed: Mapping[bytes, object] = field(factory=dict, init=False)
@@ -85,6 +89,9 @@ class Executor:
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
             return self.failed(row, error)
+        finally:
+            if not (self._is_nested or self.is_in_transaction):
+                self.keep_time()
 
     def note_found(self, keys: list[bytes]) -> None:
         """Note keys that the running request uses, so that a comparison of replicas covers them."""

@@ -41,7 +41,7 @@ class HybridClock:
     node: int
     """The node's 32-bit id."""
     now_ms: int = 0
-    """Wall-clock milliseconds of the current turn."""
+    """Wall-clock milliseconds for the running request."""
     last: int = field(default=0)
     """The newest stamp given or seen, with this node's id."""
     lead_ms: int = 0

@@ -34,6 +34,7 @@ cdef class Core:
     cdef readonly list resumed  # clients with requests that have to go on
     cdef list bundles
     cdef int64_t turn_ms, turn_ns  # the wall clock and the monotonic one when Python's turn began
+    cdef int64_t kept_ns  # when `Engine.keep_time` was last called from here
     cdef double steady_ms  # the clock of deadlines at that time
     cdef int64_t offset_ms, lead_ms  # from the wall clock to the keyspace's time, and on to that of timestamps
     cdef int64_t now_ns
@@ -51,6 +52,7 @@ cdef class Core:
     cpdef bint may_serve(self, Client client) noexcept
     cdef int receive(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int run(self, Client client, const uint8_t* data, size_t size) except -1
+    cdef int _keep_time(self) except -1
     cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1
     cdef const uint8_t* _fetch(self, Client client, Request* request, list missing) except NULL
     cdef bint _waits_to_write(self, Client client, Route route, Request* request) except -1

@@ -201,6 +201,7 @@ cdef class Core:
             (<Command>tallies.untimed.pop()).untimed = tallies.number = 0
         self.end, self.last_write, self.unanswered = data + size, NULL, 0
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
+        self._keep_time()
         while at < self.end and _reply_bytes(client) <= LONG_BYTES:
             if client.item_max is not None:
                 item = read_item(at, self.end, client.item_max, &request, &wanted)
@@ -256,6 +257,7 @@ cdef class Core:
             if is_alone:
                 tallies.lap(client, lap, at - lap)
                 lap = at
+                self._keep_time()
         if tallies.number:
             tallies.lap(client, lap if tallies.number == 1 else NULL, at - lap)
         if self.show is not None and at > data:
@@ -265,6 +267,13 @@ cdef class Core:
         if client.division is not None and not client.division.missing:
             self._complete(client)
         return self._keep(client, at, wanted, need) if at < self.end else 0
+
+    cdef int _keep_time(self) except -1:
+        """Let the time move on behind slow requests. Their laps have read a clock anyway."""
+        if self.tallies.lap_ns - max(self.turn_ns, self.kept_ns) > _AHEAD_NS:
+            self.kept_ns = self.tallies.lap_ns
+            self.runner.keep_time()
+        return 0
 
     cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1:
         """Keep the bytes from `at` on. `wanted`: they are the beginning of a request with at least that size."""

@@ -20,6 +20,7 @@ cdef class Runner:
     cdef object host, clock  # those of the Python code
     cdef object event_letters  # those from which the keyspace has its classes of events
     cdef bint wants_events
+    cdef bint is_in_transaction, has_held_time  # whether one runs, and whether the executor has had a part in it
     cdef bint is_pythons  # whether Python's clock has the newest timestamp, and not the core's copy
     cdef int64_t began_ms  # the time of Python's clock at `enter`
     cdef uint64_t least_clock  # that a new timestamp has at this time
@@ -30,6 +31,8 @@ cdef class Runner:
     cdef int leave(self) except -1
     cdef int to_python(self) except -1
     cdef int to_core(self) except -1
+    cdef int keep_time(self) except -1
+    cdef int _follow_time(self) except -1
     cdef int make_room(self, Request* request) except -1
     cdef int run(self, Route route, Request* request, Buffer* out, int resp) except -1
     cdef int wake(self) except -1

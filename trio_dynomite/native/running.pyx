@@ -6,7 +6,7 @@ Native functions work on a copy of the node's clock. `to_python` gives the clock
 """
 
 cimport cython
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, add_array, add_integer
 from trio_dynomite.native.clients cimport Route
@@ -83,6 +83,19 @@ cdef class Runner:
             self.keyspace.clock, self.keyspace.node = last.clock, last.node
         return 0
 
+    cdef int keep_time(self) except -1:
+        """As `Engine.keep_time`."""
+        self.to_python()
+        self.executor.keep_time()
+        return self._follow_time()
+
+    cdef int _follow_time(self) except -1:
+        """Take over the time if Python has moved it on."""
+        cdef int64_t now_ms = self.clock.now_ms
+        if now_ms > self.keyspace.now_ms:
+            self.keyspace.now_ms = self.began_ms = now_ms
+        return 0
+
     cdef int make_room(self, Request* request) except -1:
         """Evict keys before a write that runs here. Return 0 if memory is full and no key could be evicted:
         then Python decides about the write."""
@@ -124,6 +137,7 @@ cdef class Runner:
         if written is not None and len(written) > self.noticed and self.keyspace.awaited:
             self.to_python()
             self.notice()
+            self._follow_time()
             self.noticed = len(written)
         return 0
 
@@ -134,11 +148,17 @@ cdef class Runner:
         if self.keyspace.usage is not None:
             self.evictor.owner.found_room()  # else its scripts could be refused for what it writes itself
         add_array(out, count)
-        for _ in range(count):
-            if not read_packed(&data, &one) or self.placer.place(None, &one) is not route:
-                raise RuntimeError("a transaction has changed since it was checked")
-            self.run(route, &one, out, resp)
-        return 0
+        self.is_in_transaction, self.has_held_time = True, False
+        try:
+            for _ in range(count):
+                if not read_packed(&data, &one) or self.placer.place(None, &one) is not route:
+                    raise RuntimeError("a transaction has changed since it was checked")
+                self.run(route, &one, out, resp)
+        finally:
+            self.is_in_transaction = False
+            if self.has_held_time:
+                self.executor.is_in_transaction = False
+        return self.keep_time() if self.has_held_time else 0
 
     # Native functions
 
@@ -229,8 +249,11 @@ cdef class Runner:
                 reply = self.executor.failed(command.row, error)
         else:
             owner = route.owner
+            if self.is_in_transaction:
+                self.executor.is_in_transaction = self.has_held_time = True
             reply = self.executor.execute(command.row, args, resp, owner, owner.batch if command.writes else None)
             self.has_news |= self.wants_events or command.form == IRREGULAR  # a script may publish
+            self._follow_time()
         return add(out, <const char*>reply, len(reply))
 
 

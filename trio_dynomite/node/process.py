@@ -11,6 +11,7 @@ from __future__ import annotations
 import random
 import secrets
 import sys
+import time
 from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING
@@ -119,7 +120,7 @@ class NodeProcess:
         self.keeper = raw.keeper = store_factory.make_keeper(settings, engine)
         if self.keeper is not None:
             server.troubles.reasons["hints_unstored"] = self.keeper.failure
-        self.hub = make_hub(raw, self._on_error)
+        self.hub, raw.engine.read_mono_s = make_hub(raw, self._on_error), time.monotonic
         self.alarm = Alarm(self.hub)
         raw.pulse.set_alarm = self.alarm.set
         self.snapshots = store_factory.make_snapshotter(settings, engine, self.hub.turn)

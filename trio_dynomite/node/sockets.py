@@ -31,7 +31,7 @@ def make_hub(
         if read_clocks()[1] - engine.turn.mono_s > LAPSE_S:
             hub.begin()
 
-    engine.look_at_clock = look_at_clock
+    engine.look_at_clock, hub.between = look_at_clock, engine.keep_time
     if native is not None:
         from trio_dynomite.native.poll import Loop  # compiled, or not
 

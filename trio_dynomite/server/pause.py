@@ -36,7 +36,7 @@ class Pause:
     def begin(self, seconds: float, *, is_for_all: bool) -> None:
         """Start or extend a pause. It never gets shorter or less strict."""
         is_on = self.is_on
-        self.until_s = max(self.until_s, self.server.engine.turn.mono_s + seconds)
+        self.until_s = max(self.until_s, self.server.engine.turn.after(seconds))
         self.is_for_all = is_for_all or (is_on and self.is_for_all)
         self.server.modes |= PAUSED
 

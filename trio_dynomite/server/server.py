@@ -245,7 +245,7 @@ class Server:
     def after(self, seconds: float, act: Callable[[], None]) -> None:
         """Run a function in a turn after a delay in seconds, up to a tick late."""
         self._alarms_set += 1
-        heappush(self._alarms, (self.engine.turn.mono_s + seconds, self._alarms_set, act))
+        heappush(self._alarms, (self.engine.turn.after(seconds), self._alarms_set, act))
 
     def end(self) -> None:
         """The turn is over: send the replies that have come, and end the sessions that have nothing to do."""

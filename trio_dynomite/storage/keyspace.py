@@ -121,7 +121,7 @@ class StoreKeyspace(Reads):
 
     @property
     def now_ms(self) -> int:
-        """Wall-clock milliseconds of the turn."""
+        """Wall-clock milliseconds for the running request."""
         return self.clock.now_ms
 
     @property

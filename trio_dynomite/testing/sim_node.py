@@ -167,6 +167,7 @@ class SimNode:
         # The settings name no engine here, so they cannot tell whose data outlives a crash.
         stored = [name for name, node in simulation.nodes.items() if node.disk or node.server]
         self.engine.roster.identity.durable_nodes = {*self.engine.roster.identity.durable_nodes, *stored}
+        self.engine.read_mono_s = lambda: self._now()[1]
         self.front.scripts.clock = count(step=_SCRIPT_LOOK_S).__next__
         self.front.scripts.quick_clock = lambda: 0.0  # commands take no time here
         # The speed of this machine must change no story.

@@ -99,6 +99,8 @@ class Roster:
     holdings: Holdings = field(init=False)
     runs: Runs = field(init=False)
     latecomers: Latecomers = field(init=False)
+    _began_ms: int = field(default=0, init=False)
+    """The time of commands when the turn began."""
     busy_s: float = -inf
     """When this node last told its peers that it runs a long script."""
     has_served: bool = False
@@ -498,11 +500,17 @@ class Roster:
         clocks = self.clocks
         clocks.hear(self.turn.mono_s)
         stamp_ms = clocks.stamp_ms(self.turn.now_ms, self.turn.mono_s)
-        now_ms = stamp_ms if clocks.is_off else self.turn.now_ms
+        now_ms = self._began_ms = stamp_ms if clocks.is_off else self.turn.now_ms
         if self.has_served:
             self.keyspace.clock.advance(now_ms, stamp_ms, int(self.turn.mono_s * 1000))
-        else:
-            self.keyspace.clock.now_ms = now_ms
+        self.keyspace.clock.now_ms = self._began_ms + self.turn.spent_ms
+
+    def spend(self, spent_ms: int) -> None:
+        """Move the time of commands on to so long after the beginning of the turn.
+
+        Timestamps stay behind: the leases may have ended, and those of a new primary must be later."""
+        self.turn.spent_ms = spent_ms
+        self.keyspace.clock.now_ms = self._began_ms + spent_ms
 
     def stamp_ms_for(self, peer: Peer) -> int:
         """Return the time of this node's timestamps for a heartbeat; 0 if the peer does not need it."""

@@ -104,7 +104,7 @@ def _counts_ahead(surveyor: Surveyor, slots: range) -> bool:
     for slot in filter(store.uncounted, slots):
         if room <= 0:
             with suppress(UnreadableError):  # the count itself reports it
-                store.tally(some, surveyor.turn.now_ms)
+                store.tally(some, surveyor.turn.present_ms)
                 return True
             break
         some.append(slot)
@@ -179,7 +179,7 @@ def _live_names(
     surveyor: Surveyor, slot: int, first: int, last: int, database: int, pattern: bytes = b"*"
 ) -> Iterator[bytes]:
     """Iterate over a database's live keys in a slot that match, within these ring positions."""
-    partitioner, store, now_ms = surveyor.table.view.partitioner, surveyor.store, surveyor.turn.now_ms
+    partitioner, store, now_ms = surveyor.table.view.partitioner, surveyor.store, surveyor.turn.present_ms
     names = store.names_in(database, slot)
     if pattern != b"*":
         matches = compile_glob(pattern).fullmatch
@@ -206,7 +206,7 @@ def count_keys(surveyor: Surveyor, survey: CountKeys) -> int:
     store, edges = surveyor.store, _edges(surveyor, slots)
     count = sum(1 for slot in store.filled(edges) for _ in _live_names(surveyor, slot, first, last, database))
     whole = slots[1:-1] if edges else slots
-    return count + (store.count_in(database, whole, surveyor.turn.now_ms) if whole else 0)
+    return count + (store.count_in(database, whole, surveyor.turn.present_ms) if whole else 0)
 
 
 def random_key(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
@@ -219,7 +219,7 @@ def random_key(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
             at = rng.randrange(len(names))
             names[at], names[-1] = names[-1], names[at]
             name = names.pop()
-            if first <= position(name) <= last and store.kind_at(slot, name, surveyor.turn.now_ms):
+            if first <= position(name) <= last and store.kind_at(slot, name, surveyor.turn.present_ms):
                 return [key_of(name)]
     return []
 

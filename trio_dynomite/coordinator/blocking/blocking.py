@@ -561,7 +561,7 @@ class Blocking:
         self.blocked[blocked.owner] = blocked
         reply = blocked.start()
         if reply is None and timeout_s:
-            entry = (self.turn.mono_s + timeout_s, self.next_token(), blocked)
+            entry = (self.turn.after(timeout_s), self.next_token(), blocked)
             heapq.heappush(self._deadlines, entry)
         return reply
 

@@ -201,7 +201,7 @@ class Copies:
         keyspace = Borrowed(self._store, clock, origin=clock.next(), rng=own.keyspace.rng)
         self._keyspace = keyspace
         self._executor = Noting(keyspace, counters=own.counters, log=own.log, on_failed=own.on_failed)
-        self._executor.overdue = self.overdue
+        self._executor.overdue, self._executor.keep_time = self.overdue, own.keep_time
 
     # Records
 

@@ -98,7 +98,7 @@ class ModuleWrite(Request):
     def _place(self, key: bytes) -> Place:
         slot, entry = self.store.slot_of(key), self.store.cache.find(key)
         assert entry is not None
-        is_there = entry.record is not None and is_live(entry.record, self.engine.turn.now_ms)
+        is_there = entry.record is not None and is_live(entry.record, self.engine.turn.present_ms)
         return Place(key, slot, entry.token, is_there)
 
     def _queued(self, reply: Any) -> None:

@@ -77,6 +77,8 @@ class Hub:
     """Called after `on_turn`."""
     on_wait: Callable[[], None] = lambda: None
     """Called when there is no more work, before the hub waits."""
+    between: Callable[[], None] = lambda: None
+    """Called after the handler of each socket, which may have taken long."""
     turns: int = 0
     turn_ms_max: float = 0.0
     """Milliseconds of the longest turn."""
@@ -127,6 +129,7 @@ class Hub:
                 except Exception as error:
                     self.on_error(error)
                     channel.close("internal error")
+                self.between()
         if act is not None:
             act()
         end_turn(self.end, self._flush)

@@ -21,8 +21,8 @@ if TYPE_CHECKING:
 
 
 def time(session: Session, args: list[bytes]) -> bytes:
-    """TIME: [seconds, microseconds] at the start of the turn. The last three digits only count the calls."""
-    return time_reply(session.server.scripts.next_time_us(session.server.engine.turn.now_ms))
+    """TIME: [seconds, microseconds] of the turn. The last three digits only count the calls."""
+    return time_reply(session.server.scripts.next_time_us(session.server.engine.turn.present_ms))
 
 
 def role(session: Session, args: list[bytes]) -> bytes:
@@ -46,7 +46,7 @@ def wait(session: Session, args: list[bytes]) -> bytes | None:
 
         unconfirmed, has_majority = session.unconfirmed, session.write_level != Level.DC_ONE
         unconfirmed.asked(session.commands)
-        waiting = Waiting(need, engine.turn.mono_s + timeout_s, unconfirmed, has_majority, answer)
+        waiting = Waiting(need, engine.turn.after(timeout_s), unconfirmed, has_majority, answer)
         engine.acknowledgements.wait(session, waiting)
 
     reply = reply_of(session, ask, stalls=True)

@@ -135,7 +135,7 @@ class Memcached:
         flush."""
         self._flushes += 1
         if delay > _MONTH_S:
-            delay = max(0, delay - self.server.engine.turn.now_ms // 1000)
+            delay = max(0, delay - self.server.engine.turn.present_ms // 1000)
         elif not delay:
             return
         number = self._flushes
@@ -155,5 +155,5 @@ class Memcached:
         """Return a number for the list of nodes `nodes`: the Unix time at which it last changed."""
         if nodes != self._nodes:
             self._nodes = nodes
-            self._version = max(self._version + 1, self.server.engine.turn.now_ms // 1000)
+            self._version = max(self._version + 1, self.server.engine.turn.present_ms // 1000)
         return self._version

@@ -253,7 +253,7 @@ def count_keys(session: Session, args: list[bytes]) -> bytes | None:
     engine = session.server.engine
 
     def count() -> bytes:
-        return integer(engine.store.count_in(session.database, range(slot, slot + 1), engine.turn.now_ms))
+        return integer(engine.store.count_in(session.database, range(slot, slot + 1), engine.turn.present_ms))
 
     if not engine.store.is_numbered or engine.store.when_open(
         [slot], lambda: place.done(count()), is_full=False
@@ -271,7 +271,7 @@ def get_keys(session: Session, args: list[bytes]) -> bytes | None:
     engine = session.server.engine
 
     def keys() -> bytes:
-        store, now_ms = engine.store, engine.turn.now_ms
+        store, now_ms = engine.store, engine.turn.present_ms
         living = (
             name for name in store.names_in(session.database, slot) if store.kind_at(slot, name, now_ms)
         )
