@@ -358,6 +358,31 @@ def test_handoff_keeps_keys_that_are_older_than_the_cutoffs_of_a_node_that_ran_a
     assert_whole(simulation)
 
 
+@pytest.mark.parametrize("has_deletions", [False, True])
+def test_no_cutoff_passes_a_late_node_that_stops_before_its_handoff(has_deletions: bool) -> None:
+    simulation = in_one_rack(seeds="ab")
+    start(simulation, "a", 4.0)
+    for key in KEYS:
+        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+    simulation.crash("a")
+    start(simulation, "b", 4.0)
+    make_tombstones(simulation, "b")
+    start(simulation, "a")
+    while any(members(simulation, name) != "ab" for name in "ab"):
+        simulation.run_for(0.0005)
+    for name in "ab":
+        simulation.crash(name)
+
+    start(simulation, "b", 4.0)
+    for key in KEYS if has_deletions else ():
+        simulation.ask("b", Level.DC_ONE, b"SET", key + b":session", b"v")
+        simulation.ask("b", Level.DC_ONE, b"DEL", key + b":session")
+    simulation.run_for(6.0)
+    start(simulation, "a", 2.0)
+
+    assert_whole(simulation)
+
+
 def test_wiped_node_hands_over_the_writes_that_it_took_alone() -> None:
     simulation = in_one_rack(seeds="a")
     start(simulation, "ab")

@@ -19,14 +19,17 @@ from trio_dynomite.data.built import Built
 from trio_dynomite.data.cells import Cells, unpack_cells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody, unpack_opaque
 from trio_dynomite.data.record import (
+    ABSENT,
     COUNTS,
     EXPIRES,
     EXPIRY,
+    FLAGS_ORIGIN,
     STAMP,
     VALUE,
     Record,
     digest,
     has_body,
+    is_counted,
     is_from_nothing,
     is_stripped,
     made,
@@ -35,7 +38,7 @@ from trio_dynomite.data.record import (
 )
 from trio_dynomite.data.sequence import LIST, ListBody, unpack_list
 from trio_dynomite.data.shelf import MEMORY, Shelf
-from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_cutoff, is_partial
+from trio_dynomite.data.stamp import MINORITY, NODE_MASK, is_cutoff, is_partial, milliseconds
 from trio_dynomite.data.stream import StreamBody
 
 STREAM = "stream"
@@ -135,6 +138,36 @@ def drop_collected(theirs: Record, mine: Record, cutoff: int) -> None:
         is_old = max(cell[STAMP], cell[EXPIRY]) <= cutoff and not may_be_new
         if is_old and known.cells.get(element) is None:
             body.forget(element, cell)
+
+
+def still_counted(record: Record, cutoff: int, since: int) -> Record:
+    """Return what must stay of a string or cell that is as old as `cutoff`, or ABSENT.
+
+    Counts have no timestamp, so they may be newer than the record looks. Those of runs that began after
+    `since` are kept, with the value that they add to."""
+    counts = record[COUNTS]
+    is_over = record[VALUE] is None or 0 < record[EXPIRES] <= milliseconds(cutoff)
+    if is_over or not is_counted(counts) or counts[-1][0] <= since:
+        return ABSENT
+    if is_from_nothing(record):
+        counts = tuple([count for count in counts if count[0] == FLAGS_ORIGIN or count[0] > since])
+    return (record[STAMP], record[VALUE], record[EXPIRY], record[EXPIRES], counts)
+
+
+def without_old_counts(theirs: Record, cutoff: int) -> Record:
+    """Return an outdated replica's record without counts from nothing that `cutoff` may have deleted.
+
+    A merge would take them for new. The body is changed in place."""
+    body = theirs[COUNTS]
+    if not isinstance(body, Cells):
+        is_old = is_from_nothing(theirs) and newest(theirs) <= cutoff
+        return still_counted(theirs, cutoff, cutoff) if is_old else theirs
+    for element, cell in list(body.cells.items()):
+        if (left := without_old_counts(cell, cutoff)) is ABSENT:
+            body.forget(element, cell)
+        elif left != cell:
+            body.replace(element, cell, left)
+    return refresh_value(theirs)
 
 
 def sparing(record: Record, other: Record, disputed_until: int, floor: int) -> Record:

@@ -46,7 +46,7 @@ from trio_dynomite.data.effect import (
     unpack_record,
 )
 from trio_dynomite.data.elements import CELLS
-from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge, sparing, tears
+from trio_dynomite.data.merge import drop_collected, fingerprint_of, merge, sparing, tears, without_old_counts
 from trio_dynomite.data.record import (
     ABSENT,
     COUNTS,
@@ -74,6 +74,8 @@ from trio_dynomite.storage.usage import Usage
 from trio_dynomite.storage.watched import Recounting, Watched
 
 _T = TypeVar("_T")
+OUTDATED = -1
+"""Stands for the lower cutoff of a replica that has gone back in time, and may lack deletions before ours."""
 
 
 @define(repr=False)
@@ -441,6 +443,8 @@ class Store(Listing):
             old = tombstone(self.floors[slot] if cutoff_there >= cutoff else absent_at)
         if tears(old, record) or tears(record, old):
             record = tombstone(max(newest(old), newest(record)) + 1)  # it is evicted whole
+        if cutoff_there == OUTDATED:
+            record = without_old_counts(record, cutoff)
         if cutoff_there < cutoff:
             drop_collected(record, old, cutoff)
         before, fingerprint = self.digest_here(slot, key), fingerprint_of(old)

@@ -25,7 +25,7 @@ from attrs import evolve, frozen
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.databases import is_hidden
-from trio_dynomite.data.merge import refresh_value
+from trio_dynomite.data.merge import refresh_value, still_counted
 from trio_dynomite.data.record import ABSENT, COUNTS, EXPIRES, STAMP, VALUE, Record, digest, newest, tombstone
 from trio_dynomite.data.stamp import CLOCKS_MS, MINORITY, NODE_MASK, is_partial, milliseconds
 from trio_dynomite.storage.contract import KEYS_A_STEP
@@ -183,14 +183,16 @@ def _purge_page(store: Store, page: Page, limit: int) -> tuple[int, Page | None]
     return gone, evolve(page, cursor=cursor)
 
 
-def drop_until(store: Store, slot: int, cutoff: int, keys: Iterable[bytes] | None = None) -> int:
+def drop_until(
+    store: Store, slot: int, cutoff: int, keys: Iterable[bytes] | None = None, since: int | None = None
+) -> int:
     """Remove everything in `slot`, or of these keys, that is as old as `cutoff`, also live records. Return
     how many were changed.
 
     This is for a node whose records are older than a collection in which it had no part. Other replicas send
-    what is still valid."""
+    what is still valid. With `since`, some counts stay (`still_counted`)."""
     records = store.scan(slot) if keys is None else store.found(slot, keys)
-    return sum([_drop(store, slot, key, record, cutoff, ABSENT) for key, record in records])
+    return sum([_drop(store, slot, key, record, cutoff, ABSENT, since) for key, record in records])
 
 
 def copy_afresh(
@@ -251,20 +253,33 @@ def _evict_disputed(store: Store, slot: int, theirs: Mapping[bytes, Record]) -> 
     return evicted
 
 
-def _drop(store: Store, slot: int, key: bytes, record: Record, cutoff: int, kept: Record) -> bool:
+def _drop(
+    store: Store, slot: int, key: bytes, record: Record, cutoff: int, kept: Record, since: int | None = None
+) -> bool:
     """Remove what is as old as `cutoff` of a record, except for the elements that `kept` has. Return whether
     there was any."""
+
+    def left_of(old: Record) -> Record:
+        return ABSENT if since is None else still_counted(old, cutoff, since)
+
     if kept is ABSENT and newest(record) <= cutoff:
-        store.forget(slot, key)
-        return True
+        if (left := left_of(record)) is ABSENT:
+            store.forget(slot, key)
+        elif left != record:
+            store.set(slot, key, left)
+        return left != record
     body, before = record[COUNTS], store.digest_here(slot, key)
     if not isinstance(body, Cells):
         return False
     old = [(element, cell) for element, cell in body.cells.items() if newest(cell) <= cutoff]
     if kept is not ABSENT:
         old = [one for one in old if kept[COUNTS].cells.get(one[0]) is None]
+    old = [one for one in old if left_of(one[1]) != one[1]]
     for element, cell in old:
-        body.forget(element, cell)
+        if (left := left_of(cell)) is ABSENT:
+            body.forget(element, cell)
+        else:
+            body.replace(element, cell, left)
     store.set(slot, key, refresh_value(record), before)
     return bool(old)
 

@@ -8,6 +8,7 @@ writes meanwhile. So each latecomer has a timestamp, and cutoffs up to it prove 
 * An unknown key is not sent as deleted at such a cutoff before the latecomer was read.
 * A collection that was begun on such a cutoff deletes no older elements (`Store.merge`).
 * A node that takes such a cutoff keeps its tombstones until the next round.
+* That round waits for latecomers that are down, and replaces such cutoffs also where nothing was deleted.
 
 A cutoff may reach a latecomer only after a restart, or from a third node. So the timestamps are stored, and
 every node passes all of them on before any cutoff.

@@ -22,6 +22,7 @@ from trio_dynomite.data.stamp import is_partial, unpack
 from trio_dynomite.model import NodeState
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
+from trio_dynomite.storage.store import OUTDATED
 from trio_dynomite.storage.tombstones import copy_afresh, drop_until
 
 if TYPE_CHECKING:
@@ -65,6 +66,8 @@ class Sync:
     """Slots of which the peer has left out keys, because their writes are in doubt."""
     _at: int = 0
     _own_view: int = 0
+    _is_peer_behind: bool = False
+    """Whether the peer was behind at the last question. It drops deleted keys only when it reads others."""
     _named: list[NamedSlot] = field(factory=list)
     """Slots that differ, and whose keys are compared before the next slots."""
     _named_a_page: int = SLOTS_A_PAGE // 8
@@ -128,6 +131,8 @@ class Sync:
         self._ask([one.slot for one in named[: len(known)]], tuple(known))
 
     def _ask(self, slots: list[int], known: tuple[KnownKeys, ...] = ()) -> None:
+        was_behind = self.peer.name in self.roster.runs.were_behind
+        self._is_peer_behind = was_behind and not self.peer.counts_for_quorums
         is_mixed = self.roster.replica.mixes_slots_with(self.peer)
         digests = self.roster.store.slot_digests(slots, is_mixed=is_mixed)
         self.link.sync(
@@ -208,6 +213,11 @@ class Sync:
             return
         replica = self.roster.replica
         cutoffs = self.roster.latecomers.cutoffs_of(self.peer.name, page.effects[1::FIELDS], cutoffs)
+        if self._is_peer_behind:
+            own = self.roster.store.cutoffs
+            cutoffs |= {
+                slot: OUTDATED for slot in page.effects[1::FIELDS] if cutoffs.get(slot, 0) < own[slot]
+            }
         self.records += replica.merge_records(page.effects, cutoffs)
         offered = replica.offered(page.effects)
         Pull(replica.keyspace, self.link.fetch, offered, partial(self._pulled, page), cutoffs).start()
@@ -260,7 +270,19 @@ class Sync:
             theirs = {key: unpack_record(record) for key, record in packed}
             self.dropped += copy_afresh(store, slot, cutoff, theirs, keys)
         else:
-            self.dropped += drop_until(store, slot, cutoff, keys)
+            self.dropped += drop_until(store, slot, cutoff, keys, self._counts_since(slot, cutoff))
+
+    def _counts_since(self, slot: int, cutoff: int) -> int | None:
+        """As `since` in `drop_until`. The peer may have missed counts, which look as old as their base.
+
+        Complete data that is newer than the cutoff has the deletions, and lacks only the cutoff: a sync
+        brings none for equal slots. Otherwise, only runs that began later have surely counted later."""
+        roster = self.roster
+        if is_partial(cutoff):
+            return None
+        was_behind = roster.holdings.is_behind or roster.holdings.has_caught_up
+        may_lack_deletions = was_behind or self.is_outdated or slot in roster.replica.regained
+        return cutoff if may_lack_deletions or roster.store.newest <= cutoff else 0
 
     def _take_cutoff(self, slot: int, cutoff: int, *, has_dropped: bool) -> None:
         store = self.roster.store

@@ -203,20 +203,40 @@ class TombstoneCollection:
         worth = cutoff - cutoff_at(int(self.grace_s * _SPACING * 1000))
         # A cutoff of other slots would be decided without their replicas, and reach them later.
         garbage = {slot for slot in slots_with_garbage(store) & own if store.cutoffs[slot] < worth}
+        wanted = garbage | self._disputed(own, cutoff)
         participants: dict[str, Participant] = {}
         absent: list[str] = []
         for peer, slots in shared.items():
-            common = garbage.intersection(slots)
+            common = wanted.intersection(slots) | self._still_to_get(peer, wanted)
             if common and peer.is_serving and peer.has_same_ring and peer.link is not None:
                 lost = (peer.hints.refused, peer.hints.expired)
                 participants[peer.name] = Participant(peer, peer.link, common, lost)
             elif common:
-                absent.append(peer.name)
-                garbage -= common
+                absent += [peer.name] if garbage & common else []
+                wanted -= common
         self._log_held(absent)
         if store.capabilities.is_on_disk:
-            garbage = worth_reading(store, garbage, int(self.pause_s * _READ_A_SECOND))
-        return Round(cutoff, garbage, participants, roster.turn.mono_s) if garbage else None
+            worth_it = worth_reading(store, garbage & wanted, int(self.pause_s * _READ_A_SECOND))
+            wanted = worth_it | (wanted - garbage)
+        return Round(cutoff, wanted, participants, roster.turn.mono_s) if wanted else None
+
+    def _disputed(self, own: set[int], cutoff: int) -> set[int]:
+        """Return the slots whose cutoffs were decided without a member, if this one can replace them.
+
+        Otherwise they would stay without effect on that member's backups, and deleted keys would return."""
+        until, cutoffs = self.roster.store.disputed_until, self.roster.store.cutoffs
+        return {slot for slot in own if 0 < cutoffs[slot] <= until} if 0 < until < cutoff else set()
+
+    def _still_to_get(self, peer: Peer, slots: set[int]) -> set[int]:
+        """Return the slots of which a late member that does not serve may have keys to hand over.
+
+        It would drop them for a cutoff from after it was met. A learner has only copies."""
+        until, cutoffs = self.roster.latecomers.until(peer.name), self.roster.store.cutoffs
+        is_away = not (peer.is_serving or (peer.is_asleep and peer.is_up))
+        ranges = self.roster.own.view.ranges
+        if not (until and is_away and any(peer.name in part.placement.all for part in ranges)):
+            return set()
+        return {slot for slot in slots if cutoffs[slot] <= until}
 
     def _log_held(self, absent: list[str]) -> None:
         """Log which replicas prevent a collection, since it may last forever."""
