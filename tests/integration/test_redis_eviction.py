@@ -130,3 +130,13 @@ def test_tombstones_of_evicted_keys_are_collected(tmp_path: Path) -> None:
         for first in range(0, COUNT, 10):
             client.mset({b"%d" % number + VALUE[:10_000]: 1 for number in range(first, first + 10)})
         wait_until(lambda: cluster["node1"].info()["tombstones_collected"] != "0", "tombstones are collected")
+
+
+def test_tombstones_of_elements_are_collected(tmp_path: Path) -> None:
+    section = settings(tmp_path, memory=LIMIT, memory_policy="allkeys-lru", append_only="no")
+    with PatientCluster({"dc1": [1]}, section) as cluster, redis.Redis(port=cluster["node1"].port) as client:
+        members = [b"%d" % number + VALUE for number in range(40)]
+        client.sadd("queue", "kept", *members)
+        client.srem("queue", *members)
+        wait_until(lambda: cluster["node1"].info()["tombstones_collected"] == "40", "they are collected")
+        assert client.smembers("queue") == {b"kept"}

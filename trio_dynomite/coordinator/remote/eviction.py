@@ -14,7 +14,7 @@ sampled key that was used since it was last sampled goes last, and the server an
 from __future__ import annotations
 
 from functools import partial
-from math import ceil
+from math import ceil, inf
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -26,16 +26,25 @@ from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.record import EXPIRES, is_live
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import integer
-from trio_dynomite.storage.redis.evictions import Candidate, Sample, sample, sample_in, touch
+from trio_dynomite.storage.redis.evictions import (
+    Candidate,
+    Sample,
+    garbage,
+    garbage_in,
+    sample,
+    sample_in,
+    touch,
+)
+from trio_dynomite.storage.redis.room import ASK_AT, Room
+from trio_dynomite.storage.tombstones import slots_with_garbage
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
-    from trio_dynomite.storage.redis.room import Room
     from trio_dynomite.storage.remote.listed import ListedStore
 
 _SAMPLED_MIN, _SAMPLED_MAX, _CHOSEN = 100, 1000, 0.2
-_PAUSE_AT, _ASK_AT = 33 / 32, 9 / 8
-"""Parts of the limit, above which writers wait, and other primaries are asked."""
+_PAUSE_AT = 33 / 32
+"""The part of the limit above which writers wait."""
 _PAUSE_S = 0.2
 """Then writers go on for a moment, so that requests keep their deadlines and the deletes of peers arrive."""
 _EMPTY_MAX, _PASSES = 32, 2
@@ -44,6 +53,7 @@ _FRUITLESS_MAX, _REFUSE_AT = 20, 5 / 4
 """So are they after so many rounds in a row have deleted nothing, above this part of the limit."""
 _TOMBSTONE = 100
 """About the server's bytes for a tombstone and its place in the calendar, without two copies of its name."""
+_SLOTS_WEIGHED, _WEIGH_EVERY_S = 8, 0.25
 _CHECK_S = 0.1
 """The pause after a round in which this node could delete nothing, unless much is written."""
 
@@ -67,7 +77,10 @@ class ServerEviction:
     _asked: int = 0
     """Deletes that other primaries have not answered."""
     _key_bytes: int = 0
-    """The mean length of the sampled names."""
+    """The mean length of deleted keys' names."""
+    _element_bytes: int = 0
+    """About the bytes of all deleted elements."""
+    _weigh_s: float = 0.0
     _size: int = 1
     """The mean size of the sampled keys."""
     _paused_s: float | None = None
@@ -76,24 +89,44 @@ class ServerEviction:
 
     def __attrs_post_init__(self) -> None:
         self.room.on_measured = self._begin
-        self.engine.eviction.garbage.measure = self._measure
+        self.engine.eviction.garbage.measure = lambda: (self.room.counted, self.room.garbage)
         self.engine.eviction.remote_reads.on_heard = self._touch
 
     def tick(self) -> None:
         """Follow the server's limit and policy, and end the session if it has evicted keys itself."""
-        room, garbage = self.room, self.engine.eviction.garbage
-        if room.evicts and (garbage.limit, garbage.policy) != (room.target, room.policy):
-            garbage.configure(room.target, room.policy)
-        elif not room.evicts and garbage.limit:
+        room, collection = self.room, self.engine.eviction.garbage
+        if room.evicts and (collection.limit, collection.policy) != (room.target, room.policy):
+            collection.configure(room.target, room.policy)
+        elif not room.evicts and collection.limit:
             self.engine.eviction.configure()
-        if room.lost and self.engine.roster.has_served:
+        if room.evicts:
+            self._weigh()
+        if room.needs_new_session and self.engine.roster.has_served:
             self.store.connection.close(
                 f"it has evicted {room.lost} keys by itself, so the node checks what is left;"
                 " give it more memory, and let no other program write to it"
             )
 
-    def _measure(self) -> tuple[int, int]:
-        return self.room.counted, sum(self.store.dead[:]) * (_TOMBSTONE + 2 * self._key_bytes)
+    def _weigh(self) -> None:
+        """Estimate the bytes of the tombstones. Only keys are counted, so ask the server about some slots."""
+        store, rng = self.store, self.engine.keyspace.rng
+        self.room.garbage = sum(store.dead[:]) * (_TOMBSTONE + 2 * self._key_bytes) + self._element_bytes
+        if self.engine.turn.mono_s < self._weigh_s:
+            return
+        self._weigh_s = inf
+        weights: dict[int, float] = {}
+        # Apart, since a few large queues would seldom be drawn among the slots with deleted keys.
+        for slots in ([*store.with_dead_cells], [*slots_with_garbage(store) - store.with_dead_cells]):
+            drawn = {slots[rng.randrange(len(slots))] for _ in range(_SLOTS_WEIGHED if slots else 0)}
+            weights |= {slot: len(slots) / len(drawn) for slot in drawn}
+        if weights:
+            store.ask(garbage(weights), garbage_in, self._weighed)
+        else:
+            self._weighed((0, 0))
+
+    def _weighed(self, found: tuple[int, int]) -> None:
+        self._key_bytes, self._element_bytes = found
+        self._weigh_s = self.engine.turn.mono_s + _WEIGH_EVERY_S
 
     def _begin(self) -> None:
         room, engine = self.room, self.engine
@@ -107,7 +140,7 @@ class ServerEviction:
 
     def _sample(self) -> None:
         """Measure again, too: the deletes of other primaries may have arrived."""
-        self._pause(is_behind=self.room.counted > self.room.target * _PAUSE_AT)
+        self._pause(is_behind=not self.room.is_stuck and self.room.counted > self.room.target * _PAUSE_AT)
         self.store.ask(self.room.request_now(), self.room.received, lambda _: None)
         count = min(max(int(self._to_free / self._size / _CHOSEN), _SAMPLED_MIN), _SAMPLED_MAX)
         self.store.ask(sample(self._cursor, count, self.room.policy), sample_in, self._choose)
@@ -128,7 +161,11 @@ class ServerEviction:
         if sampled.refusal != self._refusal and sampled.refusal:
             self.engine.log("eviction.refused", reason=sampled.refusal)
         self._refusal = sampled.refusal
-        found = [one for one in sampled.candidates if self._may_go(one.key)]
+        offered = [one for one in sampled.candidates if self._may_go(one.key)]
+        found = [one for one in offered if one.size]
+        leftovers = [one.key for one in offered if not one.size]
+        if leftovers and self.store.when_here(leftovers, partial(self._drop, leftovers)):
+            self._drop(leftovers)
         if not found:
             self._found_none()
             return
@@ -136,10 +173,9 @@ class ServerEviction:
         self._empty, self._to_free = 0, min(self._to_free, room.excess)
         self._least = min(self._least, room.counted)
         room.is_stuck = self._fruitless > _FRUITLESS_MAX and room.counted > room.target * _REFUSE_AT
-        self._key_bytes = sum([len(one.key) for one in found]) // len(found)
         self._size = sum([one.size for one in found]) // len(found)
         own: list[bytes] = []
-        beyond = 0 if self._asked else room.counted - int(room.target * _ASK_AT)
+        beyond = 0 if self._asked else room.counted - int(room.target * ASK_AT)
         for one in self._ranked(found)[: ceil(len(found) * _CHOSEN)]:
             if self._to_free <= 0:
                 break
@@ -157,6 +193,10 @@ class ServerEviction:
     def _may_go(self, key: bytes) -> bool:
         engine = self.engine
         return engine.table.of_key(key).is_replica and not is_hidden(key) and not engine.eviction.is_held(key)
+
+    def _drop(self, leftovers: list[bytes]) -> None:
+        for key in leftovers if self.store.failure is None else ():
+            self.store.drop_leftovers(key)
 
     def _found_none(self) -> None:
         self._empty += _EMPTY_MAX // _PASSES if self._cursor == b"0" else 1

@@ -10,7 +10,7 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.redis.driver import value_in
 from trio_dynomite.storage.redis.heads import BodyHead, decode_head, listed_head
 from trio_dynomite.storage.redis.layout import cells_at, groups_at, heads_at
-from trio_dynomite.storage.redis.library import LACKING, SAMPLE
+from trio_dynomite.storage.redis.library import GARBAGE, LACKING, SAMPLE
 from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.remote.listed import SKEW_MS, ListedStore
 from trio_dynomite.storage.servers.handshake import failed, packed
@@ -26,7 +26,7 @@ class Candidate:
     worth: int
     """The lowest goes first."""
     size: int
-    """Its bytes on the server."""
+    """Its bytes on the server; 0 if only cells are left of it."""
 
 
 @frozen
@@ -51,6 +51,17 @@ def sample_in(reply: bytes) -> Sample:
         return Sample(b"0", [], error)
     cursor, found = value_in(reply, "choose keys")
     return Sample(cursor, list(map(Candidate, found[::3], found[1::3], found[2::3])))
+
+
+def garbage(slots: dict[int, float]) -> bytes:
+    """Return the request that weighs the tombstones of slots, each of which stands for so many."""
+    return packed("EVAL_RO", GARBAGE, len(slots), *map(heads_at, slots), *map(str, slots.values()))
+
+
+def garbage_in(reply: bytes) -> tuple[int, int]:
+    """Return the mean length of deleted keys' names, and the bytes of deleted elements."""
+    deleted, names, elements = (0, 0, 0) if failed(reply) else value_in(reply, "weigh tombstones")
+    return names // max(1, deleted), elements
 
 
 def touch(keys: list[bytes]) -> bytes:

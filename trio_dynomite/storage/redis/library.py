@@ -11,7 +11,9 @@ from trio_dynomite.storage.servers.handshake import Step, failed, packed, takes_
 
 NAME = b"trio_dynomite_4"
 SOURCE = (files(__package__) / "library.lua").read_bytes()
-SAMPLE, LACKING = [(files(__package__) / name).read_bytes() for name in ("sample.lua", "lacking.lua")]
+SAMPLE, GARBAGE, LACKING = [
+    (files(__package__) / f"{name}.lua").read_bytes() for name in ("sample", "garbage", "lacking")
+]
 """Scripts for eviction. They are not among the functions, since a full server could not load new ones."""
 
 

@@ -8,7 +8,7 @@ The calendar (`remote/calendar.py`) leaves another sixteenth, so that a start ne
 
 A server that evicts would take values, heads, cells and notes one by one, and unknown to the replicas. So the
 node evicts instead (`coordinator/remote/eviction.py`). A managed server then has no limit of its own, and an
-external one is kept well below it.
+external one is kept well below it. Keys that may not be evicted can fill it as with noeviction.
 """
 
 from collections.abc import Callable
@@ -24,6 +24,8 @@ _KEPT = 16
 """The reserved part of the memory, as a divisor."""
 _EXTERNAL = 3 / 4
 """The part of its limit above which keys are evicted from an external server."""
+ASK_AT = 9 / 8
+"""The part of the target above which a node asks other primaries to evict. So it gets at least that low."""
 _WRITTEN = 64
 """While keys may be evicted, the server is measured whenever this part of the limit was written."""
 _DATE_BYTES = 110
@@ -45,6 +47,8 @@ class Room:
     used: int = 0
     counted: int = 0
     """The part of it that counts for eviction."""
+    garbage: int = 0
+    """About the bytes of its tombstones."""
     limit: int = 0
     """Bytes; 0: no limit."""
     policy: str = NO_EVICTION
@@ -93,6 +97,12 @@ class Room:
         return self.counted - self.target if self.evicts else 0
 
     @property
+    def needs_new_session(self) -> bool:
+        """Whether the server has evicted keys, and has room again. Without room, the next session's sync
+        would make it evict again, and so on."""
+        return self.lost > 0 and (not self.evicts or self.counted <= self.target * ASK_AT)
+
+    @property
     def step(self) -> float:
         """The bytes that may be written between two measurements."""
         return self.limit / _WRITTEN if self.evicts else inf
@@ -129,6 +139,8 @@ class Room:
         own = int(facts.get("maxmemory", 0)), facts.get("maxmemory_policy", NO_EVICTION)
         self.used, (self.limit, self.policy) = int(facts.get("used_memory", 0)), self.managed or own
         self.counted = self.used - int(facts.get("mem_not_counted_for_evict", 0))
+        if self.managed:  # else tombstones that cannot be collected yet would displace every key
+            self.counted -= max(0, self.garbage - self.limit // 2)
         evicted = int(facts.get("evicted_keys", self.evicted))
         self.lost += max(0, evicted - self.evicted) if self._is_known else 0
         self.evicted, self.shortage, self._is_known = evicted, None, self._is_known or "evicted_keys" in facts
@@ -136,12 +148,12 @@ class Room:
         self._spare = inf
         self.is_freeing = self.limit > 0 and int(facts.get("lazyfree_pending_objects", 0)) > 0
         self.is_stuck &= self.excess > 0
-        if self.is_stuck:
+        if self.is_stuck and self.managed:
             self.shortage = (
                 f"its storage server takes {self.counted} bytes, more than {self.target},"
                 f" and {self.policy} finds no key to evict"
             )
-        elif self.limit and not self.evicts:
+        elif self.limit and (self.is_stuck or not self.evicts):
             allowed = self.limit - self.limit // _KEPT
             self._spare = allowed - self.limit // _KEPT - self.used
             if self.used > allowed:

@@ -1,5 +1,6 @@
 -- List the next keys that may be evicted. ARGV: the cursor of SCAN, how many are wanted, and the policy.
 -- The result is the next cursor, and for each key its name, its worth and its bytes.
+-- Cells without a key have 0 bytes: most are tombstones, which no eviction frees.
 
 local wanted, policy = 3 * tonumber(ARGV[2]), ARGV[3]
 local only_volatile = policy:sub(1, 8) == 'volatile'
@@ -32,7 +33,7 @@ for _ = 1, 40 do
       local cells = key == name and redis.call('MEMORY', 'USAGE', '\1c:' .. key) or 0
       found[#found + 1] = key
       found[#found + 1] = worth(name)
-      found[#found + 1] = redis.call('MEMORY', 'USAGE', name) + cells
+      found[#found + 1] = name == '\1c:' .. key and 0 or redis.call('MEMORY', 'USAGE', name) + cells
     end
   end
   if cursor == '0' or #found >= wanted then

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.storage.redis.node import SLOT_OF, RemoteNode
 from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.storage.redis import evictions
-from trio_dynomite.storage.redis.evictions import Clearing, Sample, sample, sample_in
+from trio_dynomite.storage.redis.evictions import Clearing, Sample, garbage, garbage_in, sample, sample_in
 from trio_dynomite.storage.redis.layout import cells_at, heads_at
 from trio_dynomite.storage.redis.room import Room
 from trio_dynomite.storage.remote.listed import ListedStore
@@ -41,6 +41,31 @@ def test_cells_without_a_key_are_offered_and_dropped(wire: SyncConnection) -> No
     assert offered(wire, "allkeys-lru") == [b"gone"]
     node.turn(lambda: store_of(node).drop_leftovers(b"gone"), {b"gone"})
     assert wire.ask("DBSIZE") == 0
+
+
+def test_a_collection_of_tombstones_has_nothing_to_free(wire: SyncConnection) -> None:
+    node, samples = RemoteNode(wire), list[Sample]()
+    node.run(b"SADD", b"emptied", b"a")
+    node.run(b"SREM", b"emptied", b"a")
+    node.run(b"SADD", b"live", b"a")
+    wire.send(sample(b"0", 100, "allkeys-lru"), lambda reply: samples.append(sample_in(reply)))
+    wire.pump()
+    assert {one.key: one.size > 0 for one in samples[0].candidates} == {b"emptied": False, b"live": True}
+
+
+def test_tombstones_of_keys_and_elements_are_weighed(wire: SyncConnection) -> None:
+    node, members = RemoteNode(wire), [b"%01000d" % number for number in range(10)]
+    for name, removed in [(b"whole", []), (b"half", members[:5]), (b"emptied", members)]:
+        node.run(b"SADD", TAG + name, *members)
+        node.run(b"SREM", TAG + name, b"absent", *removed)
+    found: list[tuple[int, int]] = []
+    wire.send(
+        garbage({SLOT_OF(TAG): 2.0, SLOT_OF(TAG) + 1: 1.0}), lambda reply: found.append(garbage_in(reply))
+    )
+    wire.pump()
+    [(key_bytes, element_bytes)] = found
+    assert key_bytes == len(TAG + b"emptied")
+    assert 2 * 15_000 < element_bytes < 2 * 20_000
 
 
 @pytest.mark.parametrize("size", [1, 10_000])

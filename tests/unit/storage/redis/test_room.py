@@ -1,10 +1,13 @@
 """How much room a server has: a shortage of memory is told before it is one, and of its disk."""
 
+import pytest
+
 from trio_dynomite.storage.redis.room import Room
 
 
-def said(used: int, limit: int, policy: str = "noeviction") -> bytes:
+def said(used: int, limit: int, policy: str = "noeviction", evicted: int = 0) -> bytes:
     text = f"# Memory\r\nused_memory:{used}\r\nmaxmemory:{limit}\r\nmaxmemory_policy:{policy}\r\n"
+    text += f"evicted_keys:{evicted}\r\n"
     return b"$%d\r\n%b\r\n" % (len(text), text.encode())
 
 
@@ -24,6 +27,29 @@ def test_the_last_sixteenth_is_kept() -> None:
         "storage_server_maxmemory": 0,
         "storage_server_evicted_keys": 0,
     }
+
+
+def test_keys_that_may_not_be_evicted_fill_an_external_server_as_without_eviction() -> None:
+    room = Room(is_stuck=True)
+    room.received(said(1500, 1600, "volatile-lru"))
+    assert room.shortage is None
+    room.received(said(1501, 1600, "volatile-lru"))
+    assert room.shortage is not None
+
+
+def test_a_server_that_has_evicted_gets_a_new_session_when_it_has_room() -> None:
+    room, needs = Room(), []
+    for used, evicted in [(1000, 5), (1600, 9), (1351, 9), (1350, 9)]:
+        room.received(said(used, 1600, "allkeys-lru", evicted))
+        needs.append(room.needs_new_session)
+    assert needs == [False, False, False, True]
+
+
+@pytest.mark.parametrize(("garbage", "excess"), [(0, 400), (800, 400), (1100, 100)])
+def test_tombstones_take_at_most_half_of_a_managed_limit(garbage: int, excess: int) -> None:
+    room = Room(managed=(1600, "allkeys-lru"), garbage=garbage)
+    room.received(said(2000, 0))
+    assert room.excess == excess
 
 
 def test_a_user_without_permission_gets_no_figures() -> None:

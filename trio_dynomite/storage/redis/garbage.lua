@@ -1,0 +1,23 @@
+-- Weigh the tombstones of some keys. KEYS: the heads of slots. ARGV: for how many slots each stands. The result
+-- is the number of deleted keys that were drawn, the bytes of their names, and about those of all deleted elements.
+
+local SIZES = {hash = 'HLEN', set = 'SCARD', zset = 'ZCARD'}
+local DRAWN = 64
+
+local deleted, names, elements = 0, 0, 0
+for at, heads in ipairs(KEYS) do
+  local keys = redis.call('HRANDFIELD', heads, DRAWN)
+  local weight = ARGV[at] * redis.call('HLEN', heads) / #keys
+  for _, key in ipairs(keys) do
+    local kind = redis.call('TYPE', key).ok
+    if kind == 'none' then
+      deleted, names = deleted + 1, names + #key
+    end
+    local cells = redis.call('HLEN', '\1c:' .. key)
+    local dead = cells - (SIZES[kind] and redis.call(SIZES[kind], key) or 0)
+    if dead > 0 then
+      elements = elements + weight * redis.call('MEMORY', 'USAGE', '\1c:' .. key) * dead / cells
+    end
+  end
+end
+return {deleted, names, elements}
