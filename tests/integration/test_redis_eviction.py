@@ -75,7 +75,7 @@ def test_an_eviction_deletes_the_key_on_all_replicas(tmp_path: Path) -> None:
         fill(cluster["node1"])
         paths = [str(tmp_path / node.name / "redis" / "socket") for node in cluster]
         with redis.Redis(unix_socket_path=paths[0]) as one, redis.Redis(unix_socket_path=paths[1]) as other:
-            wait_settled([*cluster], [one, other], LIMIT * 9 // 8)
+            wait_settled([*cluster], [one, other], LIMIT * 33 // 32)
             assert len(whole_keys(one)) > COUNT // 8
             assert [server.info("stats")["evicted_keys"] for server in (one, other)] == [0, 0]
         assert [facts(node)["maxmemory"] for node in cluster] == [str(LIMIT), str(1 << 30)]

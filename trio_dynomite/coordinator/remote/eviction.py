@@ -5,7 +5,8 @@ above its limit works in rounds: it samples keys on its server, chooses the leas
 those that it is primary for, and measures again. It leaves the others to their primaries, whose servers are
 about as full. A node that is fuller than these soon finds no key of its own among the least valuable, so it
 does not lose all of them. Well above its limit, it asks the primaries to delete the keys: they may have more
-memory, or an older version.
+memory, or an older version. It also asks if writers wait and its rounds delete nothing: a primary hears of
+uses last, so each node may take the others' keys for the least valuable.
 
 Writers wait while the node is behind with its own part. The server does not see reads of cached keys, so a
 sampled key that was used since it was last sampled goes last, and the server and the primary are told.
@@ -51,6 +52,8 @@ _EMPTY_MAX, _PASSES = 32, 2
 """Samples in a row without a candidate, after which writes are refused. Two passes over all keys do, too."""
 _FRUITLESS_MAX, _REFUSE_AT = 20, 5 / 4
 """So are they after so many rounds in a row have deleted nothing, above this part of the limit."""
+_ROUNDS_PATIENT = 3
+"""After so many, other primaries are asked as soon as writers wait."""
 _TOMBSTONE = 100
 """About the server's bytes for a tombstone and its place in the calendar, without two copies of its name."""
 _SLOTS_WEIGHED, _WEIGH_EVERY_S = 8, 0.25
@@ -175,7 +178,8 @@ class ServerEviction:
         room.is_stuck = self._fruitless > _FRUITLESS_MAX and room.counted > room.target * _REFUSE_AT
         self._size = sum([one.size for one in found]) // len(found)
         own: list[bytes] = []
-        beyond = 0 if self._asked else room.counted - int(room.target * ASK_AT)
+        ask_at = _PAUSE_AT if self._fruitless > _ROUNDS_PATIENT else ASK_AT
+        beyond = 0 if self._asked else room.counted - int(room.target * ask_at)
         for one in self._ranked(found)[: ceil(len(found) * _CHOSEN)]:
             if self._to_free <= 0:
                 break
