@@ -191,6 +191,25 @@ def test_user_changed_after_a_rewrite_ends_with_its_removal_from_the_file() -> N
     assert accepted(simulation) == [""] * 3
 
 
+@pytest.mark.parametrize("racks", [[1, 1, 1], [2, 2, 2]])
+def test_changes_reach_a_node_that_their_author_cannot_reach(racks: list[int]) -> None:
+    simulation = Simulation(evolve(layout(racks), access=access("first")), 1)
+    simulation.start()
+    load(simulation, "old")
+    simulation.network.cut(A, C)
+    simulation.network.cut(C, A)
+    simulation.run_for(2.0)
+
+    assert say(simulation, A, "FUNCTION", "FLUSH") == b"OK"
+    assert load(simulation, "new") == b"new"
+    assert say(simulation, A, "ACL", "DELUSER", "shop") == 1
+    assert say(simulation, A, "CONFIG", "SET", "notify-keyspace-events", "Kg") == b"OK"
+
+    assert [library[1] for library in say(simulation, C, "FUNCTION", "LIST")] == [b"new"]
+    assert set(accepted(simulation)) == {""}
+    assert say(simulation, C, "CONFIG", "GET", "notify-keyspace-events")[1] == b"gK"
+
+
 def test_change_during_a_rolling_restart_applies_to_all_nodes() -> None:
     simulation = with_file("first")
     edit(simulation, "third")

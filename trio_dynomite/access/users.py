@@ -12,7 +12,7 @@ read the file since.
 """
 
 import hashlib
-from collections.abc import Iterable, Sequence
+from collections.abc import Container, Iterable, Sequence
 
 from attrs import define, field, frozen
 
@@ -155,13 +155,14 @@ class Users:
             self._changes[user.name] = Change(since)
         return gone
 
-    def changes(self) -> Changes:
-        """Return all changes, made here or elsewhere, for another node."""
+    def changes(self, names: Container[bytes] | None = None) -> Changes:
+        """Return the changes of all users or of these, made here or elsewhere, for another node."""
         changes: Changes = []
         bases = []
         for name, change in self._changes.items():
-            changes.append((name, stamp.pack(change.since), change.definition))
-            bases.append([name, _IN_FILE if change.is_in_file else self._base(name)])
+            if names is None or name in names:
+                changes.append((name, stamp.pack(change.since), change.definition))
+                bases.append([name, _IN_FILE if change.is_in_file else self._base(name)])
         return [*changes, (_BASES, stamp.pack(0), bases)] if changes else []
 
     def _base(self, name: bytes) -> bytes:

@@ -24,7 +24,7 @@ from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.scripting.calls import NOT_ALLOWED, Calls, ElsewhereError, OutOfReachError
 from trio_dynomite.commands.scripting.host import ScriptHost
 from trio_dynomite.commands.scripting.machine import LUA_LIBRARY
-from trio_dynomite.commands.scripting.shared import Change
+from trio_dynomite.commands.scripting.shared import Change, is_of_libraries
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.all_keys.in_scripts import (
     LISTING,
@@ -104,14 +104,14 @@ def host_scripts(server: Server) -> ScriptHost:
     )
     engine.keyspace.scripts = host
     everything = lambda: _packed(host.shared.entries)  # noqa: E731 - half of a topic
-    engine.common.topics[SCRIPTS] = Topic(everything, lambda received: _merge(host, received))
+    engine.common.topics[SCRIPTS] = Topic(everything, partial(_merge, server))
     return host
 
 
 def recall_libraries(server: Server) -> None:
     """Load the libraries that the open store has."""
     if stored := server.engine.store.libraries:
-        server.engine.keyspace.clock.observe(_merge(server.scripts, msgspec.msgpack.decode(stored)))
+        server.engine.keyspace.clock.observe(_merge(server, msgspec.msgpack.decode(stored)))
 
 
 def _keep_libraries(server: Server) -> None:
@@ -168,9 +168,11 @@ def _packed(entries: Any) -> Entries:
     return [[name, pack(stamp), value] for name, (stamp, value) in entries.items()]
 
 
-def _merge(host: ScriptHost, received: Entries) -> int:
+def _merge(server: Server, received: Entries) -> int:
     entries = {name: (unpack(stamp), value) for name, stamp, value in received}
-    host.merge(entries)
+    # Scripts are not passed on: a client that gets NOSCRIPT sends its script again.
+    if news := {name: entries[name] for name in server.scripts.merge(entries) if is_of_libraries(name)}:
+        server.engine.common.pass_on(SCRIPTS, _packed(news))
     return max([stamp for stamp, _ in entries.values()], default=0)
 
 

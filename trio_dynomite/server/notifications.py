@@ -117,6 +117,7 @@ class Notifications:
         since = unpack(entries[1])
         if since > self.since:
             self.want(parse_classes(entries[0]), since)
+            self.engine.common.pass_on(NOTIFY, entries)
         return since
 
     def _happened(self, name: str, key: bytes, *, is_local: bool = False) -> None:

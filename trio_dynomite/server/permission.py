@@ -156,6 +156,8 @@ def share(server: Server) -> None:
     def merge_users(changes: Entries) -> int:
         changed = server.users.merge(changes)
         after_change(server, changed)
+        if news := server.users.changes({user.name for user in changed}):
+            common.pass_on(USERS, news)
         return server.users.newest
 
     common = server.engine.common

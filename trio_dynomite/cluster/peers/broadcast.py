@@ -121,8 +121,8 @@ class Common:
     """Data that all nodes share: scripts, libraries and users.
 
     Each topic is a small map from a name to a timestamp and a value, None if it was deleted. The newer
-    timestamp wins. A change is sent to every peer that is up, and two nodes that connect exchange their maps.
-    So all nodes converge, and a starting node has everything before it serves."""
+    timestamp wins. A change is sent to every peer that is up, these pass it on, and two nodes that connect
+    exchange their maps. So all nodes converge, and a starting node has everything before it serves."""
 
     broadcasts: Broadcasts
     clock: HybridClock
@@ -141,6 +141,13 @@ class Common:
         for peer in self.broadcasts.neighbours.peers.values():
             if peer.is_up:
                 self.broadcasts.send(peer, Share(topic, message), is_ahead=True)
+
+    def pass_on(self, topic: bytes, news: Entries) -> None:
+        """Send what a peer has just changed here to the connected peers. The others get it with their link.
+
+        Its author may not reach all of them, or may have died while it sent the change."""
+        peers = [peer for peer in self.broadcasts.neighbours.awake if peer.is_open]
+        self.broadcasts.send_each(peers, Share(topic, news))
 
     def peer_opened(self, peer: Peer) -> None:
         """Send everything to a peer that has connected."""

@@ -207,11 +207,12 @@ class ScriptHost:
         for name, value in changes:
             self._recall(name, stamp, value)
 
-    def merge(self, entries: Mapping[bytes, tuple[int, bytes | None]]) -> None:
-        """Merge the entries of another node (its `shared.entries`)."""
-        self._changed(self.shared.merge(entries))
+    def merge(self, entries: Mapping[bytes, tuple[int, bytes | None]]) -> list[bytes]:
+        """Merge the entries of another node (its `shared.entries`). Return the names that were newer."""
+        self._changed(changed := self.shared.merge(entries))
         for name, (stamp, value) in entries.items():
             self._recall(name, stamp, value)
+        return changed
 
     def _recall(self, name: bytes, stamp: int, value: bytes | None) -> None:
         """Add a script that another node ran, if `name` is one's."""
