@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 
 from trio_dynomite.storage.contract import SLOTS
-from trio_dynomite.storage.remote import unlisted  # noqa: F401 - imported late otherwise
+from trio_dynomite.storage.redis import evictions  # noqa: F401 - imported late otherwise
+from trio_dynomite.storage.remote import unlisted  # noqa: F401 - the same
 
 with suppress(ImportError):  # rocksdict is an extra
     from trio_dynomite.storage.rocksdb import store  # noqa: F401 - the same
