@@ -608,9 +608,14 @@ class Engine:
 
     # Requests of peers
 
+    def _catch_up(self) -> None:
+        """Bring the time up to date for a peer's requests. Its earlier frames may have had large values."""
+        self.look_at_clock()
+        self.keep_time()
+
     def serve(self, acceptor: Acceptor, asked: list[RunEntry]) -> None:
         """Serve the requests of one RUN frame."""
-        self.look_at_clock()
+        self._catch_up()
         for entry in asked:
             answer = Answer(acceptor, entry.number)
             match read_call(entry):
@@ -647,7 +652,7 @@ class Engine:
 
     def serve_groups(self, acceptor: Acceptor, groups: list[GroupEntry]) -> None:
         """Serve groups of requests that a peer forwards for its clients."""
-        self.look_at_clock()
+        self._catch_up()
         self.serving.serve_groups(acceptor, groups)
 
     # For the connections to other nodes: `peers.coordinator.Coordinator`

@@ -52,7 +52,7 @@ cdef class Core:
     cpdef bint may_serve(self, Client client) noexcept
     cdef int receive(self, Client client, const uint8_t* data, size_t size) except -1
     cdef int run(self, Client client, const uint8_t* data, size_t size) except -1
-    cdef int _keep_time(self) except -1
+    cdef int _keep_time(self, int64_t now_ns) except -1
     cdef int _keep(self, Client client, const uint8_t* at, size_t wanted, int need) except -1
     cdef const uint8_t* _fetch(self, Client client, Request* request, list missing) except NULL
     cdef bint _waits_to_write(self, Client client, Route route, Request* request) except -1

@@ -201,7 +201,7 @@ cdef class Core:
             (<Command>tallies.untimed.pop()).untimed = tallies.number = 0
         self.end, self.last_write, self.unanswered = data + size, NULL, 0
         client.asked_ns, tallies.lap_ns = self.now_ns, tallies.now_ns()
-        self._keep_time()
+        self._keep_time(tallies.lap_ns)
         while at < self.end and _reply_bytes(client) <= LONG_BYTES:
             if client.item_max is not None:
                 item = read_item(at, self.end, client.item_max, &request, &wanted)
@@ -257,7 +257,7 @@ cdef class Core:
             if is_alone:
                 tallies.lap(client, lap, at - lap)
                 lap = at
-                self._keep_time()
+                self._keep_time(tallies.lap_ns)
         if tallies.number:
             tallies.lap(client, lap if tallies.number == 1 else NULL, at - lap)
         if self.show is not None and at > data:
@@ -268,10 +268,10 @@ cdef class Core:
             self._complete(client)
         return self._keep(client, at, wanted, need) if at < self.end else 0
 
-    cdef int _keep_time(self) except -1:
-        """Let the time move on behind slow requests. Their laps have read a clock anyway."""
-        if self.tallies.lap_ns - max(self.turn_ns, self.kept_ns) > _AHEAD_NS:
-            self.kept_ns = self.tallies.lap_ns
+    cdef int _keep_time(self, int64_t now_ns) except -1:
+        """Let the time move on behind slow requests. Those with a native function are never slow."""
+        if now_ns - max(self.turn_ns, self.kept_ns) > _AHEAD_NS:
+            self.kept_ns = now_ns
             self.runner.keep_time()
         return 0
 
@@ -681,12 +681,15 @@ cdef class Core:
         """Run a read that was counted before, and add its time if it is no native command. Return 0 if its reply is
         long."""
         cdef Command command = <Command>request.command
-        cdef int64_t ns
-        if client is None or command.native != NULL:
+        cdef int64_t began_ns, now_ns
+        if command.native != NULL:
             return _run_short(self.runner, route, request, _emptied(&self.reply), resp)
-        ns = self.tallies.now_ns()
+        began_ns = self.tallies.now_ns()
         cdef bint has_run = _run_short(self.runner, route, request, _emptied(&self.reply), resp)
-        self.tallies.took(client, command, request, self.tallies.now_ns() - ns)
+        now_ns = self.tallies.now_ns()
+        if client is not None:
+            self.tallies.took(client, command, request, now_ns - began_ns)
+        self._keep_time(now_ns)
         return has_run
 
     def answer(self, Bundle bundle not None, replies) -> None:
@@ -790,6 +793,8 @@ cdef class Core:
                     self.runner.wake()
                 elif self.read_chance:
                     self._sample(&request)
+                if (<Command>request.command).native == NULL:
+                    self._keep_time(self.tallies.now_ns())
         finally:
             self.leave()
 
