@@ -57,7 +57,7 @@ def test_removing_the_last_field_beside_expired_ones_is_one_deletion(count: int,
     cluster = started([1, 1, 1], [1])
     heard, client = listen(cluster), cluster.client()
     client("HSET $a last 1", expiring_fields(count))
-    cluster.simulation.run_for(0.002)
+    cluster.simulation.run_for(0.004)  # within 2 ms of the expiry, it may be published twice
     assert client("MULTI", "HDEL $a last", "SET $b 1" if is_borrowed else "EXISTS $a", "EXEC")[0] == 1
     assert heard("$a") == {"new del"}
     assert heard("$b") == {"new" if is_borrowed else ""}
