@@ -151,6 +151,38 @@ def test_requests_on_several_primaries_wait_for_a_script(name: str) -> None:
     assert behind == [[1], [b"OK", b"OK"]]
 
 
+@pytest.mark.parametrize(
+    ("command", "reply"),
+    [
+        (b"BLPOP {k}high low 0.1", [b"{k}high", b"job"]),
+        (b"BLPOP {k}high low 0", [b"{k}high", b"job"]),
+        (b"XREAD BLOCK 100 STREAMS {k}log 0", [[b"{k}log", [[b"1-1", [b"f", b"v"]]]]]),
+    ],
+)
+@pytest.mark.parametrize("racks", [(1, 1, 1), (2, 2, 2)])
+def test_a_blocking_command_does_not_take_the_keys_of_a_scripts_node_for_empty(
+    racks: tuple[int, ...], command: bytes, reply: list[Any]
+) -> None:
+    behind: list[list[Any]] = []
+
+    def block(cluster: Simulation) -> None:
+        if not behind:
+            behind.append(send(cluster, far, Level.DC_QUORUM, command.replace(b"low", low).split()))
+
+    cluster, primary = start(block, racks)
+    low, peers = key_of(cluster, OTHER), cluster.nodes[primary].engine.roster.peers
+    for write in (b"RPUSH {k}high job", b"RPUSH %b job" % low, b"XADD {k}log 1-1 f v"):
+        cluster.ask(primary, Level.DC_QUORUM, *write.split())
+    run_for(cluster, 2)
+    far = next((name for name, peer in peers.items() if peer.is_asleep), OTHER)
+    assert (far == OTHER) == (max(racks) == 1)
+
+    send(cluster, primary, Level.DC_QUORUM, [b"EVAL", FOUR_SECONDS, b"1", b"k"])
+    run_for(cluster, 1)
+
+    assert behind == [[reply]]
+
+
 def test_a_write_that_was_passed_on_does_not_start_after_its_error() -> None:
     behind: list[list[Any]] = []
 

@@ -49,6 +49,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
+    from trio_dynomite.coordinator.limits.deadlines import Deadlines
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
@@ -82,8 +83,25 @@ class Stake:
     """Whether it cannot be tried now, because its primary or its records are missing."""
     awaited_until_s: float = 0.0
     """Until when the stakes behind it wait while it is parked."""
+    renewed_until_s: float = 0.0
+    """The same after a long script has used up that time. It also holds after the command's timeout."""
+    may_renew: bool = True
     reply: bytes | None = None
     """What it has read from its streams."""
+
+    def note_tried(self) -> None:
+        """Note that its primary has tried it. If it is parked again, it has all its time."""
+        self.awaited_until_s, self.renewed_until_s, self.may_renew = 0.0, 0.0, True
+
+    def renews(self, deadlines: Deadlines, now_s: float) -> bool:
+        """Whether it has more time, because its primary or this node has run a long script.
+
+        As in `Forward`, it gets that once, or as often as it needs while the link cannot open."""
+        if self.may_renew and (primary := self.route.primary) is not None:
+            later_s = max(primary.busy_s, deadlines.scripts.busy_s) + deadlines.patience_s
+            if now_s < later_s:
+                self.renewed_until_s, self.may_renew = later_s, not primary.is_open
+        return now_s < self.renewed_until_s
 
 
 @define(eq=False)
@@ -225,8 +243,9 @@ class Blocked(Request):
 
     def _is_awaited(self, stake: Stake) -> bool:
         """Whether the keys behind a parked stake wait for it. They do during a failover, but not for long."""
-        is_in_time = self.blocking.turn.mono_s < stake.awaited_until_s and not self.is_overdue
-        return is_in_time and may_wait(stake.route)
+        now_s = self.blocking.turn.mono_s
+        is_in_time = now_s < stake.awaited_until_s and not self.is_overdue
+        return (is_in_time or stake.renews(self.blocking.groups.deadlines, now_s)) and may_wait(stake.route)
 
     def _attempt(self, stake: Stake) -> None:
         """Try a stake on its primary, or park it until there is one."""
@@ -267,7 +286,8 @@ class Blocked(Request):
 
     def _attempt_here(self, stake: Stake) -> None:
         blocking = self.blocking
-        stake.is_due, stake.awaited_until_s = False, 0.0
+        stake.is_due = False
+        stake.note_tried()
         self._running, self.is_trying = stake, True
         try:
             reply = blocking.run(self.row, stake.args, stake.route, self, is_queued=stake.entry is not None)
@@ -308,7 +328,8 @@ class Blocked(Request):
                 stake.peer = None
                 self._replied(stake, answer)
             elif primary.link is link:
-                stake.number, stake.args, stake.awaited_until_s = answer.number, answer.args, 0.0
+                stake.number, stake.args = answer.number, answer.args
+                stake.note_tried()
                 if self.is_over:
                     self._leave(stake)
             else:  # its place was lost with the link, while the answer waited for this node's copy
