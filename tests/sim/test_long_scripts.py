@@ -151,6 +151,28 @@ def test_requests_on_several_primaries_wait_for_a_script(name: str) -> None:
     assert behind == [[1], [b"OK", b"OK"]]
 
 
+def test_a_transaction_through_any_node_outlasts_the_longest_script_of_a_lender() -> None:
+    cluster = started([2, 2, 2])
+    simulation, replies = cluster.simulation, list[list[Any]]()
+    run_for(simulation, 2)
+    peers = simulation.nodes[cluster.borrower].engine.roster.peers
+    node = simulation.nodes[min(name for name, peer in peers.items() if peer.is_asleep)]
+    own, other = [key_of(simulation, name).decode() for name in (node.name, cluster.borrower)]
+
+    def look() -> float:
+        node.keep_busy(LOOK_S + 1e-3)
+        simulation.run_for(LOOK_S)
+        for name in () if replies else node.engine.roster.peers:
+            replies.append(cluster.client(name, QUORUM).send(f"MSETNX {{{own}}}{name} v {{{other}}}{name} v"))
+        return simulation.timeline.now_s
+
+    node.front.scripts.clock = ScriptClock(node.engine.roster, look, lambda: simulation.timeline.now_s).read
+    cluster.client(node.name).send(["EVAL", "for i = 1, 96000 do end", "1", own])
+    run_for(simulation, 1)
+
+    assert replies == [[1]] * 5
+
+
 @pytest.mark.parametrize(
     ("command", "reply"),
     [

@@ -76,6 +76,8 @@ class GossipView(NoGossip):
         peer, now_s = self.roster.peers.get(name), self.roster.turn.mono_s
         if peer is None or peer.liveness is Liveness.DOWN:
             return
+        if peer.is_asleep:
+            self.roster.sleeper_busy_s = now_s
         if peer.link is None or not peer.is_open or not peer.link.ponged_s:
             peer.busy_s = peer.since_s = now_s
             if peer.link is not None:

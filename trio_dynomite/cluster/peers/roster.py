@@ -103,6 +103,8 @@ class Roster:
     """The time of commands when the turn began."""
     busy_s: float = -inf
     """When this node last told its peers that it runs a long script."""
+    sleeper_busy_s: float = -inf
+    """When a sleeping peer last said that. A request from here may wait for it at the borrower."""
     has_served: bool = False
     """This node has been NORMAL since its start."""
     acceptors: dict[Acceptor, None] = field(factory=dict)
@@ -157,7 +159,7 @@ class Roster:
 
     def peers_busy_s(self) -> float:
         """Return when a peer last said that it runs a long script."""
-        return max([peer.busy_s for peer in self.awake], default=-inf)
+        return max([self.sleeper_busy_s, *[peer.busy_s for peer in self.awake]])
 
     def say_busy(self, now_s: float) -> None:
         """Tell all peers during a long script that this node is alive, also those that may have no link.

@@ -16,6 +16,7 @@ borrower now. A node returns such a request undone if a peer has routed it by an
 
 from __future__ import annotations
 
+from math import inf
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -86,8 +87,8 @@ class Joint(Request):
     """Its reply, if that came before it had a waiter."""
     since_s: float = 0.0
     """When it was sent to the borrower, or began to wait for loans to end."""
-    was_repeated: bool = False
-    """Whether a long script has cost it an attempt. Only one more follows: that may be its own trial."""
+    repeats_until_s: float = inf
+    """Attempts that a long script has cost it are repeated until then."""
     is_held: bool = False
     """Whether it starts when the earlier requests of its client are answered."""
     is_blocking: bool = False
@@ -163,9 +164,7 @@ class Joint(Request):
         elif not self.script:
             counters = spanning.load.counters
             counters.spanning_s += now_s - self.since_s
-            may_repeat = reply == NOT_BORROWED and not self.was_repeated
-            if may_repeat and deadlines.may_repeat(self.since_s, self.until_ms, spanning.router.turn):
-                self.was_repeated = True
+            if reply == NOT_BORROWED and self._repeats():
                 spanning.parking.call(self.start_in_turn)
                 return
             counters.spanning += 1
@@ -177,6 +176,20 @@ class Joint(Request):
             joints[0].is_held = False
             spanning.router.turn.soon(joints[0].start_in_turn)
         self.waiter.done(reply)
+
+    def _repeats(self) -> bool:
+        """Whether it gets another attempt, because a peer's long script has used up this one.
+
+        It outlasts one script of a lender. After one of the borrower, which may be its own trial, only one
+        attempt follows."""
+        post, turn = self.spanning.borrower.post, self.spanning.router.turn
+        may_repeat = turn.mono_s < self.repeats_until_s
+        if not (may_repeat and post.deadlines.may_repeat(self.since_s, self.until_ms, turn)):
+            return False
+        borrower = post.table.of_key(post.journal).primary or post.roster
+        script_s = 0.0 if borrower.busy_s > self.since_s else post.roster.keyspace.scripts.time_max_s
+        self.repeats_until_s = min(self.repeats_until_s, turn.mono_s + script_s)
+        return True
 
 
 @define(eq=False)
