@@ -103,15 +103,18 @@ local function native(key)
   return kind, type(value) == 'string' and value
 end
 
--- Read a key: its head, its type, its value and, for collections, cells and groups.
+-- Read a key: its head, its type, its value and, for collections, cells and groups. Without a head, the
+-- value is followed by its expiry time.
 local function read(keys)
   local head = redis.call('HGET', keys[2], keys[1])
   local text = redis.pcall('GET', keys[1])
-  if type(text) == 'string' then
-    return {head, 'string', text}
+  local kind, value = 'string', text
+  if type(text) ~= 'string' then
+    kind, value = native(keys[1])
   end
-  local kind, value = native(keys[1])
-  if head and #head ~= 12 and #head ~= 13 then
+  if not head and value then
+    return {head, kind, value, redis.call('PEXPIRETIME', keys[1])}
+  elseif head and kind ~= 'string' and #head ~= 12 and #head ~= 13 then
     return {head, kind, value, redis.call('HGETALL', keys[3]), redis.call('GET', keys[4])}
   end
   return {head, kind, value}

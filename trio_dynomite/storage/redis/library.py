@@ -1,7 +1,7 @@
 """The functions that a node loads into its server.
 
-Their names have a number that is raised with every change. So nodes of different versions never call each
-other's functions.
+Their names have a number that is raised with every change that another version would misread. So nodes of
+different versions can share a server.
 """
 
 from collections.abc import Callable

@@ -2,8 +2,8 @@
 
 If a native key has expired, only its head is left, and the record has lost its value. If a value is missing
 for another reason, the server has lost it, and the head is ignored. A native key without a head was written
-by another program, and counts as older than any write of a node. A module's value comes as its payload. If
-the server lacks that module, the payload is stored beside the key.
+by another program, or the server has evicted the head. It counts as older than any write of a node. A
+module's value comes as its payload. If the server lacks that module, the payload is stored beside the key.
 """
 
 from collections.abc import Callable, Iterable
@@ -12,7 +12,7 @@ from typing import Any
 from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells
 from trio_dynomite.data.entry_id import SEQUENCE_BITS
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
-from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
+from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, with_expiry
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
 from trio_dynomite.data.stream_groups import Group
@@ -30,7 +30,9 @@ def record_in(key: bytes, answer: list[Any], new_cells: NewCells = ShelvedCells)
     head, kind, native, *beside = answer
     type_ = kind.decode()
     if head is None:
-        return _foreign(key, type_, native, new_cells)
+        foreign = _foreign(key, type_, native, new_cells)
+        expires_ms = beside[0] if beside else 0  # an older version's function does not tell
+        return with_expiry(foreign, FOREIGN, expires_ms) if foreign and expires_ms > 0 else foreign
     record = decode_head(head)
     summary, value = record[COUNTS], record[VALUE]
     if isinstance(summary, BodyHead) and summary.kind == OPAQUE and value is not None:

@@ -128,7 +128,7 @@ class NativeListedStore(BodiesInCore, ListedStore):
         return cache
 
     def _make_slots(self) -> list[ListedSlot]:
-        slots = [SplitSlot(self.cache, self.driver.check, self.sums, slot) for slot in range(SLOTS)]
+        slots = [SplitSlot(self.cache, self.driver.check, self._count_in, slot) for slot in range(SLOTS)]
         for slot in slots:
             slot.in_core = self.cache.in_core
         self.cache.in_core.count_in(slots)

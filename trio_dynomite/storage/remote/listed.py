@@ -75,7 +75,16 @@ class ListedStore(BatchedStore):
         super().__attrs_post_init__()
 
     def _make_slots(self) -> list[ListedSlot]:
-        return [ListedSlot(self.cache, self.driver.check, self.sums, slot) for slot in range(SLOTS)]
+        return [ListedSlot(self.cache, self.driver.check, self._count_in, slot) for slot in range(SLOTS)]
+
+    def _count_in(self, slot: int, key: bytes, entry: Entry) -> None:
+        """Count a key without a head at its first change, which takes the old record off the figures."""
+        record, digest_, entry.uncounted = entry.record, entry.uncounted or 0, None
+        if record is not None:  # else it was flushed
+            self.records[slot].size += 1
+            self.sums[slot] += hash_of(key) * digest_
+            self._date(slot, record, 1)
+            self._plan(slot, key, record)
 
     # Start of a session
 

@@ -10,8 +10,7 @@ from collections.abc import Callable, Iterator
 from attrs import define, field
 
 from trio_dynomite.data.record import VALUE, Record, digest
-from trio_dynomite.storage.contract import hash_of
-from trio_dynomite.storage.remote.cache import Cache, CachedSlot
+from trio_dynomite.storage.remote.cache import Cache, CachedSlot, Entry
 from trio_dynomite.storage.remote.driver import Head, head_of
 
 NO_KEYS: frozenset[bytes] = frozenset()
@@ -20,14 +19,19 @@ NO_KEYS: frozenset[bytes] = frozenset()
 class ListedSlot(CachedSlot):
     """Implements `contract.Records` for one slot."""
 
-    __slots__ = ("changes", "flushed", "heads", "number", "size", "sums", "users")
+    __slots__ = ("changes", "count_in", "flushed", "heads", "number", "size", "users")
 
     def __init__(
-        self, cache: Cache, check: Callable[[bytes, Record], None], sums: list[int], number: int
+        self,
+        cache: Cache,
+        check: Callable[[bytes, Record], None],
+        count_in: Callable[[int, bytes, Entry], None],
+        number: int,
     ) -> None:
         super().__init__(cache, check)
-        self.sums, self.number = sums, number
-        """The store's digest sums, and the index of this slot."""
+        self.count_in = count_in
+        """Adds an entry that is `uncounted` to the store's figures."""
+        self.number = number
         self.size = 0
         self.users = 0
         """The requests that use the listing, or wait for it."""
@@ -48,13 +52,10 @@ class ListedSlot(CachedSlot):
         # As `CachedSlot`, without calls: such a server keeps every record.
         cache = self._cache
         entry = cache.young.get(key) or self._entry(key)
+        if entry.uncounted is not None:
+            self.count_in(self.number, key, entry)
         if entry.record is None:
             self.size += 1
-        elif entry.uncounted is not None:
-            # The key is older than all nodes. Its first change takes its old digest off the sum.
-            self.size += 1
-            self.sums[self.number] += hash_of(key) * entry.uncounted
-            entry.uncounted = None
         entry.record = record
         if not entry.is_dirty:
             entry.is_dirty = True
@@ -64,7 +65,9 @@ class ListedSlot(CachedSlot):
 
     def __delitem__(self, key: bytes) -> None:
         entry = self._entry(key)
-        self.size -= entry.record is not None and entry.uncounted is None
+        if entry.uncounted is not None:
+            self.count_in(self.number, key, entry)
+        self.size -= entry.record is not None
         super().__delitem__(key)
         if self.users:
             self.note(key, None)

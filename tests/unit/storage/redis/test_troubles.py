@@ -7,7 +7,7 @@ import pytest
 
 from tests.servers import connected
 from tests.unit.storage.redis.looks import expected, litter, seen
-from tests.unit.storage.redis.node import SLOT_OF, Node, RemoteNode, plain
+from tests.unit.storage.redis.node import NOW, SLOT_OF, Node, RemoteNode, plain
 from tests.unit.storage.redis.sync_connection import SyncConnection
 from trio_dynomite.data.digests import SUM_MASK
 from trio_dynomite.data.record import digest, is_stripped
@@ -187,6 +187,29 @@ def test_keys_that_were_there_before_are_older_than_all(wire: SyncConnection, ki
     node.forget()
     node.fetch({b"k"})
     assert expected(node.record(b"k")) == expected(like.record(b"k"))
+
+
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_key_without_a_head_keeps_its_expiry_time(wire: SyncConnection, kind: str) -> None:
+    wire.ask(*MAKE[kind])
+    wire.ask("PEXPIREAT", "k", NOW + 1000)
+    node, slot = RemoteNode(wire), SLOT_OF(b"k")
+    assert node.run(b"PTTL", b"k") == b":1000\r\n"
+    node.run(*CHANGE[kind])
+    assert seen(wire, b"k")[2] == NOW + 1000
+    assert node.store.expiring([(slot, slot)], NOW) == (1, 1000)
+    assert node.store.expiry_index.has(b"k", slot, NOW + 1000)
+    assert node.run(b"EXISTS", b"k", pass_ms=1001) == b":0\r\n"
+
+
+def test_a_flushed_key_without_a_head_is_counted_once(wire: SyncConnection) -> None:
+    wire.ask("SET", "k", 5)
+    node, slot = RemoteNode(wire), SLOT_OF(b"k")
+    node.fetch({b"k"})
+    node.flush()
+    assert [node.run(b"INCR", b"k") for _ in range(2)] == [b":1\r\n", b":2\r\n"]
+    assert len(node.store.records[slot]) == 1
+    assert node.store.sums[slot] & SUM_MASK == hash_of(b"k") * digest(node.record(b"k")) & SUM_MASK
 
 
 def test_a_change_of_type_leaves_nothing_of_the_old_one(wire: SyncConnection) -> None:
