@@ -112,7 +112,7 @@ def memory_fields(server: Server) -> Fields:
         "used_memory_keys_human": human(eviction.used),
         "maxmemory": eviction.limit,
         "maxmemory_human": human(eviction.limit),
-        "maxmemory_policy": eviction.policy,
+        "maxmemory_policy": eviction.garbage.policy,  # also if the node evicts for its server
         "mem_fragmentation_ratio": "1.00",
         "mem_fragmentation_bytes": 0,
         "mem_not_counted_for_evict": 0,
