@@ -121,7 +121,9 @@ class ServerEviction:
         # Apart, since a few large queues would seldom be drawn among the slots with deleted keys.
         for slots in ([*store.with_dead_cells], [*slots_with_garbage(store) - store.with_dead_cells]):
             drawn = {slots[rng.randrange(len(slots))] for _ in range(_SLOTS_WEIGHED if slots else 0)}
-            weights |= {slot: len(slots) / len(drawn) for slot in drawn}
+            weights |= {
+                slot: len(slots) / len(drawn) if slot in store.with_dead_cells else 0 for slot in drawn
+            }
         if weights:
             store.ask(garbage(weights), garbage_in, self._weighed)
         else:

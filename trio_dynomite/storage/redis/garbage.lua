@@ -1,5 +1,6 @@
--- Weigh the tombstones of some keys. KEYS: the heads of slots. ARGV: for how many slots each stands. The result
--- is the number of deleted keys that were drawn, the bytes of their names, and about those of all deleted elements.
+-- Weigh the tombstones of some keys. KEYS: the heads of slots. ARGV: for how many slots each stands; 0 if it has
+-- no deleted elements, since counting a key's elements is a use of it. The result is the number of deleted keys
+-- that were drawn, the bytes of their names, and about those of all deleted elements.
 
 local SIZES = {hash = 'HLEN', set = 'SCARD', zset = 'ZCARD'}
 local DRAWN = 64
@@ -13,8 +14,8 @@ for at, heads in ipairs(KEYS) do
     if kind == 'none' then
       deleted, names = deleted + 1, names + #key
     end
-    local cells = redis.call('HLEN', '\1c:' .. key)
-    local dead = cells - (SIZES[kind] and redis.call(SIZES[kind], key) or 0)
+    local cells = weight > 0 and redis.call('HLEN', '\1c:' .. key) or 0
+    local dead = cells - (cells > 0 and SIZES[kind] and redis.call(SIZES[kind], key) or 0)
     if dead > 0 then
       elements = elements + weight * redis.call('MEMORY', 'USAGE', '\1c:' .. key) * dead / cells
     end

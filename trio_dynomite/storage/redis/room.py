@@ -7,8 +7,8 @@ server, and it has a file, the disk is checked, too.
 The calendar (`remote/calendar.py`) leaves another sixteenth, so that a start never ends the clients' writes.
 
 A server that evicts would take values, heads, cells and notes one by one, and unknown to the replicas. So the
-node evicts instead (`coordinator/remote/eviction.py`). A managed server then has no limit of its own, and an
-external one is kept well below it. Keys that may not be evicted can fill it as with noeviction.
+node evicts instead (`coordinator/remote/eviction.py`). A managed server then never reaches its own limit, and
+an external one is kept well below it. Keys that may not be evicted can fill it as with noeviction.
 """
 
 from collections.abc import Callable
@@ -42,7 +42,7 @@ class Room:
     reserve: int = 0
     """Bytes that should stay free there."""
     managed: tuple[int, str] | None = None
-    """The limit and policy of a managed server that has been given no limit, so that it never evicts."""
+    """The limit and policy of a managed server that is not told this limit, so that it never evicts."""
     on_measured: Callable[[], None] = lambda: None
     used: int = 0
     counted: int = 0

@@ -1,9 +1,14 @@
 """Which keys a server offers for eviction, and what becomes of those that it has evicted in part."""
 
+import sys
+from pathlib import Path
+
 import pytest
 
 from tests.unit.storage.redis.node import SLOT_OF, RemoteNode
 from tests.unit.storage.redis.sync_connection import SyncConnection
+from trio_dynomite.config import Redis
+from trio_dynomite.node.storage_session import _managed_redis
 from trio_dynomite.storage.redis import evictions
 from trio_dynomite.storage.redis.evictions import Clearing, Sample, garbage, garbage_in, sample, sample_in
 from trio_dynomite.storage.redis.layout import cells_at, heads_at
@@ -66,6 +71,23 @@ def test_tombstones_of_keys_and_elements_are_weighed(wire: SyncConnection) -> No
     [(key_bytes, element_bytes)] = found
     assert key_bytes == len(TAG + b"emptied")
     assert 2 * 15_000 < element_bytes < 2 * 20_000
+
+
+def test_weighing_uses_no_keys_of_a_slot_without_deleted_elements(wire: SyncConnection) -> None:
+    RemoteNode(wire).run(b"SADD", TAG, b"a")
+    wire.ask("CONFIG", "RESETSTAT")
+    found: list[tuple[int, int]] = []
+    wire.send(garbage({SLOT_OF(TAG): 0}), lambda reply: found.append(garbage_in(reply)))
+    wire.pump()
+    assert found == [(0, 0)]
+    assert b"cmdstat_scard" not in wire.ask("INFO", "commandstats")
+
+
+def test_a_managed_server_gets_a_limit_that_it_never_reaches(tmp_path: Path) -> None:
+    """Without one, keys with the same small integer would share the time of their last use."""
+    section = Redis(server=sys.executable, memory=1 << 30, memory_policy="allkeys-lru")
+    arguments = _managed_redis(section, tmp_path).arguments
+    assert int(arguments[arguments.index("--maxmemory") + 1]) > 1 << 50
 
 
 @pytest.mark.parametrize("size", [1, 10_000])
