@@ -7,6 +7,7 @@ from functools import partial
 from itertools import groupby
 from typing import TYPE_CHECKING
 
+from trio_dynomite.cluster.peers.batch import is_undone, is_unknown
 from trio_dynomite.commands.streams.read_options import parse
 from trio_dynomite.commands.streams.reads import after_in_group, no_group_to_read
 from trio_dynomite.coordinator.requests.internal_commands import AS
@@ -87,6 +88,8 @@ def check_groups(
 
 def _refusal(group: bytes, key: bytes, after: bytes, reply: bytes) -> bytes | None:
     """Return the error of XREADGROUP for one stream, given the reply to XPENDING."""
+    if is_undone(reply) or is_unknown(reply):
+        return None  # it has no primary or is on loan: its own attempts wait for that
     if is_error(reply):
         return error(str(no_group_to_read(key, group))) if reply.startswith(b"-NOGROUP") else reply
     try:
