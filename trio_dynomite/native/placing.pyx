@@ -19,6 +19,10 @@ from trio_dynomite.native.requests cimport (
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.table cimport EXEC, IRREGULAR, REGULAR, TRANSACTION, Command, Commands
 
+from trio_dynomite.model import Level
+
+cdef int _EVERYWHERE = Level.DC_EACH_SAFE_QUORUM
+
 cdef size_t WAITED_BYTES = 8 << 20
 """Python reads longer requests, since the core would copy them more often."""
 
@@ -179,6 +183,7 @@ cdef class Placer:
         cdef Request one
         cdef Route route = None, its
         cdef int at, keys = 0
+        cdef bint writes = False
         cdef size_t size = 0
         cdef Packed data
         if client.rights is not None and not client.rights.allow_transactions(self.commands):
@@ -196,6 +201,7 @@ cdef class Placer:
             if its is None or its is self.several or (route is not None and its is not route):
                 return None
             route = its
+            writes |= self.asked.writes
             self.queued.append(self.asked)
             pack_request(&self.queue, &one)
             at = one.first
@@ -207,6 +213,8 @@ cdef class Placer:
                 return None
         if route is None or len(self.queued) > self.multibulk_max or size + (one.end - request.end) > self.input_max:
             return None
+        if client.read_level and (client.read_level == _EVERYWHERE or not client.write_level) and not writes:
+            return None  # the write level may not be enough for it (`primary_reads.py`)
         self.queue.data[3], self.queue.data[4] = len(self.queued) >> 8, len(self.queued) & 0xFF
         request.command, request.end, request.count = <PyObject*>self.commands.transaction, one.end, keys + 2
         request.args[0], request.sizes[0] = self.commands.transaction.name, len(self.commands.transaction.name)

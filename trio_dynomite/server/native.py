@@ -37,6 +37,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY_READING,
     script_of,
 )
+from trio_dynomite.coordinator.requests.primary_reads import compares_first
 from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
@@ -320,6 +321,8 @@ def _prepare(
                 return None
             if not is_free or session.database or row.name in NAME_DATABASES or max(args) >= MARK:
                 row, args = for_nodes(session, row, args, session.database)
+                if compares_first(server.engine, row, args, session):
+                    return None
     except CommandError:
         return None
     return asked.name, row, args, row.keys(args)

@@ -7,6 +7,7 @@ back undone, it is tried elsewhere until its deadline (`group.py`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -16,9 +17,10 @@ from trio_dynomite.cluster.peers.batch import nothing_done
 from trio_dynomite.cluster.peers.link import NO_LANE, LanePlace
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.commands.row import Row, Spread
-from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, final_reply
+from trio_dynomite.coordinator.forwarding.group import Failure, Group, NotRun, Unknown, final_reply
 from trio_dynomite.coordinator.forwarding.parts import Member, Part, Whole, row_of
-from trio_dynomite.coordinator.requests.internal_commands import AS, may_change
+from trio_dynomite.coordinator.requests import primary_reads
+from trio_dynomite.coordinator.requests.internal_commands import AS, may_change, only_reads
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lane, Lanes
 from trio_dynomite.coordinator.requests.request import Inner, Request, over_limit, run_late
 from trio_dynomite.protocol.replies import error
@@ -191,7 +193,8 @@ class Forward(Request):
         self.done(replies[0])
 
     def _failed(self, failure: Failure) -> None:
-        self._group, reply = None, final_reply(failure, is_write=may_change(self.row))
+        is_last = self.lane is not None and self.order == self.lane.client.count
+        self._group, reply = None, _final_reply(failure, self.row, self.args, is_last=is_last)
         if reply is not None:
             self.done(reply)
         elif self.is_waiting and self.lane is not None:
@@ -266,6 +269,9 @@ class Forwarder:
 
         `blocks`: the caller sends nothing more before it has the reply."""
         if not row.write and caller.lanes and caller.lanes.is_watching:
+            if primary_reads.compares_first(self.router, row, args, caller):
+                primary_reads.submit(self.router, row, args, caller, partial(self.router.submit, row, args))
+                return None
             return self.router.submit_to(route, AS, [AS.name.encode(), b"", *args], caller)
         if (
             caller.lanes is not None
@@ -349,7 +355,7 @@ class Forwarder:
         terms = (client.read_level, client.write_level, client.resp, lane.client)
         for number, args in enumerate(requests):
             row = row_of(args)
-            reply = final_reply(failure, is_write=may_change(row))
+            reply = _final_reply(failure, row, args, is_last=order + number == lane.client.count)
             apart.replies.append(reply or b"")
             if reply is None:
                 apart.missing += 1
@@ -361,6 +367,14 @@ class Forwarder:
                 request.begin(self.load, self.deadlines, self.turn.mono_s)
                 lane.put(request)
         return apart
+
+
+def _final_reply(failure: Failure, row: Row, args: list[bytes], *, is_last: bool) -> bytes | None:
+    """As `final_reply`. A read that was sent like a write is sent again only if it `is_last` of its client's
+    requests: later writes have not waited for it."""
+    if not (may_change(row) and isinstance(failure, Unknown) and only_reads(row, args)):
+        return final_reply(failure, is_write=may_change(row))
+    return final_reply(failure, is_write=False) if is_last else error(f"TIMEOUT {failure.reason}")
 
 
 def may_wait(route: Route) -> bool:

@@ -16,6 +16,7 @@ borrower now. A node returns such a request undone if a peer has routed it by an
 
 from __future__ import annotations
 
+from functools import partial
 from math import inf
 from typing import TYPE_CHECKING
 
@@ -25,6 +26,7 @@ from trio_dynomite.cluster.peers.batch import is_unknown, nothing_done
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
+from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import (
     BEHIND,
     BLOCKED_BY_LOAN,
@@ -37,6 +39,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     TRY,
     TRY_READING,
     near,
+    only_reads,
     scripts_of,
 )
 from trio_dynomite.coordinator.requests.lanes import NO_LANES, Lanes
@@ -65,7 +68,7 @@ _SCRIPTS_MAX = 10_000
 _PIPELINED_MAX = 64
 """The most scripts of a client at the borrower. Each may need its own rounds, while the others' time runs."""
 _CANNOT_LIST = error(ON_BORROWER)
-_LOST_READ = error("TIMEOUT the node that reads keys of several primaries did not answer")
+_LOST_READ = error("TIMEOUT the node that reads these keys did not answer")
 
 
 @define(eq=False)
@@ -168,8 +171,8 @@ class Joint(Request):
                 spanning.parking.call(self.start_in_turn)
                 return
             counters.spanning += 1
-            if not self.row.write and is_unknown(reply):
-                reply = _LOST_READ
+        if is_unknown(reply) and only_reads(self.row, self.args):
+            reply = _LOST_READ
         self.reply, joints = reply, self.client.joints
         joints.remove(self)
         if joints and joints[0].is_held:
@@ -239,7 +242,12 @@ class Spanning:
             return self.borrower.submit(row, args, caller) if self.is_possible else atomic.CROSS_SLOT
         if row is TRY or row is TRY_READING:
             return atomic.submit(self.router, row, args, caller)
-        return self._submit(row, args, caller, script, None if isinstance(caller, Request) else caller.lanes)
+        client = None if isinstance(caller, Request) else caller.lanes
+        if primary_reads.compares_first(self.router, row, args, caller):
+            run = partial(self._submit, row, args, script=script, client=client)
+            primary_reads.submit(self.router, row, args, caller, run)
+            return None
+        return self._submit(row, args, caller, script, client)
 
     def may_span(self, request: Request) -> bool:
         """As in `Router`."""

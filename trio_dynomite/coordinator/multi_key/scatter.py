@@ -14,6 +14,7 @@ from attrs import define, field
 from trio_dynomite.cluster.peers.batch import Waiter, is_undone, nothing_done, partly_done
 from trio_dynomite.commands.refusals import wrong_arity
 from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.internal_commands import may_change
 from trio_dynomite.coordinator.requests.request import NOBODY, Request
 from trio_dynomite.model import Level
@@ -110,6 +111,9 @@ def submit(router: Router, row: Row, args: list[bytes], caller: Caller) -> bytes
     if (len(args) - row.first) % row.step:
         # Before it is split: the whole pairs of an MSET must not be written when one lacks its value.
         return error(wrong_arity(row.name))
+    if primary_reads.compares_first(router, row, args, caller):
+        primary_reads.submit(router, row, args, caller, lambda request: submit(router, row, args, request))
+        return None
     groups = _group(router, row, args)
     if len(groups) == 1:
         return router.submit_to(next(iter(groups)), row, args, caller)

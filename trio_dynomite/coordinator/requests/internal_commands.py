@@ -274,6 +274,17 @@ def may_change(row: Row) -> bool:
     return row.write and row is not VERSIONS and row is not OWNED
 
 
+def only_reads(row: Row, args: list[bytes]) -> bool:
+    """Whether a request is a read, or a wrapper or a transaction with nothing but reads."""
+    while row is AS or row is IN:
+        row, args = inner_of(args[1:])
+    if row is not TRANSACTION:
+        return not row.write
+    commands = [entry for entry in _decode(args[1])[1] if isinstance(entry, list)]
+    rows = [(INTERNAL.get(entry[0]) or find(entry), entry) for entry in commands]
+    return all(one is None or only_reads(one, entry) for one, entry in rows)
+
+
 def unpack(reply: bytes) -> Any:
     """Decode the MessagePack value in a bulk string."""
     return _decode(reply[reply.index(b"\n") + 1 : -2])

@@ -7,10 +7,11 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
+from trio_dynomite.coordinator.requests.primary_reads import UNCONFIRMED
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.replies import OK, error, is_error
+from trio_dynomite.protocol.replies import OK, is_error
 from trio_dynomite.server import transaction
 from trio_dynomite.server.answers.answer import Answer
 from trio_dynomite.server.deferred import intercept
@@ -22,7 +23,6 @@ if TYPE_CHECKING:
 
 _UNSEEN = -1
 """In place of the version of a key whose WATCH has failed. Many clients do not look at that reply."""
-_UNCONFIRMED = error("TIMEOUT not enough replicas answered in time")
 
 
 def multi(session: Session, args: list[bytes]) -> bytes:
@@ -72,7 +72,7 @@ def watch(session: Session, args: list[bytes]) -> bytes | None:
         session.watched_weight += weight([key for key in keys if key not in session.watched])
         if is_error(reply):
             session.watched.update(dict.fromkeys(keys, _UNSEEN))
-            return _UNCONFIRMED if reply.startswith(b"-UNKNOWN") else reply
+            return UNCONFIRMED if reply.startswith(b"-UNKNOWN") else reply
         versions = [int(version[1:]) for version in elements(reply)]
         session.watched.update(zip(keys, versions, strict=True))
         return OK

@@ -1,0 +1,106 @@
+"""Reads that go the way of writes have the level and the errors of reads."""
+
+import pytest
+
+from tests.sim.spanning import ONE, QUORUM, Client, Cluster, started
+from trio_dynomite.model import Level
+
+_GET = "EVAL_RO return(redis.call('GET',KEYS[1])) 1 $a"
+READS = [
+    ("PING", ["MULTI", "GET $a", "EXEC"], [b"new"]),
+    ("SELECT 1", [_GET], b"new"),
+    ("AUTH limited any", [_GET], b"new"),
+    ("WATCH $b", ["GET $a"], b"new"),
+    ("WATCH $b", ["MGET $a"], [b"new"]),
+]
+"""What a client sends first, its read, and the reply."""
+OF_TWO_PRIMARIES = ("PING", ["MULTI", "GET $a", "GET $c", "EXEC"], [b"new", None])
+USER = "ACL SETUSER limited on nopass ~key* +@all"
+
+
+def client(cluster: Cluster, name: str, read: Level, write: Level) -> Client:
+    made = cluster.client(name)
+    made.connection.session.levels_chosen = False
+    made(f"CONFIG SET read-consistency {read.name} write-consistency {write.name}")
+    return made
+
+
+def store(writer: Client, value: str) -> None:
+    writer.all("SELECT 1", f"SET $a {value}", "SELECT 0", f"SET $a {value}")
+
+
+@pytest.mark.parametrize("write", [QUORUM, Level.DC_EACH_SAFE_QUORUM])
+def test_they_see_the_writes_of_another_datacenter(write: Level) -> None:
+    cluster = started([1, 1, 1], [1])
+    writer, distances = cluster.client("d2r1n1", QUORUM), cluster.simulation.network.distances
+    writer(USER)
+    store(writer, "old")
+    cluster.simulation.run_for(0.1)
+    distances.update({("d2r1n1", name): 0.05 for name in cluster.names})
+
+    for number, (first, read, expected) in enumerate([*READS, OF_TWO_PRIMARIES]):
+        reader = client(cluster, "d1r1n1", Level.DC_EACH_SAFE_QUORUM, write)
+        reader(first)
+        store(writer, "new")
+
+        assert reader(*read) == expected, number
+        store(writer, "old")
+        cluster.simulation.run_for(0.1)
+
+
+def test_a_primary_without_a_majority_does_not_answer_them_at_a_quorum() -> None:
+    cluster = started()
+    primary = cluster.primary(cluster.keys["$a"])
+    cluster.client()(USER)
+    readers = [client(cluster, primary, QUORUM, ONE) for _ in READS]
+    for reader, (first, _, _) in zip(readers, READS, strict=True):
+        reader(first)
+    cluster.simulation.isolate([primary])
+    cluster.simulation.run_for(3)
+
+    for reader, (_, read, _) in zip(readers, READS, strict=True):
+        *_, reply, behind = reader.all(*read, "PING")
+
+        assert (str(reply).split()[0], behind) == ("NOREPLICAS", b"PONG")
+
+
+def test_they_see_the_earlier_writes_of_their_pipeline_and_no_later_ones() -> None:
+    cluster = started()
+    cluster.client()(USER)
+    cluster.simulation.run_for(0.1)
+
+    for first, read, expected in [*READS, OF_TWO_PRIMARIES]:
+        reader = client(cluster, cluster.borrower, QUORUM, ONE)
+
+        assert reader.all(first, "SET $a new", *read, "SET $a later")[-2] == expected
+
+
+def test_they_are_repeated_when_their_primary_dies_unless_a_write_has_followed() -> None:
+    cluster = started()
+    primary, writer = cluster.primary(cluster.keys["$a"]), cluster.client(level=QUORUM)
+    writer(USER)
+    store(writer, "new")
+    readers = [cluster.client(cluster.borrower, QUORUM) for _ in READS]
+    for reader, (first, _, _) in zip(readers, READS, strict=True):
+        reader(first)
+    cluster.simulation.nodes[primary].pause()
+    replies = [reader.send(*read) for reader, (_, read, _) in zip(readers, READS, strict=True)]
+    followed = cluster.client(cluster.borrower, QUORUM).send("MULTI", "GET $a", "EXEC", "SET $a later")
+    cluster.simulation.run_for(0.01)
+
+    cluster.simulation.crash(primary)
+    cluster.run_until(lambda: all(one.connection.is_idle for one in readers) and len(followed) == 4)
+
+    assert [one[-1] for one in replies] == [expected for _, _, expected in READS]
+    assert [reply.split()[0] for reply in followed[2:]] == ["TIMEOUT", "UNKNOWN"]
+
+
+def test_a_group_reads_the_other_streams_if_one_cannot_be_checked() -> None:
+    cluster = started()
+    reader = cluster.client(cluster.borrower, QUORUM)
+    reader.all("XGROUP CREATE $a g 0 MKSTREAM", "XGROUP CREATE $c g 0 MKSTREAM", "XADD $c 1-1 a b")
+    cluster.simulation.nodes[cluster.primary(cluster.keys["$a"])].pause()
+
+    reply = reader("XREADGROUP GROUP g one BLOCK 0 STREAMS $a $c > >")
+
+    assert reply == [[cluster.keys["$c"], [[b"1-1", [b"a", b"b"]]]]]

@@ -1,0 +1,51 @@
+"""Give the read level to reads that go the way of writes.
+
+These are transactions that only read, read-only scripts with a user or database, and reads after WATCH. They
+run once, on the primary's copy, at the write level. If the read level promises more, the primaries first
+compare and repair their copies of the keys.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING
+
+from trio_dynomite.cluster.peers.batch import is_unknown
+from trio_dynomite.coordinator.requests.internal_commands import VERSIONS, only_reads
+from trio_dynomite.coordinator.requests.request import ReplyTo, Request
+from trio_dynomite.coordinator.requests.router import ask
+from trio_dynomite.model import Level
+from trio_dynomite.protocol.replies import error, is_error
+
+if TYPE_CHECKING:
+    from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.requests.request import Caller
+    from trio_dynomite.coordinator.requests.router import Router
+
+UNCONFIRMED = error("TIMEOUT not enough replicas answered in time")
+
+
+def compares_first(router: Router, row: Row, args: list[bytes], caller: Caller) -> bool:
+    """Whether a client's request is such a read, and the write level is not enough for it."""
+    if not caller.read_level or caller.lanes is None or isinstance(caller, Request):
+        return False
+    is_everywhere = caller.read_level is Level.DC_EACH_SAFE_QUORUM and bool(router.table.routes[0].remote)
+    if caller.write_level and not is_everywhere:
+        return False
+    return (only_reads(row, args) if row.write else caller.lanes.is_watching) and bool(row.keys(args))
+
+
+def submit(
+    router: Router, row: Row, args: list[bytes], caller: Caller, run: Callable[[Request], bytes | None]
+) -> None:
+    """Compare the keys, then `run` the request. The caller's next requests wait for the reply."""
+    request = Request.of(caller, row, args, caller.stall())
+
+    def compared(outcome: bytes) -> None:
+        if is_error(outcome):
+            request.waiter.done(UNCONFIRMED if is_unknown(outcome) else outcome)
+        elif (reply := run(request)) is not None:
+            request.waiter.done(reply)
+
+    levels = (caller.read_level, caller.read_level)
+    ask(router, VERSIONS, [VERSIONS.name.encode(), *row.keys(args)], levels, ReplyTo(compared))
