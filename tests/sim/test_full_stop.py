@@ -126,6 +126,25 @@ def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped: str, seeds: st
     assert_whole(simulation)
 
 
+@pytest.mark.parametrize(
+    ("wiped", "key", "size"), [("a", b"k", 1), ("b", b"k", 1), ("c", b"k", 5000), ("a", b"other", 1)]
+)
+def test_list_that_a_wiped_node_replaces_is_reported(wiped: str, key: bytes, size: int) -> None:
+    simulation = on_disks()
+    assert simulation.ask("b", Level.DC_QUORUM, b"RPUSH", b"k", *[b"old" * 9] * size) == b":%d\r\n" % size
+    for name in "abc":
+        simulation.crash(name)
+    simulation.nodes[wiped].disk = None
+    simulation.give_disks()
+    start(simulation, wiped, 4.0)
+    assert simulation.ask(wiped, Level.DC_QUORUM, b"RPUSH", key, b"new") == b":1\r\n"
+
+    start(simulation, "abc".replace(wiped, ""), 3.0)
+    assert simulation.ask(wiped, Level.DC_QUORUM, b"RPUSH", key, b"later") == b":2\r\n"
+
+    assert any(node.engine.roster.conflicts.count for node in simulation.nodes.values()) == (key == b"k")
+
+
 @pytest.mark.parametrize("size", [1, 2000])
 def test_collections_that_a_wiped_node_begins_alone_delete_no_older_elements(size: int) -> None:
     simulation = on_disks(seeds="a")

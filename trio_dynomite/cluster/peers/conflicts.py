@@ -10,6 +10,9 @@ Versions have no history. But the node that made one of the writes can tell in t
 * A newer patch arrives that builds on an older version than its own.
 * It meets a version of another node, and both were written while the two nodes were not connected.
 
+A wiped node that served alone has built on none of the older versions. It and the peers that knew it can tell
+that, whoever wrote these.
+
 So the count is a sign of conflicts, not the number of lost elements.
 
 It can miss a conflict after a partition if a writer has restarted meanwhile, or if the key is written anew
@@ -30,6 +33,7 @@ from trio_dynomite.data.effect import PATCH, PUT, WHOLE
 from trio_dynomite.data.elements import ACTS
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record, kind, made
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, HybridClock, milliseconds, unpack
+from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.turn import Turn
 
@@ -48,6 +52,10 @@ class Conflicts:
     count: int = 0
     is_in_doubt: Callable[[bytes], bool] = lambda key: False
     """Whether this node's last write of a key was not acknowledged, and may be withdrawn."""
+    alone_until: Callable[[str], int] = lambda name: 0
+    """The timestamp until which a member knew no other (`latecomers.py`)."""
+    _wiped: dict[int, tuple[str, int]] = field(factory=dict)
+    """By node id: its name, and the milliseconds at which it began anew without its data."""
     _apart: dict[int, tuple[int, int | None]] = field(factory=dict)
     """By node id: the milliseconds from and until which it was last disconnected; None: it still is."""
     _patched: OrderedDict[int, int] = field(factory=OrderedDict)
@@ -63,6 +71,10 @@ class Conflicts:
         """Note that a node is connected again."""
         if node in self._apart:
             self._apart[node] = self._apart[node][0], self._now_ms
+
+    def wiped(self, node: Node, began_ms: int) -> None:
+        """Note when a node, which may be this one, began anew without its data."""
+        self._wiped[node.id] = node.name, began_ms
 
     def missed(self, key: bytes, clock: int, patch: list[Any]) -> None:
         """Note a patch that a replica has missed."""
@@ -94,10 +106,13 @@ class Conflicts:
 
     def check_record(self, key: bytes, record: Record, other: Record) -> None:
         """Check another replica's record before it is merged into `record`."""
-        if not self._apart:
+        if not (self._apart or self._wiped):
             return
-        mine = _written_at(record)
-        if mine & NODE_MASK != self.clock.node or not self._were_apart(mine, _written_at(other)):
+        mine, theirs = _written_at(record), _written_at(other)
+        if self._was_alone(mine, theirs) or self._was_alone(theirs, mine):
+            if record[VALUE] is None or other[VALUE] is None:
+                return
+        elif mine & NODE_MASK != self.clock.node or not self._were_apart(mine, theirs):
             return
         if (
             _is_sequence(record)
@@ -106,6 +121,14 @@ class Conflicts:
             or self._patched.get(hash_of(key)) == mine >> NODE_BITS
         ):
             self._found(key)
+
+    def _was_alone(self, stamp: int, other: int) -> bool:
+        """Whether a wiped node made the first write while it was alone, and cannot have seen the other."""
+        if (wiped := self._wiped.get(stamp & NODE_MASK)) is None:
+            return False
+        name, began_ms = wiped
+        is_unseen = milliseconds(other) < began_ms or other & NODE_MASK != stamp & NODE_MASK
+        return is_unseen and began_ms <= milliseconds(stamp) and max(stamp, other) <= self.alone_until(name)
 
     def _were_apart(self, mine: int, theirs: int) -> bool:
         """Whether both writes were made while this node and the other one were not connected."""

@@ -127,7 +127,12 @@ class Identity:
         return Claim(self.run, self.data, self.founders, history).packed()
 
     def _note_history(self, peer: Peer, history: History | None) -> None:
-        if history is not None and self.roster.runs.hear(peer.name, history):
+        if history is None:
+            return
+        is_news = self.roster.runs.hear(peer.name, history)
+        for node, began_ms in self.roster.runs.wiped(self.roster.node, peer.node, history):
+            self.roster.conflicts.wiped(node, began_ms)
+        if is_news:
             self.keep()
 
     # Incoming connections

@@ -136,7 +136,9 @@ class Roster:
         self.delivery = Delivery(self)
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)
-        self.conflicts = Conflicts(self.keyspace.clock, self.turn, self.log)
+        self.conflicts = Conflicts(
+            self.keyspace.clock, self.turn, self.log, alone_until=self.latecomers.until
+        )
         self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
         self.hints.on_patch = self.conflicts.missed
         self.syncs = Syncs(self)

@@ -91,6 +91,14 @@ class Runs:
             holdings.told.update(history.former_ranges)
         return before != self._known_of(name)
 
+    def wiped(self, own: Node, peer: Node, history: History) -> list[tuple[Node, int]]:
+        """Which of the two have lost their data, by a history that was heard, and when they began anew."""
+        both = (
+            (own, self._runs_ms, history.saw_later_run),
+            (peer, history.runs_ms, peer.name in self._lost_ms),
+        )
+        return [(node, runs[1]) for node, runs, has_lost in both if has_lost and runs[1:] and not runs[0]]
+
     def _known_of(self, name: str) -> object:
         holdings, met = self.holdings, (self._met_ms.get(name), self._lost_ms.get(name))
         return met, holdings.is_behind, len(holdings.elders), len(holdings.told)
