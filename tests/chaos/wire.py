@@ -22,7 +22,7 @@ from trio_dynomite.testing.connection import LOST
 PATIENCE_S = 4.0
 """Longer than `timeouts.request`: a node that lives has answered by then."""
 _CONNECT_S = 1.0
-_REFUSALS = ("NOREPLICAS", "OVERLOADED", "TIMEOUT", "MISCONF")
+_REFUSALS = ("NOREPLICAS", "OVERLOADED", "TIMEOUT", "MISCONF", "SKIPPED")
 _UNSURE = ("UNKNOWN",)
 
 Argument = bytes | str | int | float

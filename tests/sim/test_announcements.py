@@ -240,3 +240,129 @@ def test_a_node_without_a_copy_returns_what_was_written_through_it() -> None:
     assert replies == [b"OK", b"1"]
     cluster.run_for(2.5)
     assert not cluster.nodes[name].engine.table.of_key(job.encode()).is_read_at_primary
+
+
+def words_of(replies: list[Any]) -> list[str]:
+    """Return the word of each error, and "" for other replies."""
+    texts = [str(reply) if isinstance(reply, Exception) else "" for reply in replies]
+    return [text.removeprefix("EXECABORT Transaction discarded because of: ").split(" ")[0] for text in texts]
+
+
+@pytest.mark.parametrize(
+    "store", [*STORES, "GET JOB; SET QUEUE:x 1; SET JOB 1", "CLIENT REPLY SKIP; SET JOB 1"]
+)
+def test_announcements_behind_an_unknown_write_are_refused(cluster: Simulation, store: str) -> None:
+    job, queue = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue")
+    found = worker(cluster, HERE, "SUBSCRIBE QUEUE", job, queue)
+    replies: dict[str, list[Any]] = {push: [] for push in ANNOUNCEMENTS}
+    connections = {push: Connection.open(cluster.nodes[HERE], ONE) for push in ANNOUNCEMENTS}
+    cluster.nodes[SLOW].pause()
+
+    for push, connection in connections.items():
+        send(connection, f"{store}; {push}", job, queue, replies[push].append)
+    cluster.run_for(0.1)
+    for push, connection in connections.items():
+        send(connection, f"SET {{QUEUE}}:other 1; {push}", job, queue, replies[push].append)
+    cluster.run_for(5)
+
+    assert found == []
+    assert cluster.ask(HERE, ONE, b"EXISTS", queue.encode()) == b":0\r\n"
+    for push, connection in connections.items():
+        assert words_of(replies[push]).count("SKIPPED") == 2, (push, replies[push])
+        send(connection, f"DEL QUEUE; {push}", job, queue, replies[push].append)
+        cluster.run_for(0.1)
+        assert words_of(replies[push])[-1] == "", push
+
+
+@pytest.mark.parametrize("store", [*STORES, "DYNO_CONFIG:CONN_DEADLINE 1; SET JOB 1"])
+def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: Simulation, store: str) -> None:
+    job, replies = key_of(cluster, HERE, "job"), []
+    cluster.isolate([HERE])
+    cluster.run_for(6)
+    connection = Connection.open(cluster.nodes[HERE], QUORUM)
+
+    for text in (f"{store}; PUBLISH QUEUE x; PING", "PUBLISH QUEUE x"):
+        send(connection, text, job, "news", replies.append)
+        cluster.run_for(3)
+
+    assert words_of(replies)[-4] in ("NOREPLICAS", "LATE")
+    assert words_of(replies)[-3:] == ["SKIPPED", "", ""]
+    assert connection.session.is_plain
+
+
+@pytest.mark.parametrize("first", ["GET JOB", "RPUSH JOB x", "SET QUEUE:a x; HSET QUEUE:a f v"])
+def test_other_errors_let_a_push_run(cluster: Simulation, first: str) -> None:
+    job, queue, replies = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), []
+    connection = Connection.open(cluster.nodes[HERE], ONE)
+    connection.session.read_level = QUORUM
+    if "JOB" in first:
+        cluster.isolate([HERE])
+
+    send(connection, f"{first}; PING; RPUSH QUEUE x", job, queue, replies.append)
+    cluster.run_for(5)
+
+    assert words_of(replies)[-3]
+    assert words_of(replies)[-1] != "SKIPPED"
+
+
+@pytest.mark.parametrize(
+    ("early", "late"),
+    [
+        (b"*3\r\n$5\r\nRPUSH\r\n$1\r\nq\r\n$1\r\n", b"x\r\n"),
+        (b"*1\r\n$5\r\nMULTI\r\n*3\r\n$5\r\nRPUSH\r\n$1\r\nq\r\n$1\r\nx\r\n", b"*1\r\n$4\r\nEXEC\r\n"),
+    ],
+)
+def test_what_has_begun_before_the_error_is_refused(cluster: Simulation, early: bytes, late: bytes) -> None:
+    job, node, replies = key_of(cluster, SLOW, "job"), cluster.nodes[HERE], []
+    connection = Connection.open(node, ONE)
+    cluster.nodes[SLOW].pause()
+    send(connection, "SET JOB 1", job, "", replies.append)
+    connection.send([], [replies.append] * 4)
+
+    for data in (early, late, b"RPUSH q y\r\n"):
+        node.receive(connection.session, data)
+        cluster.run_for(5)
+
+    assert words_of(replies)[-2:] == ["SKIPPED", ""]
+    assert replies[-1] == 1
+
+
+def test_a_script_that_has_waited_for_one_at_the_borrower_is_refused(cluster: Simulation) -> None:
+    job, queue, replies = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), []
+    text = (
+        "EVAL redis.call('MSET',KEYS[1],1,KEYS[2],1) 2 JOB OTHER; EVAL redis.call(ARGV[1],ARGV[2],1) 1 QUEUE"
+    )
+    text = text.replace("OTHER", key_of(cluster, THIRD, "other"))
+    cluster.isolate([HERE])
+
+    send(Connection.open(cluster.nodes[HERE], ONE), f"{text} RPUSH QUEUE", job, queue, replies.append)
+    cluster.run_for(15)
+
+    assert words_of(replies)[1] == "SKIPPED"
+
+
+class Socket:
+    """Has bytes that the node has not read."""
+
+    marked = 0
+    unread = b"RPUSH q x\r\n"
+
+    def mark(self) -> None:
+        self.marked = len(self.unread)
+
+
+def test_a_push_that_was_still_in_the_socket_is_refused(cluster: Simulation) -> None:
+    job, node, replies = key_of(cluster, SLOW, "job"), cluster.nodes[HERE], []
+    connection = Connection.open(node, ONE)
+    socket = connection.session.input = Socket()
+    cluster.nodes[SLOW].pause()
+    send(connection, "SET JOB 1", job, "", replies.append)
+    connection.send([], [replies.append] * 2)
+
+    for _ in range(2):
+        cluster.run_for(5)
+        node.receive(connection.session, socket.unread)
+        socket.marked = 0
+    cluster.run_for(1)
+
+    assert words_of(replies) == ["UNKNOWN", "SKIPPED", ""]

@@ -15,9 +15,9 @@ from prometheus_client.registry import Collector
 
 from trio_dynomite.admin.document import lag_of
 from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.replies import FAILURES
 from trio_dynomite.server.report.troubles import incident_totals
 from trio_dynomite.server.statistics.durations import BUCKETS, lower_s
-from trio_dynomite.server.statistics.tallies import FAILURES
 
 if TYPE_CHECKING:
     from trio_dynomite.server.server import Server

@@ -52,10 +52,13 @@ cdef class Division:
     cdef list lists  # the replies of each part
     cdef Buffer order  # the part of each reply
     cdef size_t size  # of the replies that this node makes
+    cdef int kinds  # those of the writes that wait (`Row.write_kind`)
+    cdef bytes failure  # the error of the cluster with which one of them has ended
     cdef int missing  # the number of parts that wait
     cdef int find(self, PyObject* route, int need) noexcept
     cdef int part(self, PyObject* route, int need) except -2
     cdef int write(self, Client client, failure_of) except -1
+    cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1
     cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of) except 0
 
 cdef class Bundle:

@@ -20,6 +20,8 @@ from trio_dynomite.native.packed cimport PackedList
 from trio_dynomite.native.requests cimport Request
 from trio_dynomite.native.table cimport Command, Commands
 
+from trio_dynomite.protocol.replies import FAILURES
+
 cdef bytes _NO_QUORUM = b"-TIMEOUT DC_QUORUM: not enough replicas answered in time\r\n"
 
 
@@ -113,8 +115,17 @@ cdef class Division:
                 continue
             if not read_bytes(&data[self.order.data[at]], &reply, &size):
                 raise ValueError(f"reply {at} of {self.order.size} is missing")
+            if size and reply[0] == c"-":
+                self._note_error(self.order.data[at], reply, size)
             client.add_reply(reply, size)
             at += 1
+        return 0
+
+    cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1:
+        """Keep an error if it is one of the cluster, in a part with writes."""
+        cdef int need = self.parts[part].need
+        if (need == AWAY or 0 < need < OF_READS) and reply[:size].startswith(FAILURES):
+            self.failure = reply[:size]
         return 0
 
     cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of) except 0:
@@ -138,6 +149,8 @@ cdef class Division:
             if pieces[piece].at[0] == c"-":
                 replies = [pieces[key].at[:pieces[key].end - pieces[key].at] for key in range(count)]
                 failure = <bytes>failure_of(replies, order[1] != 0)
+                if order[1] and failure.startswith(FAILURES):
+                    self.failure = failure
                 add(out, <const char*>failure, len(failure))
                 return at
         if order[0] == ALL:
@@ -316,6 +329,10 @@ cdef class Client:
     cpdef bint has_work(self) noexcept:
         """Whether the core has requests or replies of this client. Its next bytes must wait behind them."""
         return self.division is not None or self.rest is not None or self.out.size > 0
+
+    def has_input(self) -> bool:
+        """Whether the core keeps bytes of requests that it has not taken."""
+        return bool(self.rest) or self.start.size > 0
 
     cpdef keep(self, bytes data):
         """Keep bytes until all earlier requests have their replies. Then `resume` is called."""

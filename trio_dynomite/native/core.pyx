@@ -264,8 +264,10 @@ cdef class Core:
             self.unshown.append((client.session, data[:at - data]))
         if client.out.size:
             self.answered.append(client)
-        if client.division is not None and not client.division.missing:
-            self._complete(client)
+        if client.division is not None:
+            client.division.kinds |= self.unanswered
+            if not client.division.missing:
+                self._complete(client)
         return self._keep(client, at, wanted, need) if at < self.end else 0
 
     cdef int _keep_time(self, int64_t now_ns) except -1:
@@ -748,6 +750,9 @@ cdef class Core:
             if not client.out.size:
                 self.answered.append(client)
             client.division.write(client, self.failure_of)
+            if client.division.failure is not None and client.item_max is None:
+                client.hand_over()
+                client.session.write_failed(client.division.kinds, client.division.failure)
             if client.rest is not None:
                 self.resumed.append(client)
         client.division = None

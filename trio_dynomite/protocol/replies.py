@@ -23,6 +23,8 @@ FALSE = (b"", b"", b":0\r\n", b"#f\r\n")
 
 _SMALL_BULK_HEADS = [b"$%d\r\n" % n for n in range(1024)]
 _SMALL_INTEGERS = [b":%d\r\n" % n for n in range(1024)]
+FAILURES = (b"-NOREPLICAS", b"-UNKNOWN", b"-TIMEOUT", b"-OVERLOADED", b"-MISCONF")
+"""Errors that mean that the cluster could not run a request, or does not know whether it did."""
 
 
 def bulk(value: bytes) -> bytes:

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.row import Row
 from trio_dynomite.commands.table import find
+from trio_dynomite.coordinator.requests.announcements import depends, of_requests
 from trio_dynomite.errors import TooMuchInputError
 from trio_dynomite.protocol.replies import QUEUED, error
 from trio_dynomite.server.modes import GATED, MONITORING, MULTI, SUBSCRIBED
@@ -27,11 +28,11 @@ _WHILE_SUBSCRIBED = _SUBSCRIBING | {"ping", "quit", "reset"}
 LATE = "LATE the deadline of this connection has passed; nothing was written"
 
 
-def writes(session: Session, row: Row) -> bool:
-    """Whether a command writes. EXEC does if a queued command does."""
+def writes(session: Session, row: Row) -> int:
+    """Return the kinds of a command's writes; 0 if it has none. EXEC has those of the queued commands."""
     if row.name == "exec":
-        return session.transaction is not None and session.transaction.writes
-    return row.write
+        return 0 if session.transaction is None else session.transaction.writes
+    return row.write_kind if row.write else 0
 
 
 def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int) -> bytes | None:
@@ -52,6 +53,11 @@ def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int)
         return refuse(session, row, "ERR Replica can't interact with the keyspace")
     if modes & MULTI and row.name not in AT_ONCE:
         return _queue(session, row, args)
+    if (skipping := session.skipping) is not None:
+        queued = session.transaction
+        requests = queued.requests if queued is not None and row.name == "exec" else [(row, args)]
+        if depends(of_requests(session.server.engine, requests), skipping.kinds):
+            return refuse(session, row, skipping.refusal)
     return None
 
 

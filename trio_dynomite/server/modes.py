@@ -16,6 +16,8 @@ MONITORING = 16
 """MONITOR: it receives every command of the node."""
 GATED = 32
 """Its user has restrictions, so each command is checked."""
+SKIPPING = 1024
+"""A write has failed, and its next commands may have been sent behind it (`skipping.py`)."""
 
 MONITORED = 64
 """Node: a client uses MONITOR."""

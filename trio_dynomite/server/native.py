@@ -42,12 +42,12 @@ from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import Ability
+from trio_dynomite.protocol.replies import FAILURES
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import STREAM_BYTES, TURN_BYTES, Paced
-from trio_dynomite.server.statistics.tallies import FAILURES
 from trio_dynomite.storage.in_core import InCore
 from trio_dynomite.storage.reads import NOT_READ
 

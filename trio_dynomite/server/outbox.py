@@ -6,17 +6,19 @@ A reply that waits for another node takes a place in the queue, and later ones w
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING
 
 from attrs import define, field
 
 from trio_dynomite.coordinator.requests.announcements import Unanswered
 from trio_dynomite.coordinator.requests.lanes import Lanes
-from trio_dynomite.server.statistics.tallies import FAILURES
+from trio_dynomite.protocol.arrays import elements
+from trio_dynomite.protocol.replies import FAILURES
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Batch
+    from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.native.clients import Client
     from trio_dynomite.protocol.pipe import Pipe
@@ -75,6 +77,17 @@ class Outbox:
         self._is_apart = was
         return reply
 
+    def write_failed(self, kinds: int, error: bytes) -> None:
+        """Note that a write whose reply has no place in the queue has failed.
+
+        An empty place stands for it, so that pushes and messages wait until the error is sent."""
+        self._queue.append(Place(self, b"", requests=0, writes=True, failure=error))
+        self.unanswered.add(kinds, None)
+        self.touch()
+
+    def _skip_behind(self, error: bytes) -> None:
+        """Called when the error of a failed write is about to be sent, for protocols with pushes."""
+
     def take_back(self) -> Place:
         """Remove and return the last place of the queue, whose reply does not go to the client."""
         return self._queue.pop()
@@ -124,15 +137,20 @@ class Outbox:
         queue, now_s = self._queue, self.server.engine.turn.mono_s
         late = self.server.statistics.durations.late
         out: list[bytes] = []
+        failure = b""
         while queue and (reply := queue[0].reply) is not None:
             out.append(reply)
             place = queue.popleft()
             if not place.is_blocked:
                 late.append((now_s - place.asked_s, len(place.promised) or place.requests))
+            if place.failure or place.rows:
+                failure = place.failure_of_write() or failure
+        if failure:
+            self._skip_behind(failure)
         if not queue:
             self._queued_pushes = self.unanswered.kinds = 0
-        if out:
-            self.pipe.write(b"".join(out))
+        if data := b"".join(out):
+            self.pipe.write(data)
 
     def push(self, data: bytes) -> None:
         """Send a message that answers no request, such as one of a channel. It keeps its order among the
@@ -187,6 +205,12 @@ class Place:
     """Monotonic time of the turn in which they came."""
     then: Callable[[bytes], None] | None = None
     """Receives the reply instead of the client."""
+    writes: bool = False
+    """Whether it belongs to writes."""
+    rows: Sequence[Row] = ()
+    """The rows of its requests, if each has a result of its own."""
+    failure: bytes = b""
+    """Its reply, if that begins with an error of the cluster. It is also set if the reply is dropped."""
 
     @asked_s.default
     def _now(self) -> float:
@@ -196,6 +220,15 @@ class Place:
     def blocks(self) -> bool:
         """Whether its command is still blocking."""
         return self.is_blocked and self.reply is None
+
+    def failure_of_write(self) -> bytes:
+        """Return the error of the cluster with which one of its writes has ended, if any."""
+        if not self.rows:
+            return self.failure if self.writes else b""
+        if not self.reply or not (self.failure or b"\n-" in self.reply):
+            return b""
+        results = zip(self.rows, elements(b"*\r\n" + self.reply), strict=True)
+        return next((reply for row, reply in results if row.write and reply.startswith(FAILURES)), b"")
 
     def done(self, reply: bytes) -> None:
         """Set the reply. For several writes it is the first one's, or an error that applies to all."""
@@ -209,5 +242,7 @@ class Place:
             self.then(self.reply)
         else:
             if reply.startswith(FAILURES):
+                self.failure = reply
+                self.session.unanswered.route = None  # now pushes on that route must wait, too
                 self.session.server.statistics.tallies.gave_failure(reply, len(promised) or self.requests)
             self.session.touch()

@@ -15,6 +15,7 @@ from trio_dynomite.server.outbox import Outbox, Place
 
 if TYPE_CHECKING:
     from trio_dynomite.native.clients import Client
+    from trio_dynomite.server.skipping import Input
 
 QUEUE_MAX = 2_000
 """Replies that a client may wait for; beyond, its next commands wait until some have come."""
@@ -55,6 +56,8 @@ class _Nowhere:
 class Paced(Outbox):
     """A session that runs commands when it may. Each protocol parses and runs its own."""
 
+    input: Input | None = field(default=None, init=False)
+    """Its socket, if it has one."""
     _backlog: list[Any] = field(factory=list, init=False)
     """Commands that wait."""
     backlog_bytes: int = field(default=0, init=False)

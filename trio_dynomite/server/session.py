@@ -19,19 +19,22 @@ from trio_dynomite.commands.table import QUICK, find, lookup
 from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
 from trio_dynomite.coordinator.replication.wait import Unconfirmed
+from trio_dynomite.coordinator.requests.announcements import refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
+from trio_dynomite.protocol.replies import FAILURES
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import guards, permission
 from trio_dynomite.server.lua import for_nodes
-from trio_dynomite.server.modes import GATED, MONITORED, QUIET, TRACKING
+from trio_dynomite.server.modes import GATED, MONITORED, QUIET, SKIPPING, TRACKING
 from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 from trio_dynomite.server.pubsub import NONE, Subscriptions
+from trio_dynomite.server.skipping import Skipping
 from trio_dynomite.server.tracking import Tracking
 from trio_dynomite.server.transaction import Transaction, databases_of
 
@@ -43,8 +46,9 @@ _CHANGED = RUNS_SCRIPTS | {"copy", "move"}
 """Commands that other nodes are given in another form, in whatever database."""
 _HALF_CLOSE_S = 0.25
 """A client that closes later than this after a blocking command has given up, and must take nothing."""
-_LONG = 256
-"""Shorter replies are not counted: a turn reads 64 KB of commands, which cannot make too many of them."""
+_SHORT = 32
+"""Shorter replies are no errors of the cluster, and are not counted: the 64 KB of commands that a turn reads
+cannot make too many of them."""
 _find_end_of_transaction = re.compile(rb"\*1\r\n\$(?:4\r\nexec|7\r\ndiscard)\r\n", re.IGNORECASE).search
 
 
@@ -100,6 +104,8 @@ class Session(Paced):
     """Keys that come before it in the order of bytes are names themselves."""
     is_secure: bool = False
     """It is connected with TLS."""
+    skipping: Skipping | None = field(default=None, init=False)
+    """Set in the mode SKIPPING."""
 
     new_reader: ClassVar[Callable[[Limits], RequestReader]] = RequestReader
     """Makes what reads its requests."""
@@ -135,6 +141,31 @@ class Session(Paced):
         """Parse requests that the native core has run."""
         return RequestReader(Limits()).feed(data)
 
+    def received(self, data: bytes) -> None:
+        """As in `Paced`."""
+        if self.skipping is not None and self.input is not None and self.input.marked:
+            self.skipping.has_bytes = True
+        Paced.received(self, data)
+
+    def _skip_behind(self, error: bytes) -> None:
+        kinds = self.unanswered.kinds | (0 if self.skipping is None else self.skipping.kinds)
+        if self.client is not None and not self.client.has_work() and (start := self.client.take_start()):
+            self.parse(start)
+        has_bytes = self.client is not None and self.client.has_input()
+        requests = len(self._backlog) + self.reader.is_within
+        self.skipping = Skipping(kinds, refusal_after(error), requests, has_bytes)
+        self.modes |= SKIPPING
+        if self.input is not None:
+            self.input.mark()
+
+    def _count_skipping(self, skipping: Skipping) -> None:
+        """Count a request that was sent behind the failed write, or else end the mode."""
+        if skipping.requests:
+            skipping.requests -= 1
+        elif self.transaction is None:
+            self.skipping = None
+            self.modes &= ~SKIPPING
+
     def parse(self, data: bytes) -> None:
         """Run the commands in bytes that the native core has not taken."""
         mistake: ProtocolError | None = None
@@ -145,6 +176,9 @@ class Session(Paced):
             commands = self.reader.feed(data)
         except ProtocolError as error:
             commands, mistake = getattr(error, "commands_before", []), error
+        if (skipping := self.skipping) is not None and skipping.has_bytes:
+            skipping.has_bytes = False
+            skipping.requests = len(self._backlog) + len(commands) + self.reader.is_within
         if commands:
             self._run_all(commands, len(data))
         if mistake is None and self.modes & GATED:
@@ -177,7 +211,7 @@ class Session(Paced):
 
     def end_of_transaction(self, data: bytes) -> int:
         """As in `Paced`."""
-        found = None if self.transaction is None else _find_end_of_transaction(data)
+        found = None if self.transaction is None or self.skipping else _find_end_of_transaction(data)
         return 0 if found is None else found.end()
 
     @property
@@ -209,15 +243,14 @@ class Session(Paced):
     def _run_each(self, commands: list[list[bytes]], goes_together: bool) -> list[list[bytes]]:
         """Run commands; those from the first on that might go to another node together, if that is wanted."""
         out: list[bytes] = []
-        server, queue, joints, row_of = self.server, self._queue, self.lanes.joints, QUICK.get
-        engine, tallies = server.engine, server.statistics.tallies
-        locate, submit_to = engine.table.locate, engine.submit_to
+        server, engine, queue, joints = self.server, self.server.engine, self._queue, self.lanes.joints
+        row_of, locate, submit_to = QUICK.get, engine.table.locate, engine.submit_to
         is_special, first_renamed = self.modes or server.modes or self._is_late, self._first_renamed
         counts: dict[str, int] = {}
         last: Row | None = None
         since = size_out = number = 0
         rest: list[list[bytes]] = []
-        timed_s, refused, started = tallies.timed_s, engine.counters.refused, perf_counter()
+        timed_s, refused, started = server.statistics.tallies.timed_s, engine.counters.refused, perf_counter()
         for number, args in enumerate(commands):
             row = row_of(args[0])
             if (
@@ -249,6 +282,7 @@ class Session(Paced):
             if reply is None:
                 if last is not None and last.write:
                     self.unanswered.add(last.write_kind, route)
+                    queue[-1].writes = True
                 if self._stall is not None or len(queue) > QUEUE_MAX or engine.load.is_high:
                     self._put_off(commands[number + 1 :])
                     break
@@ -257,9 +291,12 @@ class Session(Paced):
                 queue.append(Place(self, reply))
             else:
                 out.append(reply)
-            if len(reply) > _LONG and (size_out := size_out + len(reply)) > TURN_BYTES:
-                self._put_off(commands[number + 1 :])
-                break
+            if len(reply) > _SHORT:
+                if last is not None and last.write and reply.startswith(FAILURES):
+                    self.write_failed(last.write_kind, reply)
+                if (size_out := size_out + len(reply)) > TURN_BYTES:
+                    self._put_off(commands[number + 1 :])
+                    break
             if self.is_closing:
                 break
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
@@ -307,7 +344,7 @@ class Session(Paced):
         if rows:
             self.last_command = rows[-1].name
             counts = Counter([row.name for row in rows])
-            self._queue[-1].requests = len(rows)
+            self._queue[-1].requests, self._queue[-1].rows = len(rows), rows
             self.server.statistics.tallies.ran_together(counts, perf_counter() - started)
         if rows and (len(self._queue) > QUEUE_MAX or self.server.engine.load.is_high):
             self._put_off(commands[len(rows) :])
@@ -316,15 +353,21 @@ class Session(Paced):
 
     def run(self, args: list[bytes]) -> bytes | None:
         """Run any command; its reply, or None when a place in the queue was taken for it."""
+        if self.skipping is not None:
+            self._count_skipping(self.skipping)
         modes = self.modes | self.server.modes
         try:
             row = lookup(args)
         except CommandError as error:
             return self._unless_muted(guards.refuse_malformed(self, args, str(error)))
-        if (row.write or row.name == "exec") and self._is_late and guards.writes(self, row):
+        kinds = guards.writes(self, row) if row.write or row.name == "exec" else 0
+        if kinds and self._is_late:
+            self.write_failed(kinds, replies.error(guards.LATE))
             return self._unless_muted(guards.refuse(self, row, guards.LATE))
         if not modes:
             reply = self.execute(row, args)
+            if kinds:
+                self._follow_write(kinds, reply)
             # It may have been CLIENT REPLY.
             return self._unless_muted(reply) if self.modes & QUIET else reply
         pushed = self._pushed = []
@@ -334,10 +377,19 @@ class Session(Paced):
             if modes & MONITORED and not is_late:  # EXEC is shown after what it runs
                 self.server.monitors.show(self, row, args, databases_of(self, [(row, args)])[0])
             reply = self._execute_tracked(row, args) if modes & TRACKING else self.execute(row, args)
+            if kinds:
+                self._follow_write(kinds, reply)
         if self.modes & QUIET and row.name not in guards.ALWAYS_HEARD:
             reply = self._unless_muted(reply)
         self._pushed = None
         return self._with_messages(reply, pushed) if pushed else reply
+
+    def _follow_write(self, kinds: int, reply: bytes | None) -> None:
+        """Find out, now or with its reply, whether a write has failed."""
+        if reply is None:
+            self._queue[-1].writes = True
+        elif reply.startswith(FAILURES):
+            self.write_failed(kinds, reply)
 
     def execute(self, row: Row, args: list[bytes]) -> bytes | None:
         """Run a command that nothing stands in the way of; count and time it."""
@@ -417,7 +469,7 @@ class Session(Paced):
                 return None
             writes, spreads = row.write, row.spread is Spread.KEYSPACE
             if row.name == "exec" and self.transaction is not None:
-                writes, spreads = self.transaction.writes, self.transaction.spreads
+                writes, spreads = bool(self.transaction.writes), self.transaction.spreads
             if spreads and self.is_fetched_for and self.is_waiting:
                 return lambda: self.is_waiting
             is_apart = spreads or row.gather is not Gather.NO or row.blocking is not None

@@ -50,7 +50,8 @@ class Transaction:
     """Their approximate memory."""
     is_dirty: bool = False
     """Whether a command was refused while queueing, so that EXEC will refuse everything."""
-    writes: bool = False
+    writes: int = 0
+    """The `Row.write_kind` of its writes, combined."""
     spreads: bool = False
     """Whether it has a command on all keys."""
 
@@ -58,7 +59,7 @@ class Transaction:
         """Queue a request."""
         self.requests.append((row, args))
         self.size += sum([len(arg) + ARGUMENT_BYTES for arg in args])
-        self.writes = self.writes or row.write
+        self.writes |= row.write_kind if row.write else 0
         self.spreads = self.spreads or row.spread is Spread.KEYSPACE
 
 

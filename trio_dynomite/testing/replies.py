@@ -12,7 +12,7 @@ LOCAL = DURABLE[:2]
 """The levels that need only the client's own datacenter."""
 PATIENCE_S = 6.0
 """Seconds after which a client stops waiting. The outcome of its request is then unknown."""
-_UNDONE = (b"-NOREPLICAS", b"-OVERLOADED", b"-TIMEOUT", b"-MISCONF")
+_UNDONE = (b"-NOREPLICAS", b"-OVERLOADED", b"-TIMEOUT", b"-MISCONF", b"-SKIPPED")
 
 
 class Result(enum.Enum):
@@ -31,6 +31,6 @@ def result_of(reply: bytes) -> Result:
     """The outcome that a reply reports. b"" means that no reply arrived."""
     if not reply or reply.startswith(b"-UNKNOWN"):
         return Result.UNKNOWN
-    if reply.startswith(_UNDONE):
+    if reply.startswith(_UNDONE) or reply.startswith(b"-EXECABORT Transaction discarded because of: SKIPPED"):
         return Result.UNDONE
     return Result.WRONG if reply.startswith(b"-") else Result.DONE

@@ -15,9 +15,7 @@ _KEY = rb"KEYS\[\w+\]"
 _API = re.compile(rb"\b(?:redis|server)\b(?!\.(?!p?call\b)\w)")
 """Any use of the table with the functions, except of one that runs no command."""
 _CALL = re.compile(rb"""\w+\.p?call\s*\(\s*(['"])(\w+)\1\s*(?:,\s*(%b|\w+)\s*([,)]))?""" % _KEY)
-_TEXT = re.compile(
-    rb"""(?:--)?\[(=*+)\[.*?(?:\]\1\]|\Z)|--[^\r\n]*+|(['"])(?:\\.|(?!\2).)*+\2?""", re.DOTALL
-)
+_TEXT = re.compile(rb"""(?:--)?\[(=*+)\[.*?(?:\]\1\]|\Z)|--[^\r\n]*+|(['"])(?:\\.|(?!\2).)*+\2?""", re.DOTALL)
 """A comment or a string."""
 _OTHER_USE = re.compile(
     rb"(?<!#)(?<!\bin pairs\()(?<!\bin ipairs\()\bKEYS\b(?!\[\w+\])|\b(?:_G|getfenv|loadstring|load)\b"

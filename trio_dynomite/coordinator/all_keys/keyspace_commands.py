@@ -45,9 +45,7 @@ if TYPE_CHECKING:
 _SYNTAX = replies.error(SYNTAX)
 _COUNT_DEFAULT = 10
 _FLUSHES = frozenset(["flushall", "flushdb"])
-_NO_LIST = replies.error(
-    "ERR this cluster's storage cannot list its keys (memcached, or a plain cache)"
-)
+_NO_LIST = replies.error("ERR this cluster's storage cannot list its keys (memcached, or a plain cache)")
 
 
 def submit(walker: Walker, row: Row, args: list[bytes], caller: Caller) -> bytes | None:

@@ -27,6 +27,7 @@ from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.coordinator.requests import primary_reads
+from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import (
     BEHIND,
     BLOCKED_BY_LOAN,
@@ -47,7 +48,7 @@ from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_lim
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.replies import error
+from trio_dynomite.protocol.replies import FAILURES, error
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
@@ -99,6 +100,8 @@ class Joint(Request):
     reading: Route | None = None
     tag: bytes = b""
     """A key with the hash tag that it uses, if it has declared no key."""
+    refusal: str = ""
+    """Its error instead of another attempt, if it may announce an earlier write that has failed."""
 
     def wait(self, reading: Route | None = None) -> Waiter:
         """Take the reply of the attempt."""
@@ -112,6 +115,9 @@ class Joint(Request):
 
     def start(self, after: bytes = b"") -> None:
         """Try it at the primary of its keys, or send it to the borrower, behind the attempt `after`."""
+        if self.refusal:
+            self._finish(error(self.refusal))
+            return
         spanning, self.attempt = self.spanning, self.spanning.next_attempt()
         names = b"%b %b" % (self.attempt, after)
         if self.script:
@@ -173,7 +179,14 @@ class Joint(Request):
             counters.spanning += 1
         if is_unknown(reply) and only_reads(self.row, self.args):
             reply = _LOST_READ
-        self.reply, joints = reply, self.client.joints
+        self._finish(reply)
+
+    def _finish(self, reply: bytes) -> None:
+        self.reply, spanning, joints = reply, self.spanning, self.client.joints
+        if self.row.write and reply.startswith(FAILURES):
+            for later in list(joints)[joints.index(self) + 1 :]:  # only scripts follow
+                if later.row.write and of_script(spanning.router, later.args):
+                    later.refusal = refusal_after(reply)
         joints.remove(self)
         if joints and joints[0].is_held:
             joints[0].is_held = False

@@ -1,7 +1,8 @@
 """Decide whether a push or a message must wait for the earlier writes of its connection.
 
 Another client acts on an **announcement**, so what was written before must be readable by then. Requests on
-different routes run in parallel, so an announcement waits until the earlier writes have their replies.
+different routes run in parallel, so an announcement waits until the earlier writes have their replies. If
+one of them fails, it is refused (`server/skipping.py`).
 """
 
 from __future__ import annotations
@@ -48,11 +49,10 @@ class Unanswered:
     def hold(self, announces: int, route: Route | None) -> bool:
         """Whether an announcement must wait.
 
-        Pushes of one kind do not wait for each other. On one route, all replicas keep the order anyway, and
-        the reply to a pop waits for the copy on its node. That of XREAD does not, and a script may call XADD.
+        On one route, all replicas keep the order anyway, and the reply to a pop waits for the copy on its
+        node. That of XREAD does not, and a script may call XADD.
         """
-        has_one_kind = not announces & (announces - 1)
-        if not announces or not self.kinds & ~(announces if has_one_kind else announces & MESSAGE):
+        if not depends(announces, self.kinds):
             return False
         if route is None or route is not self.route:
             return True
@@ -68,10 +68,33 @@ class Unanswered:
 
     def hold_requests(self, router: Router, requests: Requests) -> bool:
         """Like `hold`, for any requests that run together."""
-        kinds = 0
-        for row, args in requests:
-            kinds |= of_script(router, args) if row.write and _runs_script(row) else row.announces
+        kinds = of_requests(router, requests)
         return bool(kinds) and self.hold(kinds, _route_of(router, requests))
+
+
+def depends(announces: int, kinds: int) -> bool:
+    """Whether an announcement depends on earlier writes of these kinds. Pushes of one kind do not."""
+    has_one_kind = not announces & (announces - 1)
+    return bool(announces and kinds & ~(announces if has_one_kind else announces & MESSAGE))
+
+
+def refusal_after(error: bytes) -> str:
+    """Return the error for an announcement behind a write that has ended with `error`.
+
+    It is not TRYAGAIN, on which libraries would repeat the push without the write."""
+    cause = error[1:].split(maxsplit=1)[0].decode("ascii", "replace")
+    return (
+        f"SKIPPED an earlier write of this pipeline has failed with {cause}, and this request may"
+        " announce it; nothing was done, send both again"
+    )
+
+
+def of_requests(router: Router, requests: Requests) -> int:
+    """Return what requests that run together may announce."""
+    kinds = 0
+    for row, args in requests:
+        kinds |= of_script(router, args) if row.write and _runs_script(row) else row.announces
+    return kinds
 
 
 def of_script(router: Router, args: list[bytes]) -> int:

@@ -7,8 +7,10 @@ itself.
 
 from __future__ import annotations
 
+import fcntl
 import socket
 import struct
+import termios
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
@@ -78,6 +80,8 @@ class Channel:
     """The client for the native core, if that may serve it."""
     answers_first: Callable[[], bool] = lambda: False
     """Called when the other side sends no more. Returns whether the handler closes the channel later."""
+    marked: int = 0
+    """The bytes of the last `mark` that the handler has not finished with."""
     is_closed: bool = False
     _closing: bool = False
 
@@ -105,7 +109,7 @@ class Channel:
         if self.client is not None and self.waits_for_core():
             return
         try:
-            size = self.sock.recv_into(_buffer)
+            size = self.sock.recv_into(_buffer, self.marked and min(self.marked, _READ_BYTES))
         except BlockingIOError:
             return
         except OSError as error:
@@ -114,8 +118,15 @@ class Channel:
         if size:
             self.traffic.received += size
             self.handler.received(bytes(_view[:size]))
+            if self.marked:
+                self.marked -= size
         elif not self.answers_first():
             self.close(Lost("closed by the other side"))
+
+    def mark(self) -> None:
+        """Mark the bytes that have arrived and are not read yet. They are read apart from later ones."""
+        if not self.is_closed:
+            (self.marked,) = struct.unpack("i", fcntl.ioctl(self.fd, termios.FIONREAD, bytes(4)))
 
     def waits_for_core(self) -> bool:
         """Pause reading if the native core has work of this client, which the connection's end would drop."""

@@ -14,8 +14,8 @@ from typing import Protocol
 
 from attrs import define, field
 
-FAILURES = (b"-NOREPLICAS", b"-UNKNOWN", b"-TIMEOUT", b"-OVERLOADED", b"-MISCONF")
-"""Errors that mean that the cluster could not run a request, or does not know whether it did."""
+from trio_dynomite.protocol.replies import FAILURES
+
 _ERRORS_MAX = 128
 """Different first words of errors that are counted; scripts may make up as many as they like."""
 

@@ -161,3 +161,15 @@ def test_closing_the_hub_closes_every_channel_once(line: Line) -> None:
 
     assert len(line.handler.ends) == 1
     assert line.is_at_an_end()
+
+
+def test_marked_bytes_are_read_apart_from_later_ones(line: Line) -> None:
+    line.send(b"early")
+    line.channel.mark()
+    line.send(b"late")
+    assert line.channel.marked == 5
+
+    line.turn()
+    assert (line.handler.got, line.channel.marked) == (b"early", 0)
+    line.turn()
+    assert line.handler.got == b"earlylate"
