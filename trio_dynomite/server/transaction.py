@@ -4,7 +4,8 @@ The coordinator runs the commands on keys as one atomic unit and returns one arr
 answers itself (PING, PUBLISH, CLIENT…) run after that has succeeded, so that a refused transaction has no
 effect at all, and their replies are inserted. A command on all keys (FLUSHALL, DBSIZE) cannot be atomic,
 because its keys are on all nodes. It runs in its turn, between two atomic units. SELECT applies to the
-commands queued after it, and to the session once EXEC has run.
+commands queued after it, and to the session once EXEC has run. EVALSHA gets its script from an earlier
+SCRIPT LOAD of the transaction, although that runs later.
 """
 
 from __future__ import annotations
@@ -13,6 +14,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 from functools import partial
+from hashlib import sha1
 from time import perf_counter
 from typing import TYPE_CHECKING
 
@@ -20,6 +22,7 @@ from attrs import define, field
 
 from trio_dynomite.access import gate
 from trio_dynomite.commands.row import Row, Spread
+from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
@@ -38,6 +41,7 @@ Request = tuple[Row, list[bytes]]
 
 AT_ONCE = frozenset(["multi", "exec", "discard", "watch", "quit", "reset"])
 """Commands that are not queued after MULTI."""
+_WITH_SOURCE = {"evalsha": b"eval", "evalsha_ro": b"eval_ro"}
 _NULLS = (b"*-1\r\n", b"_\r\n")
 
 
@@ -180,6 +184,14 @@ class Execution:
     _databases: list[int] = field(init=False)
     """The database of each request."""
 
+    _loads: dict[bytes, tuple[int, bytes]] = field(init=False)
+    """By SHA-1, the index of the first SCRIPT LOAD of a script, and its source."""
+
+    @_loads.default
+    def _find_loads(self) -> dict[bytes, tuple[int, bytes]]:
+        loads = [(at, args[2]) for at, (row, args) in enumerate(self.requests) if row.name == "script|load"]
+        return {sha1(source).hexdigest().encode(): (at, source) for at, source in reversed(loads)}
+
     @_databases.default
     def _find_databases(self) -> list[int]:
         return databases_of(self.session, self.requests)
@@ -233,8 +245,19 @@ class Execution:
         watched, self.watched = self.watched, []
         if not step and not watched:
             return lambda: array([])
-        requests, databases = [self.requests[at] for at in step], [self._databases[at] for at in step]
+        requests, databases = [self._for_step(at) for at in step], [self._databases[at] for at in step]
         return lambda: _submit(session, requests, databases, watched)
+
+    def _for_step(self, at: int) -> Request:
+        """Return a request on keys; EVAL instead of EVALSHA if the script is yet to be loaded."""
+        row, args = self.requests[at]
+        load_at, source = (
+            self._loads.get(args[1].lower(), (at, b"")) if row.name in _WITH_SOURCE else (at, b"")
+        )
+        if load_at >= at or load_at in self._replies or self._refusal(load_at) is not None:
+            return row, args
+        args = [_WITH_SOURCE[row.name], source, *args[2:]]
+        return lookup(args), args
 
     def _execute(self, at: int) -> bytes | None:
         session, (row, args) = self.session, self.requests[at]
