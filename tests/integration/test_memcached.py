@@ -267,11 +267,13 @@ def test_quorum_writes_survive_a_kill(make_cluster: MakeCluster) -> None:
 
 
 def test_unreachable_level_gives_a_server_error(make_cluster: MakeCluster) -> None:
-    cluster = make_cluster(sections={"consistency": {"read": QUORUM, "write": QUORUM}})
+    """The level is raised while the client is connected, and has been served by the native core."""
+    cluster = make_cluster()
     first, *others = cluster
     key = key_led_by(cluster, first)
     over = classic(first)
     assert over.set(key, b"v")
+    assert first.command("CONFIG", "SET", "read-consistency", QUORUM, "write-consistency", QUORUM) == b"OK"
     for node in others:
         node.kill()
     wait_until(lambda: not any(first.sees(node.name) for node in others), "the others are missed")

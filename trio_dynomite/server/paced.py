@@ -125,6 +125,10 @@ class Paced(Outbox):
         self.client.keep_back(data[end:])
         return b""
 
+    def follow_levels(self) -> None:
+        """Take the node's consistency levels, unless the client has chosen its own."""
+        raise NotImplementedError
+
     def describe(self, client: Client) -> None:
         """Tell the native core the terms of its requests."""
         raise NotImplementedError

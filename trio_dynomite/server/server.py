@@ -83,7 +83,7 @@ class Server:
     """Makes snapshots or backups, if the storage has any."""
     session_kind: type[Session] = Session
     sessions: dict[int, Session] = field(factory=dict)
-    item_sessions: Collection[Outbox] = ()
+    item_sessions: Collection[Paced] = ()
     """Those of memcached's clients."""
     statistics: Statistics = field(init=False)
     work: Work = field(init=False)
@@ -318,8 +318,7 @@ class Server:
         """Change the levels of this node's sessions, but for those whose client chose its own."""
         self.read_level, self.write_level = read, write
         self.sentinel.look()
-        for session in self.sessions.values():
+        for session in [*self.sessions.values(), *self.item_sessions]:
+            session.follow_levels()
             if session.client is not None:
-                session.client.is_free = False
-            if not session.levels_chosen:
-                session.read_level, session.write_level = read, write
+                session.client.is_free = False  # the core has a copy of the old levels

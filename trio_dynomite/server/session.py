@@ -129,6 +129,11 @@ class Session(Paced):
             self.client.is_free = False
         self.modes = self.modes & ~GATED if user.is_all else self.modes | GATED
 
+    def follow_levels(self) -> None:
+        """As in `Paced`."""
+        if not self.levels_chosen:
+            self.read_level, self.write_level = self.server.read_level, self.server.write_level
+
     def describe(self, client: Client) -> None:
         """Tell the native core the terms of its requests."""
         assert self.server.native is not None

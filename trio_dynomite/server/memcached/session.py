@@ -57,6 +57,10 @@ class MemcachedSession(Paced):
         """As in `Paced`."""
         return self.reader.take_start(most)
 
+    def follow_levels(self) -> None:
+        """As in `Paced`. These clients cannot choose."""
+        self.read_level, self.write_level = self.server.read_level, self.server.write_level
+
     def describe(self, client: Client) -> None:
         """Tell the native core the terms of its requests."""
         client.read_level, client.write_level, client.resp = self.read_level, self.write_level, self.resp
