@@ -126,6 +126,55 @@ def test_wiped_nodes_that_restart_delete_no_keys_of_others(wiped: str, seeds: st
     assert_whole(simulation)
 
 
+def test_wiped_node_is_no_quorum_while_its_seeds_are_stopped() -> None:
+    simulation = on_disks()
+    stop_around_writes(simulation)
+    simulation.nodes["a"].disk = None
+    simulation.give_disks()
+
+    for _ in range(2):
+        start(simulation, "a", 5.0)
+        assert simulation.ask("a", Level.DC_ONE, b"SET", b"other", b"v") == OK
+        for request in ([b"GET", KEYS[0]], [b"APPEND", KEYS[0], b"alone"]):
+            reply = simulation.ask("a", Level.DC_QUORUM, *request)
+            assert reply.startswith(b"-NOREPLICAS")
+            assert b"cluster.seeds" in reply
+        simulation.crash("a")
+
+    start(simulation, "abc")
+    assert_whole(simulation)
+
+
+@pytest.mark.parametrize("remedy", ["a seed starts", "the seeds are deleted", "the loss is accepted"])
+def test_first_node_of_a_new_cluster_gets_its_quorum(remedy: str) -> None:
+    simulation = on_disks(names="a")
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"v").startswith(b"-NOREPLICAS")
+    node = simulation.nodes["a"]
+
+    if remedy == "a seed starts":
+        simulation.add(a_node("b", "rack-b"), seeds=list("abc"))
+        start(simulation, "b", 5.0)
+    else:
+        simulation.crash("a")
+        if remedy == "the seeds are deleted":
+            node.seeds = ["a"]
+        else:
+            node.settings = evolve(node.settings, storage=evolve(node.settings.storage, accept_loss=True))
+        start(simulation, "a", 5.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"v") == OK
+
+
+def test_single_node_keeps_its_quorum_with_a_seed_that_is_yet_to_start() -> None:
+    simulation = on_disks(seeds="a", names="a")
+    simulation.crash("a")
+    simulation.nodes["a"].seeds = ["a", "b"]
+
+    start(simulation, "a", 5.0)
+
+    assert simulation.ask("a", Level.DC_QUORUM, b"SET", b"k", b"v") == OK
+
+
 @pytest.mark.parametrize(
     ("wiped", "key", "size"), [("a", b"k", 1), ("b", b"k", 1), ("c", b"k", 5000), ("a", b"other", 1)]
 )
@@ -137,7 +186,7 @@ def test_list_that_a_wiped_node_replaces_is_reported(wiped: str, key: bytes, siz
     simulation.nodes[wiped].disk = None
     simulation.give_disks()
     start(simulation, wiped, 4.0)
-    assert simulation.ask(wiped, Level.DC_QUORUM, b"RPUSH", key, b"new") == b":1\r\n"
+    assert simulation.ask(wiped, Level.DC_ONE, b"RPUSH", key, b"new") == b":1\r\n"
 
     start(simulation, "abc".replace(wiped, ""), 3.0)
     assert simulation.ask(wiped, Level.DC_QUORUM, b"RPUSH", key, b"later") == b":2\r\n"
@@ -361,7 +410,7 @@ def test_handoff_keeps_keys_that_are_older_than_the_cutoffs_of_a_node_that_ran_a
     simulation = in_one_rack(seeds="ab")
     start(simulation, "a", 4.0)
     for key in KEYS:
-        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+        assert simulation.ask("a", Level.DC_ONE, b"SET", key, b"paid") == OK
     simulation.crash("a")
     start(simulation, "b", 4.0)
     make_tombstones(simulation, "b")
@@ -382,7 +431,7 @@ def test_no_cutoff_passes_a_late_node_that_stops_before_its_handoff(has_deletion
     simulation = in_one_rack(seeds="ab")
     start(simulation, "a", 4.0)
     for key in KEYS:
-        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"paid") == OK
+        assert simulation.ask("a", Level.DC_ONE, b"SET", key, b"paid") == OK
     simulation.crash("a")
     start(simulation, "b", 4.0)
     make_tombstones(simulation, "b")

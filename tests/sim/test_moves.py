@@ -33,7 +33,7 @@ def cluster(*racks: int, repair: Repair = QUICKLY, tokens: tuple[int, ...] | Non
     """A cluster with seeds and disks, which has `KEYS`."""
     simulation = Simulation(layout(racks or [1, 1, 1], repair=repair), 1)
     for node in simulation.settings.nodes:
-        simulation.add(evolve(node, tokens=tokens), [A, B])
+        simulation.add(evolve(node, tokens=tokens), [A] if len(racks) == 1 else [A, B])
     simulation.give_disks()
     for made in simulation.nodes.values():
         made.start()

@@ -107,9 +107,9 @@ def test_restored_node_keeps_what_it_has_counted_alone() -> None:
 def test_backup_from_before_the_cluster_has_grown_brings_no_deleted_keys_back() -> None:
     simulation = on_disks(seeds="ab", names="a")
     for key in (STRING, OTHER):
-        assert simulation.ask("a", Level.DC_QUORUM, b"SET", key, b"v") == OK
+        assert simulation.ask("a", Level.DC_ONE, b"SET", key, b"v") == OK
     backup = back_up(simulation, "a")
-    assert simulation.ask("a", Level.DC_QUORUM, b"DEL", STRING) == b":1\r\n"
+    assert simulation.ask("a", Level.DC_ONE, b"DEL", STRING) == b":1\r\n"
     simulation.run_for(5.0)
     for name in "bc":
         simulation.add(a_node(name, f"rack-{name}"), seeds=["a"])

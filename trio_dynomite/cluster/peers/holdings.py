@@ -66,6 +66,8 @@ class Holdings:
     """The ranges of former rings that peers remember. Used without a `ring`."""
     elders: set[str] = field(factory=set)
     """Nodes that were members before this one, so that they may have its ranges. Used without a `ring`."""
+    is_guess: bool = False
+    """The node has begun `ring` alone, and no seed has answered since. It may be a wiped member."""
     is_behind: bool = False
     """The node may lack writes that it has acknowledged in an earlier run."""
     has_caught_up: bool = False
@@ -92,7 +94,7 @@ class Holdings:
         if stored and "ring" in stored:
             nodes = [decode_member(packed).node for packed in stored["ring"]]
             self.owner, self.ring = stored["owner"], View.of(nodes, view.partitioner)
-            self.former_ring = self.ring
+            self.former_ring, self.is_guess = self.ring, stored.get("is_guess", False)
         elif stored is None and store.is_restored:
             own = {slot for part in self.missing(view) for slot in part.slots}
             used = {slot for slot, records in enumerate(store.records) if len(records)}
@@ -104,7 +106,7 @@ class Holdings:
         if self.ring is None:
             return {"is_behind": self.is_behind, "elders": sorted(self.elders), "told": sorted(self.told)}
         ring = [encode_member(Member.of(node, 0)) for node in self.ring.nodes.values()]
-        return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind}
+        return {"owner": self.owner, "ring": ring, "is_behind": self.is_behind, "is_guess": self.is_guess}
 
     def ranges_before(self, ring: int) -> list[FormerRange]:
         """The ranges of the last ring that this node remembers, other than the one with this number."""

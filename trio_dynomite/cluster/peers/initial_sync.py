@@ -48,6 +48,9 @@ def _finish(roster: Roster) -> None:
     roster.replica.regained.clear()
     roster.holdings.waits_for = ""
     missing = roster.holdings.missing(roster.own.view) if roster.unsaved.save is not None else []
+    if roster.holdings.ring is None:
+        # Its seeds are taken to be like this node: if they are stopped, only a disk keeps their data.
+        roster.holdings.is_guess = roster.identity.is_durable and roster.members.may_lack_others
     roster.holdings.complete(roster.own.view)
     check_quorums(roster)
     roster.identity.keep()
@@ -63,6 +66,9 @@ def _finish(roster: Roster) -> None:
 def check_quorums(roster: Roster) -> None:
     """Decide whether this node counts for quorums, and report a change to its peers."""
     own, holdings = roster.own, roster.holdings
+    if holdings.is_guess and (roster.settings.accepts_loss or not roster.members.may_lack_others):
+        holdings.is_guess = False
+        roster.identity.keep()
     reason, is_catching_up = roster.members.no_quorum, False
     if holdings.is_behind and (own.has_all_data or roster.has_served):
         read = holdings.read | {peer.name for peer in roster.peers.values() if peer.was_learned}

@@ -46,6 +46,10 @@ UNKNOWN_CLUSTER = (
     "needs the other nodes, which this node's data of an older version does not name: start one of them, or"
     " start this node once without cluster.seeds if there are none"
 )
+UNANSWERED_SEEDS = (
+    "needs the other nodes of cluster.seeds, which may have data that this new or wiped node lacks: start one"
+    " of them, or delete them from cluster.seeds"
+)
 Address = tuple[str, int]
 """Host and peer port."""
 
@@ -339,7 +343,9 @@ class Members:
 
     @property
     def no_quorum(self) -> str | None:
-        """Why there is no quorum while this node has a cluster's data, and cannot count its replicas."""
+        """Why there is no quorum while this node cannot count its replicas."""
+        if self.roster.holdings.is_guess:
+            return UNANSWERED_SEEDS
         return UNKNOWN_CLUSTER if self._lacks_members and self.may_lack_others else None
 
     def is_displaced(self, peer: Peer) -> bool:
