@@ -10,6 +10,7 @@ import socket
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from random import Random
+from weakref import WeakSet
 
 from attrs import define
 
@@ -22,7 +23,8 @@ from trio_dynomite.testing.local import LocalCluster, wait_until
 from trio_dynomite.topology.partitioner import redis_slot
 
 TAG = b"{same}"
-LEVELS = ["DC_QUORUM", "DC_SAFE_QUORUM", "DC_EACH_SAFE_QUORUM"]
+EVERYWHERE = "DC_EACH_SAFE_QUORUM"
+LEVELS = ["DC_QUORUM", "DC_SAFE_QUORUM", EVERYWHERE]
 FIELDS = (b"FIELDS", b"6", b"f", b"g", b"h", b"7", b"", b"\x00\r\n")
 READINGS: dict[bytes, list[Request]] = {
     b"+string": [(b"GET",)],
@@ -36,6 +38,8 @@ READINGS: dict[bytes, list[Request]] = {
 """What shows all that a key of each type holds; the key follows the name, or XINFO's subcommand."""
 TOGETHER = {key: TAG + key for key in KEYS_OF_ALL}
 APART = {key: key for key in KEYS_OF_ALL} | {b"m": b"n"}
+_EMPTY = WeakSet[LocalCluster]()
+"""The clusters whose last conversation ended well, and whose keys were deleted then."""
 
 
 @define
@@ -45,35 +49,40 @@ class ClusterSubject:
     nodes: list[Connection]
     copies: list[Connection]
     rng: Random
-    is_compared: bool = False
-    """The last conversation has left both sides with the same keys."""
+    cluster: LocalCluster
 
     def __call__(self, *args: bytes) -> bytes:
         """The raw reply of some node."""
         return self.rng.choice(self.nodes)(*args)
 
     def begin(self, valkey: Connection, level: str, seed: int) -> None:
-        """No keys on either side, and everybody in one database; chance begins anew."""
-        self._choose("DC_EACH_SAFE_QUORUM")  # all copies are empty then
-        if self.is_compared:
-            self._delete_keys_of(valkey)
-        else:
+        """No keys on either side, and then as `join`."""
+        if self.cluster not in _EMPTY:
+            self._choose(EVERYWHERE)
             wait_until(lambda: self(b"FLUSHALL") == b"+OK\r\n", "the cluster is empty")
-        self.is_compared = False
+        _EMPTY.discard(self.cluster)
         assert valkey(b"FLUSHALL") == b"+OK\r\n"
+        self.join(valkey, level, seed)
+
+    def join(self, valkey: Connection, level: str, seed: int) -> None:
+        """Everybody in one database; chance begins anew."""
         self.rng.seed(seed)
         self._choose(level)
         database = b"%d" % self.rng.choice([0, 1, 15])
         for connection in (*self.nodes, *self.copies, valkey):
             assert connection(b"SELECT", database) == b"+OK\r\n"
 
-    def _delete_keys_of(self, valkey: Connection) -> None:
-        """A flush writes to every slot of every engine, which takes longer than a conversation."""
+    def end(self, valkey: Connection) -> None:
+        """Delete the keys that both sides have, so that the next conversation needs no flush.
+
+        A flush writes to every slot of every engine, which takes longer than a conversation."""
+        self._choose(EVERYWHERE)
         node = self.nodes[0]
         for database in re.findall(rb"db(\d+):keys", valkey(b"INFO", b"keyspace")):
             assert node(b"SELECT", database) == valkey(b"SELECT", database) == b"+OK\r\n"
             for key in parsed(valkey(b"KEYS", b"*")):
                 assert node(b"DEL", key).startswith(b":")
+        _EMPTY.add(self.cluster)
 
     def _choose(self, level: str) -> None:
         for node in self.nodes:
@@ -91,7 +100,7 @@ def connected(
         ]
         for connection in nodes + copies:
             connection(b"HELLO", b"%d" % resp)
-        yield ClusterSubject(nodes, copies, Random(1))
+        yield ClusterSubject(nodes, copies, Random(1), cluster)
 
 
 def _wire(host: str, port: int) -> socket.socket:
@@ -123,7 +132,7 @@ def run_both(subject: ClusterSubject, valkey: Connection, request: Request) -> N
 
 
 def assert_same_copies(subject: ClusterSubject, valkey: Connection, keys: list[bytes]) -> None:
-    """Every node's own copy of some keys is soon the same, and what Valkey has."""
+    """Every node's own copy of some keys is soon the same, and what Valkey has. Ends the conversation."""
     requests = readings(valkey, keys)
     copies = list[list[bytes]]()
 
@@ -135,7 +144,7 @@ def assert_same_copies(subject: ClusterSubject, valkey: Connection, keys: list[b
     wait_until(agree, f"all copies of {keys} agree", timeout_s=5)
     for request, ours, theirs in zip(requests, copies[0], valkey.pipeline(requests), strict=True):
         assert_same(request, ours, theirs)
-    subject.is_compared = True
+    subject.end(valkey)
 
 
 def readings(server: Connection, keys: list[bytes]) -> list[Request]:

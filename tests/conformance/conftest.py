@@ -9,6 +9,7 @@ from tests.clusters import PatientCluster
 from tests.conformance.cluster_subject import ClusterSubject, connected
 from tests.conformance.oracle import Connection
 from tests.conformance.subjects import MakeSubject, memory_subject
+from tests.integration import forking
 from trio_dynomite.testing.local import LocalCluster
 
 
@@ -46,7 +47,7 @@ def whole_cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[LocalClu
     folder = tmp_path_factory.mktemp("mixed")
     sections = {"storage": {"path": str(folder)}}
     engines = [engine for engine in ("memory", "rocksdb", "redis") for _ in range(2)]
-    with PatientCluster({"dc1": [2, 2, 2]}, sections, engines=engines) as cluster:
+    with forking.for_nodes(), PatientCluster({"dc1": [2, 2, 2]}, sections, engines=engines) as cluster:
         yield cluster
 
 

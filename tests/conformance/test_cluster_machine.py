@@ -130,8 +130,9 @@ class Mix(RuleBasedStateMachine):
     @initialize(level=st.sampled_from(LEVELS), seed=st.integers(0, 2**32), swarm=SWARMS)
     def begin(self, level: str, seed: int, swarm: list[st.SearchStrategy[Request]]) -> None:
         self.requests = st.one_of(swarm).filter(lambda drawn: drawn[0].upper() not in LEFT_OUT)
-        for pair in self.pairs:
-            pair.ours.begin(pair.theirs, level, seed)
+        first, second = self.pairs
+        first.ours.begin(first.theirs, level, seed)
+        second.ours.join(second.theirs, level, seed)
 
     @rule(who=WHO, data=st.data(), keys=st.sampled_from([TOGETHER, TOGETHER, APART]))
     def ask(self, who: int, data: st.DataObject, keys: dict[bytes, bytes]) -> None:

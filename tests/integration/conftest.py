@@ -14,9 +14,7 @@ from trio_dynomite.testing.local import LocalCluster, Sections
 @pytest.fixture(scope="session", autouse=True)
 def _template() -> Iterator[None]:
     """Start nodes quickly."""
-    forking.template()  # before a test changes the environment
-    with pytest.MonkeyPatch.context() as patch:
-        patch.setattr(local, "LAUNCH", forking.launch)
+    with forking.for_nodes():
         yield
 
 

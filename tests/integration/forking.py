@@ -110,6 +110,17 @@ def launch(
     return _fork(template(**early), request, {1: log, 2: log} | {fd: fd for fd in fds})
 
 
+@contextmanager
+def for_nodes() -> Iterator[None]:
+    """Inside the block, clusters start their nodes with `launch`."""
+    template()  # before a test changes the environment
+    usual, local.LAUNCH = local.LAUNCH, launch
+    try:
+        yield
+    finally:
+        local.LAUNCH = usual
+
+
 @define
 class Command:
     """A command that runs. Its output can be read meanwhile."""
