@@ -11,7 +11,7 @@ import hiredis
 
 from trio_dynomite.client.commands import WATCH, Command
 from trio_dynomite.client.errors import ConnectionError, OutcomeUnknown
-from trio_dynomite.client.refusals import is_refusal
+from trio_dynomite.client.refusals import SKIPPED, is_refusal
 
 if TYPE_CHECKING:
     from trio_dynomite.client.link import Link
@@ -324,8 +324,15 @@ class Part(Call):
                 used.add(place)
                 if not command.is_read:
                     written.add(place)
+        found.reverse()
+        if skipped := {index for index in found if SKIPPED.match(self.refusals.get(index, ""))}:
+            # A push may announce any write before it, so they go together, unless one of them stays failed.
+            before = {index for index in self.indices if index < max(skipped)}.difference(found)
+            if self.at == self.count and first_error([replies[index] for index in before]) is None:
+                return [found]
+            found = [index for index in found if index not in skipped]
         groups: dict[object, list[int]] = {}
-        for index in reversed(found):
+        for index in found:
             is_asked = self.refusals.get(index, "").startswith("ASK ")  # ASKING is valid for one command
             groups.setdefault((index,) if is_asked else requests[index][1], []).append(index)
         return list(groups.values())

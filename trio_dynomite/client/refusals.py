@@ -9,6 +9,8 @@ from trio_dynomite.client.topology import Topology
 REDIRECTION = re.compile(r"(?P<word>MOVED|ASK) (?P<slot>\d+) (?P<host>\S*):(?P<port>\d+)")
 OF_ONE_NODE = frozenset(["NOREPLICAS", "TIMEOUT"])
 """Errors of one node's view. Each other node is asked once, and then the caller gets the error."""
+SKIPPED = re.compile(r"(EXECABORT Transaction discarded because of: )?SKIPPED an earlier write of this ")
+"""A push was sent behind a failed write. On a shared connection, that may be another caller's."""
 _DEMOTED = "UNBLOCKED force unblock from blocking operation"
 _BEFORE_SCRIPTS = frozenset(
     [
@@ -25,7 +27,9 @@ _BEFORE_SCRIPTS = frozenset(
 def is_refusal(command: Command, place: int, text: str, topology: Topology | None) -> bool:
     """Whether a command may be sent again after this error.
 
-    A script can return any error after it has written. So only Redis's own wording counts for scripts."""
+    A script can return any error after it has written. So only a server's own wording counts for scripts."""
+    if SKIPPED.match(text):
+        return True
     redirection = REDIRECTION.fullmatch(text)
     if command.is_script:
         if topology is None or topology.forwards:

@@ -23,6 +23,7 @@ from trio_dynomite.client.pool import Pool
 from trio_dynomite.client.shadow import Shadow
 from trio_dynomite.client.simulated import SimulatedCluster, SimulatedConnection
 from trio_dynomite.client.wire import packed
+from trio_dynomite.coordinator.requests.announcements import refusal_after
 
 ADDRESSES = [("10.0.0.1", 1), ("10.0.0.2", 1), ("10.0.0.3", 1)]
 NAMES = ["node1", "node2", "node3"]
@@ -246,6 +247,26 @@ def test_refused_command_of_a_pipeline_does_not_overtake_a_later_one() -> None:
     part.done(b"OK")
     ((first, second, third),) = client.until_over(final)
     assert (str(first), second, third) == ("LOADING not yet", b"OK", b"OK")
+
+
+@pytest.mark.parametrize(
+    ("error", "repeated"), [("NOREPLICAS x", [[0, 1]]), ("UNKNOWN x", []), (None, [[1]])]
+)
+def test_skipped_push_is_repeated_unless_its_write_stays_failed(error: str | None, repeated: Any) -> None:
+    client = Virtual(SimulatedCluster(ADDRESSES))
+    pool, now = client.core.pool(""), client.timeline.now_s
+    final = Asked(pool, WHOLE, 0, b"", now, now + 3)
+    words = [("SET", "a", 1), ("LPUSH", "b", "a")]
+    part = Part(Batch(final, [(lookup(one), ord(one[1]), packed(one)) for one in words]), range(2))
+    part.link = link = next(iter(pool.links.values()))
+    if error is None:  # the failed write was another caller's
+        part.done(b"OK")
+    else:
+        part.refused(link, hiredis.ReplyError(error))
+    part.refused(link, hiredis.ReplyError(refusal_after(b"-NOREPLICAS")))
+    assert [again.indices for again in part.batch.parts] == repeated
+    outcomes = ["b'OK'", "1"] if repeated else ["UNKNOWN", "SKIPPED"]
+    assert [str(reply).split()[0] for reply in client.until_over(final)[0]] == outcomes
 
 
 @pytest.mark.parametrize("nodes", [1, 3])
