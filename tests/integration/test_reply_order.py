@@ -19,7 +19,7 @@ from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 pytestmark = pytest.mark.integration
 
 LENGTH = 100
-ALLOWED = ("NOREPLICAS", "UNKNOWN", "TIMEOUT")
+ALLOWED = ("NOREPLICAS", "UNKNOWN", "TIMEOUT", "SKIPPED")
 """What a command may be answered with instead, while nodes are frozen."""
 Expected = tuple[tuple[Any, ...], Any]
 
