@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.sim.spanning import started
 from trio_dynomite.model import Level
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
@@ -33,3 +34,23 @@ def test_reads_go_on_while_one_of_three_hangs(hung: str) -> None:
     assert len(waits) == 200
     assert max(waits) < 0.25
     assert sorted(waits)[100] < 0.02
+
+
+@pytest.mark.parametrize("has_core", [True, False])
+@pytest.mark.parametrize("racks", [[1, 1, 1], [1] * 5])
+@pytest.mark.parametrize("level", [QUORUM, Level.DC_SAFE_QUORUM])
+def test_the_first_digests_count_if_all_are_late(level: Level, racks: list[int], has_core: bool) -> None:
+    def prepare(simulation: Simulation) -> None:
+        for node in simulation.nodes.values():
+            node.has_core = has_core
+
+    cluster = started(racks, prepare=prepare)
+    client, simulation = cluster.client(level=level), cluster.simulation
+    client("SET $b 1")
+    simulation.run_for(0.1)
+    simulation.network.delay_min_s = simulation.network.delay_max_s = 0.12
+
+    for command, reply in [("GET $b", b"1"), ("EXISTS $a $b $c", 1), ("DEL $a", 0), ("SET $a 1", b"OK")]:
+        began_s = simulation.timeline.now_s
+        assert client(command) == reply
+        assert simulation.timeline.now_s - began_s < 0.4, command

@@ -209,11 +209,9 @@ def test_borrowing_has_a_limit_of_time(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(borrower, "_ROUNDS_MAX", 0.5)
     cluster, client = with_jobs([1, 1, 1])
     network = cluster.simulation.network
-    usual = network.delay_min_s, network.delay_max_s
     network.delay_min_s = network.delay_max_s = 0.08
     assert "takes too long" in client(CLEAN)
     cluster.run_until(lambda: not cluster.has_loans, 15)
-    network.delay_min_s, network.delay_max_s = usual
     assert client(EXISTS) == JOBS + 1
 
 

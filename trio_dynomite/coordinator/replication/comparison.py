@@ -62,6 +62,8 @@ class Comparison:
     size: int = 0
     """The bytes of the reply while it waits."""
     compared: list[Peer] = field(factory=list)
+    unanswered: list[Peer] = field(factory=list)
+    """The replicas whose digests are due. A late one stays here when another takes its place."""
     differing: list[Peer] = field(factory=list)
     is_outdated: bool = False
     """Whether newer writes had arrived when the digests were compared."""
@@ -87,7 +89,7 @@ class Comparison:
             self._ask_all(compared)
 
     def _ask_all(self, compared: list[Peer]) -> None:
-        self.compared = compared
+        self.compared, self.unanswered = compared, []
         self.waiting_for = len(compared)
         for peer in compared:
             self._ask(peer)
@@ -101,15 +103,19 @@ class Comparison:
         assert peer.link is not None
         # Our digest includes all writes of this turn. If they were held back, the peer would seem to differ.
         self.route.batch.is_urgent = True
+        self.unanswered.append(peer)
         peer.link.ask_digest(self._what, partial(self._compared, self.compared, peer))
 
     def _compared(self, asked: list[Peer], peer: Peer, theirs: int | None, ours: int) -> None:
-        if self.is_over:
+        if self.is_over or asked is not self.compared:
             return
-        if asked is not self.compared or peer not in asked:
-            return  # it was late, and another was asked in its place
+        if theirs != LATE:
+            self.unanswered.remove(peer)
         if theirs is None or theirs == LATE:
-            self._replace(peer, is_late=theirs is not None)
+            if peer in asked:
+                self._replace(peer, is_late=theirs is not None)
+            return
+        if peer not in asked and not self._takes_a_place(peer):
             return
         if theirs == LENT and self.leaves_for_loan():
             return
@@ -119,12 +125,24 @@ class Comparison:
             self.is_outdated = True
         self._one_less(self._all_compared)
 
+    def _takes_a_place(self, late: Peer) -> bool:
+        """Count a late replica instead of one that has not answered yet, if there is one."""
+        for at, peer in enumerate(self.compared):
+            if peer in self.unanswered and peer.node.datacenter == late.node.datacenter:
+                self.compared[at] = late
+                return True
+        return False
+
     def _replace(self, lost: Peer, *, is_late: bool) -> None:
-        """Ask another replica: this one has disconnected, or is late. Fail if there is none."""
-        spare = [peer for peer in self._spares() if peer.node.datacenter == lost.node.datacenter]
-        if spare:
-            self.compared[self.compared.index(lost)] = spare[0]
-            self._ask(spare[0])
+        """Count on another replica: this one has disconnected, or is late. Fail if there is none.
+
+        No replica is asked twice, and the first answers count: on a slow network, all are late."""
+        spares = [peer for peer in self._spares() if peer.node.datacenter == lost.node.datacenter]
+        if spares:
+            spare = min(spares, key=lambda peer: peer in self.unanswered)
+            self.compared[self.compared.index(lost)] = spare
+            if spare not in self.unanswered:
+                self._ask(spare)
         elif is_late:
             return
         elif lost.is_open or self._is_moving:  # digests of a connected peer are dropped only by a new ring
