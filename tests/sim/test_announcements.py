@@ -290,6 +290,23 @@ def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: Sim
     assert connection.session.is_plain
 
 
+@pytest.mark.skipif(why_missing() is not None, reason="there is no native core here")
+@pytest.mark.parametrize("behind", ["", "; PUBLISH QUEUE x"])
+def test_the_core_runs_the_first_request_after_the_error(behind: str) -> None:
+    cluster, replies = start([1, 1, 1]), list[Any]()
+    job, queue, node = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), cluster.nodes[HERE]
+    connection = Connection.open(node, ONE)
+    cluster.nodes[SLOW].pause()
+    send(connection, f"SET JOB 1{behind}", job, queue, replies.append)
+    cluster.run_for(5)
+
+    send(connection, "RPUSH QUEUE x", job, queue, replies.append)
+    cluster.run_for(0.1)
+
+    node.front.catch_up()
+    assert (words_of(replies)[0], replies[-1], node.front.statistics.native_commands) == ("UNKNOWN", 1, 2)
+
+
 @pytest.mark.parametrize("first", ["GET JOB", "RPUSH JOB x", "SET QUEUE:a x; HSET QUEUE:a f v"])
 def test_other_errors_let_a_push_run(cluster: Simulation, first: str) -> None:
     job, queue, replies = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), []

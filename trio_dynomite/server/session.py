@@ -148,8 +148,10 @@ class Session(Paced):
 
     def received(self, data: bytes) -> None:
         """As in `Paced`."""
-        if self.skipping is not None and self.input is not None and self.input.marked:
-            self.skipping.has_bytes = True
+        if (skipping := self.skipping) is not None:
+            skipping.has_bytes |= self.input is not None and self.input.marked > 0
+            if not (skipping.has_bytes or skipping.requests):
+                self._end_skipping()  # before the native core looks at the modes
         Paced.received(self, data)
 
     def _skip_behind(self, error: bytes) -> None:
@@ -167,7 +169,12 @@ class Session(Paced):
         """Count a request that was sent behind the failed write, or else end the mode."""
         if skipping.requests:
             skipping.requests -= 1
-        elif self.transaction is None:
+        else:
+            self._end_skipping()
+
+    def _end_skipping(self) -> None:
+        """End the mode, unless a transaction has begun in it."""
+        if self.transaction is None:
             self.skipping = None
             self.modes &= ~SKIPPING
 
