@@ -17,12 +17,12 @@ import hiredis
 import trio
 from attrs import define, field
 
+from trio_dynomite.protocol.replies import REFUSALS
 from trio_dynomite.testing.connection import LOST
 
 PATIENCE_S = 4.0
 """Longer than `timeouts.request`: a node that lives has answered by then."""
 _CONNECT_S = 1.0
-_REFUSALS = ("NOREPLICAS", "OVERLOADED", "TIMEOUT", "MISCONF", "SKIPPED")
 _UNSURE = ("UNKNOWN",)
 
 Argument = bytes | str | int | float
@@ -167,7 +167,7 @@ class Client:
 
     def _error(self, args: tuple[Argument, ...], text: str) -> tuple[Outcome, Any, str]:
         word = text.split(" ", 1)[0]
-        if word in _REFUSALS:
+        if word in REFUSALS:
             return Outcome.REFUSED, None, word
         if word not in _UNSURE:
             self.surprises.append(f"{args[:3]} was answered with {text!r}")

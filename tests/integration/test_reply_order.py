@@ -14,12 +14,13 @@ from attrs import define, field
 
 from tests.integration.cluster import set_all
 from tests.integration.conftest import MakeCluster
+from trio_dynomite.protocol.replies import REFUSALS
 from trio_dynomite.testing.local import LocalCluster, LocalNode, wait_until
 
 pytestmark = pytest.mark.integration
 
 LENGTH = 100
-ALLOWED = ("NOREPLICAS", "UNKNOWN", "TIMEOUT", "SKIPPED")
+ALLOWED = (*REFUSALS, "UNKNOWN")
 """What a command may be answered with instead, while nodes are frozen."""
 Expected = tuple[tuple[Any, ...], Any]
 

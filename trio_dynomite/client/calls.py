@@ -290,8 +290,8 @@ class Part(Call):
     def _end(self, *, is_sent: bool) -> Sequence[Call]:
         """Have refused commands sent again, and return new parts for those without a reply."""
         self.is_over = True
-        groups = self._repeatable(is_sent=is_sent) if self.refusals or self.at < self.count else []
-        parts = [Part(self.batch, indices) for indices in groups]
+        found = self._repeatable(is_sent=is_sent) if self.refusals or self.at < self.count else []
+        parts = [Part(self.batch, indices) for indices in self._grouped(found)] if found else []
         self.batch.ended(self)
         unanswered = []
         for part in parts:
@@ -303,8 +303,8 @@ class Part(Call):
                 self.batch.ended(part)
         return unanswered
 
-    def _repeatable(self, *, is_sent: bool) -> list[list[int]]:
-        """The commands that may be sent again, in groups with one place. Others without a reply get an error.
+    def _repeatable(self, *, is_sent: bool) -> list[int]:
+        """The commands that may be sent again. Others without a reply get an error.
 
         A command must not run after a later one on the same place, unless both only read."""
         requests, replies = self.batch.requests, self.batch.replies
@@ -324,10 +324,15 @@ class Part(Call):
                 used.add(place)
                 if not command.is_read:
                     written.add(place)
-        found.reverse()
+        return found[::-1]
+
+    def _grouped(self, found: list[int]) -> list[list[int]]:
+        """Divide the commands that are sent again into groups with one place."""
+        requests, replies = self.batch.requests, self.batch.replies
         if skipped := {index for index in found if SKIPPED.match(self.refusals.get(index, ""))}:
             # A push may announce any write before it, so they go together, unless one of them stays failed.
-            before = {index for index in self.indices if index < max(skipped)}.difference(found)
+            last = max(skipped)
+            before = {index for index in self.indices if index < last}.difference(found)
             if self.at == self.count and first_error([replies[index] for index in before]) is None:
                 return [found]
             found = [index for index in found if index not in skipped]

@@ -90,7 +90,7 @@ class Row:
     announces: int = field(init=False)
     """Its kind in `ANNOUNCING`, or 0."""
     write_kind: int = field(init=False)
-    """The same, or OTHER_WRITE."""
+    """The same, or OTHER_WRITE; 0 if it does not write."""
     fixed_arity: int = field(init=False)
     """The arity if it is exact, otherwise 0. Comparing numbers saves a call on the hot path."""
     least_arity: int = field(init=False)
@@ -105,7 +105,7 @@ class Row:
     def __attrs_post_init__(self) -> None:
         self.write = "write" in self.flags
         self.announces = ANNOUNCING.get(self.name, 0)
-        self.write_kind = self.announces or OTHER_WRITE
+        self.write_kind = (self.announces or OTHER_WRITE) if self.write else 0
         self.is_module = "module" in self.flags
         self.fixed_arity = max(self.arity, 0)
         self.least_arity = -self.arity if self.arity < 0 else 1 << 30

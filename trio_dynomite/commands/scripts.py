@@ -5,7 +5,7 @@ lack the write flag, but their scripts may write, so they are routed like writes
 """
 
 from trio_dynomite.commands.keyspace import Keyspace
-from trio_dynomite.commands.row import NO_KEYS, Row, Spread, keys_after, row
+from trio_dynomite.commands.row import NO_KEYS, OTHER_WRITE, Row, Spread, keys_after, row
 
 _RUNS = "noscript stale skip_monitor no_mandatory_keys movablekeys"
 _SLOW = "slow scripting"
@@ -22,7 +22,8 @@ def _runs(name: str) -> Row:
 
     flags = f"readonly {_RUNS}" if readonly else _RUNS
     made = row(name, -3, flags, _SLOW, run, keys=NO_KEYS, keys_of=keys_after(2))
-    made.write = not readonly
+    if not readonly:  # Redis does not show the flag
+        made.write, made.write_kind = True, OTHER_WRITE
     return made
 
 

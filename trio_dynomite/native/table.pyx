@@ -24,7 +24,7 @@ cdef class Command:
         self.least, self.most = abs(row.arity), row.fixed_arity or ARGUMENTS_MAX
         self.first, self.last, self.step = row.first, row.last, row.step
         self.writes, self.has_one_key = row.write, row.has_one_key
-        self.announces, self.write_kind = row.announces, row.write_kind if row.write else 0
+        self.announces, self.write_kind = row.announces, row.write_kind
         self.runs_script = "scripting" in row.categories
         self.many = _MANY.get(row.spread.name, NEVER)
         self.native = native_of(self.name)

@@ -25,6 +25,8 @@ _SMALL_BULK_HEADS = [b"$%d\r\n" % n for n in range(1024)]
 _SMALL_INTEGERS = [b":%d\r\n" % n for n in range(1024)]
 FAILURES = (b"-NOREPLICAS", b"-UNKNOWN", b"-TIMEOUT", b"-OVERLOADED", b"-MISCONF")
 """Errors that mean that the cluster could not run a request, or does not know whether it did."""
+REFUSALS = frozenset([*(word[1:].decode() for word in FAILURES), "SKIPPED"]) - {"UNKNOWN"}
+"""The words of the cluster's errors after which nothing was written."""
 
 
 def bulk(value: bytes) -> bytes:

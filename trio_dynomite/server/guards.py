@@ -32,7 +32,7 @@ def writes(session: Session, row: Row) -> int:
     """Return the kinds of a command's writes; 0 if it has none. EXEC has those of the queued commands."""
     if row.name == "exec":
         return 0 if session.transaction is None else session.transaction.writes
-    return row.write_kind if row.write else 0
+    return row.write_kind
 
 
 def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int) -> bytes | None:

@@ -294,7 +294,7 @@ class Session(Paced):
             if reply is None:
                 if last is not None and last.write:
                     self.unanswered.add(last.write_kind, route)
-                    queue[-1].writes = True
+                    self._follow_write(last.write_kind, None)
                 if self._stall is not None or len(queue) > QUEUE_MAX or engine.load.is_high:
                     self._put_off(commands[number + 1 :])
                     break
@@ -304,8 +304,8 @@ class Session(Paced):
             else:
                 out.append(reply)
             if len(reply) > _SHORT:
-                if last is not None and last.write and reply.startswith(FAILURES):
-                    self.write_failed(last.write_kind, reply)
+                if last is not None and last.write:
+                    self._follow_write(last.write_kind, reply)
                 if (size_out := size_out + len(reply)) > TURN_BYTES:
                     self._put_off(commands[number + 1 :])
                     break

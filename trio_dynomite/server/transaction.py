@@ -63,7 +63,7 @@ class Transaction:
         """Queue a request."""
         self.requests.append((row, args))
         self.size += sum([len(arg) + ARGUMENT_BYTES for arg in args])
-        self.writes |= row.write_kind if row.write else 0
+        self.writes |= row.write_kind
         self.spreads = self.spreads or row.spread is Spread.KEYSPACE
 
 

@@ -3,6 +3,7 @@
 import enum
 
 from trio_dynomite.model import Level
+from trio_dynomite.protocol.replies import REFUSALS
 
 Request = list[bytes] | list[list[bytes]]
 """A command, or the commands of a transaction."""
@@ -12,7 +13,10 @@ LOCAL = DURABLE[:2]
 """The levels that need only the client's own datacenter."""
 PATIENCE_S = 6.0
 """Seconds after which a client stops waiting. The outcome of its request is then unknown."""
-_UNDONE = (b"-NOREPLICAS", b"-OVERLOADED", b"-TIMEOUT", b"-MISCONF", b"-SKIPPED")
+_UNDONE = (
+    *(b"-" + word.encode() for word in REFUSALS),
+    b"-EXECABORT Transaction discarded because of: SKIPPED",
+)
 
 
 class Result(enum.Enum):
@@ -31,6 +35,6 @@ def result_of(reply: bytes) -> Result:
     """The outcome that a reply reports. b"" means that no reply arrived."""
     if not reply or reply.startswith(b"-UNKNOWN"):
         return Result.UNKNOWN
-    if reply.startswith(_UNDONE) or reply.startswith(b"-EXECABORT Transaction discarded because of: SKIPPED"):
+    if reply.startswith(_UNDONE):
         return Result.UNDONE
     return Result.WRONG if reply.startswith(b"-") else Result.DONE

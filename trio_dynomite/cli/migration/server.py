@@ -22,6 +22,7 @@ from trio_dynomite.commands.dump.export import Request
 from trio_dynomite.commands.refusals import NO_DATABASE
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.seeds import joined
+from trio_dynomite.protocol.replies import REFUSALS
 
 _RECEIVE = 1 << 18
 WITH_FUNCTIONS = _WITH_EXPIRETIME = (7, 0)
@@ -31,7 +32,8 @@ PATIENCE_S = 60.0
 """Seconds without progress after which a server or a cluster counts as down."""
 CONNECT_S = 10.0
 LEVEL = "DYNO_CONFIG:CONN_CONSISTENCY"
-TEMPORARY_CODES = TEMPORARY | {"UNKNOWN", "NOREPLICAS", "TIMEOUT", "OVERLOADED", "SKIPPED", "BUSY"}
+TEMPORARY_CODES = TEMPORARY | (REFUSALS - {"MISCONF"}) | {"UNKNOWN", "BUSY"}
+"""MISCONF does not pass by itself: a disk is full."""
 REDIRECTIONS = ("MOVED", "ASK")
 _AGAIN_S = 0.2
 _DATABASES = 16

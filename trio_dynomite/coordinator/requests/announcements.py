@@ -62,7 +62,7 @@ class Unanswered:
         """Like `add`, for any requests that have run together."""
         kinds = 0
         for row, _ in requests:
-            kinds |= row.write_kind if row.write else 0
+            kinds |= row.write_kind
         if kinds:
             self.add(kinds, _route_of(router, requests))
 
