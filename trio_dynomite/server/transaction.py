@@ -5,7 +5,8 @@ answers itself (PING, PUBLISH, CLIENT…) run after that has succeeded, so that 
 effect at all, and their replies are inserted. A command on all keys (FLUSHALL, DBSIZE) cannot be atomic,
 because its keys are on all nodes. It runs in its turn, between two atomic units. SELECT applies to the
 commands queued after it, and to the session once EXEC has run. EVALSHA gets its script from an earlier
-SCRIPT LOAD of the transaction, although that runs later.
+SCRIPT LOAD of the transaction, although that runs later. A change of functions that an FCALL follows runs
+before the unit of that FCALL.
 """
 
 from __future__ import annotations
@@ -13,7 +14,7 @@ from __future__ import annotations
 from collections import Counter, deque
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from hashlib import sha1
 from time import perf_counter
 from typing import TYPE_CHECKING
@@ -42,6 +43,12 @@ Request = tuple[Row, list[bytes]]
 AT_ONCE = frozenset(["multi", "exec", "discard", "watch", "quit", "reset"])
 """Commands that are not queued after MULTI."""
 _WITH_SOURCE = {"evalsha": b"eval", "evalsha_ro": b"eval_ro"}
+_CALLS = ("fcall", "fcall_ro")
+_CHANGES = frozenset([f"function|{name}" for name in ("delete", "flush", "load", "restore")])
+_CHANGE_WITHIN = (
+    "EXECABORT Transaction discarded because of: functions cannot change between an FCALL and an earlier"
+    " FCALL or WATCH; send the FUNCTION command outside the transaction"
+)
 _NULLS = (b"*-1\r\n", b"_\r\n")
 
 
@@ -100,7 +107,9 @@ def databases_of(session: Session, requests: list[Request]) -> list[int]:
 
 
 def run(session: Session, requests: list[Request], watched: list[tuple[bytes, int]]) -> bytes | None:
-    """Run the queued commands. Return the array of replies, or None if it comes later."""
+    """Run the queued commands. Return the array of replies, or None if it comes later.
+
+    Raises CommandError if they cannot run in their order."""
     if all([row.spread not in (Spread.SESSION, Spread.KEYSPACE) for row, _ in requests]) and requests:
         if not session.modes & GATED:
             return _submit(session, requests, [session.database] * len(requests), watched)
@@ -184,11 +193,9 @@ class Execution:
     _databases: list[int] = field(init=False)
     """The database of each request."""
 
-    _loads: dict[bytes, tuple[int, bytes]] = field(init=False)
-    """By SHA-1, the index of the first SCRIPT LOAD of a script, and its source."""
-
-    @_loads.default
-    def _find_loads(self) -> dict[bytes, tuple[int, bytes]]:
+    @cached_property
+    def _loads(self) -> dict[bytes, tuple[int, bytes]]:
+        """By SHA-1, the index of the first SCRIPT LOAD of a script, and its source."""
         loads = [(at, args[2]) for at, (row, args) in enumerate(self.requests) if row.name == "script|load"]
         return {sha1(source).hexdigest().encode(): (at, source) for at, source in reversed(loads)}
 
@@ -198,7 +205,7 @@ class Execution:
 
     @_steps.default
     def _plan(self) -> deque[list[int]]:
-        steps = deque(_steps_of(self.requests))
+        steps = deque(_steps_of(self.requests, is_watched=bool(self.watched)))
         if self.watched and not (steps and self._are_on_keys(steps[0])):
             steps.appendleft([])
         return steps
@@ -245,15 +252,16 @@ class Execution:
         watched, self.watched = self.watched, []
         if not step and not watched:
             return lambda: array([])
-        requests, databases = [self._for_step(at) for at in step], [self._databases[at] for at in step]
+        queued, databases = self.requests, [self._databases[at] for at in step]
+        requests = [
+            self._with_source(at) if queued[at][0].name in _WITH_SOURCE else queued[at] for at in step
+        ]
         return lambda: _submit(session, requests, databases, watched)
 
-    def _for_step(self, at: int) -> Request:
-        """Return a request on keys; EVAL instead of EVALSHA if the script is yet to be loaded."""
+    def _with_source(self, at: int) -> Request:
+        """Return an EVALSHA; as EVAL if its script is yet to be loaded."""
         row, args = self.requests[at]
-        load_at, source = (
-            self._loads.get(args[1].lower(), (at, b"")) if row.name in _WITH_SOURCE else (at, b"")
-        )
+        load_at, source = self._loads.get(args[1].lower(), (at, b""))
         if load_at >= at or load_at in self._replies or self._refusal(load_at) is not None:
             return row, args
         args = [_WITH_SOURCE[row.name], source, *args[2:]]
@@ -304,18 +312,32 @@ def _is_on_keys(row: Row) -> bool:
     return row.spread not in (Spread.SESSION, Spread.KEYSPACE)
 
 
-def _steps_of(requests: list[Request]) -> Iterator[list[int]]:
+def _steps_of(requests: list[Request], *, is_watched: bool) -> Iterator[list[int]]:
     """Divide a transaction into steps: the requests on keys up to the next command on all keys, then the
-    others."""
+    others. FUNCTION commands go first if an FCALL depends on them.
+
+    Raises CommandError if that would change what an earlier FCALL runs, or precede the check of WATCH."""
     together: list[int] = []
     after: list[int] = []
+    has_change, is_bound = False, is_watched
     for at, (row, _) in enumerate(requests):
         if row.spread is Spread.KEYSPACE:
             yield from _both(together, after)
             yield [at]
-            together, after = [], []
+            together, after, has_change, is_bound = [], [], False, False
+        elif row.spread is Spread.SESSION:
+            after.append(at)
+            has_change |= row.name in _CHANGES
         else:
-            (together if _is_on_keys(row) else after).append(at)
+            together.append(at)
+            if row.name in _CALLS:
+                if has_change:
+                    if is_bound:
+                        raise CommandError(_CHANGE_WITHIN)
+                    first = {one: None for one in after if requests[one][0].name.startswith("function|")}
+                    yield from _both([], list(first))
+                    after = [one for one in after if one not in first]
+                has_change, is_bound = False, True
     yield from _both(together, after)
 
 
