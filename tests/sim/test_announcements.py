@@ -274,6 +274,24 @@ def test_announcements_behind_an_unknown_write_are_refused(cluster: Simulation, 
         assert words_of(replies[push])[-1] == "", push
 
 
+@pytest.mark.parametrize("level", [ONE, QUORUM])
+@pytest.mark.parametrize("gap_s", [0, 0.5, 1.2, 1.9])
+def test_a_push_does_not_outlive_a_write_to_its_own_primary(
+    cluster: Simulation, level: Level, gap_s: float
+) -> None:
+    job, connection = key_of(cluster, SLOW, "job"), Connection.open(cluster.nodes[HERE], level)
+    cluster.nodes[SLOW].pause()
+    cluster.run_for(1)
+
+    if gap_s:
+        send(connection, "SET JOB 1", job, "", lambda reply: None)
+        cluster.run_for(gap_s)
+    send(connection, "RPUSH {JOB} x" if gap_s else "SET JOB 1; RPUSH {JOB} x", job, "", lambda reply: None)
+    cluster.run_for(6)
+
+    assert cluster.ask(HERE, QUORUM, b"EXISTS", job.encode(), b"{%b}" % job.encode()) == b":0\r\n"
+
+
 @pytest.mark.parametrize("store", [*STORES, "DYNO_CONFIG:CONN_DEADLINE 1; SET JOB 1"])
 def test_a_message_behind_a_write_that_fails_immediately_is_refused(cluster: Simulation, store: str) -> None:
     job, replies = key_of(cluster, HERE, "job"), []

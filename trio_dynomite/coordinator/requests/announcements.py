@@ -39,7 +39,7 @@ class Unanswered:
     kinds: int = 0
     """Their `Row.write_kind`, combined."""
     route: Route | None = None
-    """The route of all of them; None if they have several."""
+    """The route of all of them; None if they have several, or the next requests cannot travel with them."""
 
     def add(self, kind: int, route: Route | None) -> None:
         """Note a write whose reply comes later."""
@@ -49,8 +49,9 @@ class Unanswered:
     def hold(self, announces: int, route: Route | None) -> bool:
         """Whether an announcement must wait.
 
-        On one route, all replicas keep the order anyway, and the reply to a pop waits for the copy on its
-        node. That of XREAD does not, and a script may call XADD.
+        Requests of one read and one route share their frames and their deadline, so they fail together. A
+        later push could outlive a write, and reach the next primary. All replicas keep their order, and the
+        reply to a pop waits for the copy on its node. That of XREAD does not, and a script may call XADD.
         """
         if not depends(announces, self.kinds):
             return False
