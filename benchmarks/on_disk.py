@@ -16,6 +16,7 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import product
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -191,9 +192,25 @@ def quorum(options: argparse.Namespace) -> None:
         _compare(sides, lambda: [("SET", f"app:{number}", value) for number in range(count)], draws, options)
 
 
+def _large(count: int) -> Iterator[Words]:
+    rng = Random(2)
+    for first in range(0, count, 20):
+        numbers = [str(number) for number in range(first, first + 20)]
+        yield ("HSET", "hash", *[word for number in numbers for word in (number, _value(rng))])
+        yield ("ZADD", "board", *[word for number in numbers for word in (str(rng.random()), number)])
+        yield ("RPUSH", "queue", *[_value(rng) for _ in numbers])
+
+
 def slow(options: argparse.Namespace) -> None:
-    """50 clients read the strings, each one at a time. Another sends PING."""
+    """50 clients use strings and elements of large collections, each one at a time. Another sends PING."""
     count = int(_STRINGS * options.scale)
+    draws: dict[str, Draw] = {
+        "GET": lambda rng: ("GET", f"app:{rng.randrange(count)}"),
+        "HGET": lambda rng: ("HGET", "hash", str(rng.randrange(count // 4))),
+        "HSET": lambda rng: ("HSET", "hash", str(rng.randrange(count // 4)), "short"),
+        "ZSCORE": lambda rng: ("ZSCORE", "board", str(rng.randrange(count // 4))),
+        "LPOP": lambda rng: ("LPOP", "queue"),
+    }
     with tempfile.TemporaryDirectory() as folder:
         library, switch = Path(folder, "slow.so"), Path(folder, "slow")
         compiler = ["cc", "-shared", "-fPIC", "-o", str(library), "-x", "c", "-", "-ldl"]
@@ -203,16 +220,17 @@ def slow(options: argparse.Namespace) -> None:
             _node(options.scale) as node,
         ):
             site = Site([node.port])
+            site.fill(_large(count // 4))
             site.fill(_strings(count))
             wait_quiet(node.pid)
             switch.touch()
-            for seed in range(options.rounds):
-                load = _load(lambda rng: ("GET", f"app:{rng.randrange(count)}"), site, 1, 10_000, seed)
+            for (name, draw), seed in product(draws.items(), range(options.rounds)):
+                load = _load(draw, site, 1, 10_000, seed)
                 before_s = cpu_s(node.pid)
                 with _pinging(node.port) as waits:
                     rate = load.run((), 10_000).rps
                 cpu_us, wait_ms = (cpu_s(node.pid) - before_s) * 100, statistics.median(waits) * 1000
-                print(f"  {rate:.0f} reads a second, {cpu_us:.0f} µs each; a PING waits {wait_ms:.1f} ms")
+                print(f"  {name:8} {rate:.0f} a second, {cpu_us:.0f} µs each; a PING waits {wait_ms:.1f} ms")
             switch.unlink()
 
 

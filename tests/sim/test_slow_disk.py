@@ -7,12 +7,18 @@ from unittest.mock import Mock
 import pytest
 
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue
+from trio_dynomite.commands.table import ROWS
+from trio_dynomite.commands.uses import USES
 from trio_dynomite.config.settings import Repair
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import ENGINES, Level
 from trio_dynomite.protocol.messages import Gap
-from trio_dynomite.storage.rocksdb.disk import Disk
+from trio_dynomite.storage.rocksdb import sequence
+from trio_dynomite.storage.rocksdb.disk import Area, Disk
+from trio_dynomite.storage.rocksdb.fetching import Batch, Fetcher
+from trio_dynomite.storage.rocksdb.shelf import BODIES
 from trio_dynomite.storage.rocksdb.store import RocksStore
+from trio_dynomite.storage.verify import Verifier
 from trio_dynomite.testing import slow_disk
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
@@ -82,6 +88,141 @@ def test_a_read_that_a_write_has_overtaken_is_dropped(has_core: bool, words: str
     simulation.run_for(2 * READ_S)
 
     assert replies == [expected]
+
+
+@pytest.fixture
+def waited_for(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
+    """The keys of bodies that a turn has read before a thread did."""
+    waited: list[bytes] = []
+    cached: set[tuple[Disk, bytes]] = set()
+    arrived, get, pairs = Fetcher.arrived, Area.get, Disk.pairs
+
+    def note_batch(fetcher: Fetcher, batch: Batch, *rest: Any) -> Any:
+        cached.update([(fetcher.disk, name) for name in batch.names])
+        return arrived(fetcher, batch, *rest)
+
+    def peek(disk: slow_disk.SlowDisk, name: bytes) -> tuple[bool, bytes | None]:
+        assert disk._rocks is not None
+        if (disk._rocks.disk, name) not in cached or name[:1] != BODIES:
+            return True, None
+        data = disk._rocks.disk.database.get(name)
+        return data is not None, data
+
+    def note_key(area: Area, key: bytes) -> bytes | None:
+        if key[:1] == BODIES and key not in area.pending and (area._disk, key) not in cached:
+            waited.append(key)
+        return get(area, key)
+
+    def note_keys(area: Area, keys: list[bytes]) -> list[bytes]:
+        return [note_key(area, key) or b"" for key in keys]
+
+    def note_range(disk: Disk, lower: bytes, *rest: Any, **options: Any) -> Any:
+        waited.extend([lower] * (lower[:1] == BODIES))
+        return pairs(disk, lower, *rest, **options)
+
+    monkeypatch.setattr(sequence, "_NEAR_BYTES", 0)  # here, each key has a block of its own
+    monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
+    monkeypatch.setattr(Fetcher, "arrived", note_batch)
+    monkeypatch.setattr(slow_disk.SlowDisk, "peek", peek)
+    monkeypatch.setattr(Area, "get", note_key)
+    monkeypatch.setattr(Area, "get_all", note_keys)
+    monkeypatch.setattr(Disk, "pairs", note_range)
+    return waited
+
+
+def fill_large(simulation: Simulation, *first: str) -> None:
+    numbers = [str(number) for number in range(200)]
+    singles, pairs = " ".join(numbers), " ".join([f"{number} {number}" for number in numbers])
+    sets = [f"SADD {{t}}s {singles}", f"SADD {{t}}s2 {singles}", f"ZADD {{t}}z {pairs}"]
+    sent(simulation, *first, f"HSET {{t}}h {pairs}", f"RPUSH {{t}}l {singles}", *sets, level=Level.DC_QUORUM)
+    simulation.run_for(1)
+    for name in simulation.nodes:
+        store_of(simulation, name)._book.forget()
+
+
+ON_ELEMENTS: dict[str, Any] = {
+    "HGET {t}h 1": b"1",
+    "HMGET {t}h 2 new": [b"2", None],
+    "HSET {t}h 3 x more y": 1,
+    "HSETEX {t}h FIELDS 2 4 x other y": 1,
+    "HINCRBY {t}h 5 1": 6,
+    "HDEL {t}h 6 7": 2,
+    "HTTL {t}h FIELDS 1 8": [-1],
+    "SADD {t}s 1 new": 1,
+    "SISMEMBER {t}s 2": 1,
+    "SMOVE {t}s {t}s2 3": 1,
+    "ZADD {t}z CH 9 1 9 new": 2,
+    "ZINCRBY {t}z 1 2": b"3",
+    "ZSCORE {t}z 3": b"3",
+    "ZREM {t}z 4": 1,
+    "LINDEX {t}l -100": b"100",
+    "LRANGE {t}l 50 52": [b"50", b"51", b"52"],
+    "LPOP {t}l": b"0",
+    "RPOP {t}l 2": [b"199", b"198"],
+    "BLPOP {t}none {t}l 0": [b"{t}l", b"1"],
+    "LMPOP 1 {t}l LEFT COUNT 2": [b"{t}l", [b"2", b"3"]],
+    "LMOVE {t}l {t}to RIGHT LEFT": b"197",
+    "LTRIM {t}l 3 -4": b"OK",
+}
+
+
+@pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
+@pytest.mark.parametrize("form", ["singly", "pipeline", "transaction", "numbered"])
+def test_no_turn_waits_for_named_elements(
+    has_core: bool, waited_for: list[bytes], racks: list[int], form: str
+) -> None:
+    simulation, select = a_cluster(racks, has_core), f"SELECT {int(form == 'numbered')}"
+    primary = simulation.nodes[HOME].engine.table.of_key(b"{t}").primary_name
+    entrance = next((name for name in simulation.nodes if name != primary), HOME)
+    connection = Connection.open(simulation.nodes[entrance], Level.DC_QUORUM)
+    fill_large(simulation, select)
+    waited_for.clear()
+    replies: list[Any] = []
+
+    def send(*requests: str) -> None:
+        connection.send([one.encode().split() for one in requests], [replies.append] * len(requests))
+        simulation.run_for(0.5 if len(requests) == 1 else 3)
+
+    send(select)
+    if form == "singly":
+        for request in ON_ELEMENTS:
+            send(request)
+    else:
+        send(*(["MULTI", *ON_ELEMENTS, "EXEC"] if form == "transaction" else ON_ELEMENTS))
+
+    assert (replies[-1] if form == "transaction" else replies[1:]) == [*ON_ELEMENTS.values()]
+    assert waited_for == []
+
+
+def test_consumers_of_a_queue_wait_together_while_others_are_served(
+    has_core: bool, waited_for: list[bytes]
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    waited_for.clear()
+
+    popped = [sent(simulation, "LPOP {t}l") for _ in range(20)]
+    simulation.run_for(1.5 * READ_S)
+    other = sent(simulation, "LLEN {t}l")
+    simulation.run_for(READ_S / 4)
+    assert other == [200]
+
+    simulation.run_for(READ_S)
+    assert (sorted([int(one) for (one,) in popped]), waited_for) == ([*range(20)], [])
+
+
+def test_a_malformed_request_does_not_stop_the_fetching_for_others(
+    has_core: bool, waited_for: list[bytes]
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    waited_for.clear()
+
+    replies = sent(simulation, "LRANGE {t}l a b", "LPOP {t}l -1", "HGET {t}l 1", "LPOP {t}h", "HGET {t}h 1")
+    simulation.run_for(1)
+
+    assert (len(replies), replies[-1], waited_for) == (5, b"1", [])
+    assert {name.encode() for name in USES} <= ROWS.keys()
 
 
 def test_nothing_more_is_read_while_the_rest_of_a_long_pipeline_waits(

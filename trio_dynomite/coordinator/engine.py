@@ -59,7 +59,7 @@ from trio_dynomite.coordinator.replication.terms import TERMS, Terms
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
-from trio_dynomite.coordinator.requests.internal_commands import script_of
+from trio_dynomite.coordinator.requests.internal_commands import script_of, uses_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
@@ -81,6 +81,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.replication.read_repair import ReadRepair
     from trio_dynomite.coordinator.requests.request import Caller, Request
     from trio_dynomite.data.effect import Flat
+    from trio_dynomite.data.uses import Uses
     from trio_dynomite.protocol.messages import Gap, GroupEntry, RunEntry, Slots
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
@@ -693,6 +694,10 @@ class Engine:
     def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
         """Return the keys whose records should be in memory before a peer's requests are served."""
         return self.serving.keys_to_fetch(groups)
+
+    def uses_to_fetch(self, groups: list[GroupEntry]) -> Uses:
+        """The same for their elements."""
+        return uses_of(args for group in groups for args in group.requests)
 
     def takes(self, size: int) -> bool:
         """Whether to accept this many more bytes although storage cannot write them."""

@@ -107,6 +107,9 @@ def _remove(items: Any, indexes: list[int]) -> None:
 
 
 def _keep(items: Any, start: int, stop: int) -> None:
+    if hasattr(items, "trim"):  # on disk, popping would read the elements
+        items.trim(start, stop)
+        return
     _pop(items, 0, len(items) - stop)
     _pop(items, 1, start)
 

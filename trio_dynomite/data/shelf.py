@@ -95,6 +95,12 @@ class Shelf(Protocol):
         """Make an empty `SortedDict` for the entries of a stream."""
 
 
+def is_on_disk(body: Any) -> bool:
+    """Whether the last field of a record is a body whose elements are not in memory."""
+    shelf = getattr(body, "shelf", None)
+    return shelf is not None and not isinstance(shelf, MemoryShelf)
+
+
 class MemoryShelf:
     """Containers in this process's memory."""
 

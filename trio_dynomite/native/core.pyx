@@ -15,6 +15,7 @@ from cpython.object cimport PyObject
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 
 from trio_dynomite.native.buffers cimport Buffer, Packed, add, pack_bytes, release, skip
+from trio_dynomite.native.cells cimport is_native
 from trio_dynomite.native.clients cimport (
     ASKED, AWAY, FETCHED, LONG_BYTES, OF_READS, PARTS_MAX, SPLIT, Bundle, Client, Division, Part, Portion, Route,
 )
@@ -24,14 +25,16 @@ from trio_dynomite.native.keyspace cimport Keyspace
 from trio_dynomite.native.packed cimport PackedList
 from trio_dynomite.native.placing cimport Placer
 from trio_dynomite.native.records cimport IS_COUNTED, IS_OBJECT, Entry, count_of
-from trio_dynomite.native.requests cimport Request, pack_request, read_packed, read_request
+from trio_dynomite.native.requests cimport Request, arguments_of, pack_request, read_packed, read_request
 from trio_dynomite.native.ring cimport Place
 from trio_dynomite.native.running cimport Runner
-from trio_dynomite.native.table cimport EXEC, MULTI, Command
+from trio_dynomite.native.table cimport EXEC, MULTI, TRANSACTION, Command
 from trio_dynomite.native.tallies cimport Tallies
 
 from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.row import MESSAGE, TO_STREAM
+from trio_dynomite.commands.uses import USES
+from trio_dynomite.data.shelf import is_on_disk
 
 cdef enum:  # beside `clients.Wait`
     DECLINED = -4  # Python takes the request
@@ -296,8 +299,8 @@ cdef class Core:
         return client.is_waiting
 
     cdef list _missing(self, Request* request, list missing):
-        """Add the keys of a placed request whose records this node needs and has not in memory. `missing` may be
-        None, and stays so if there are none."""
+        """Add the keys of a placed request whose records this node needs and has not wholly in memory. `missing`
+        may be None, and stays so if there are none."""
         cdef bint writes = (<Command>request.command).writes
         cdef int at = request.first
         cdef Place place
@@ -320,6 +323,8 @@ cdef class Core:
         cdef size_t wanted = 0
         cdef Route route
         cdef int index = request.first
+        cdef Py_ssize_t count
+        cdef list requests = [arguments_of(request)] if _uses_elements(self, request) else []
         while self.runner.cache is not None and request.first < request.last >= index:
             missing.append(request.args[index][:request.sizes[index]])  # so that none leaves while the others come
             index += request.step
@@ -335,8 +340,10 @@ cdef class Core:
             at = request.end
             route = self.placer.place_items(client, request) if item == SEVERAL else self.placer.place(client, request)
             if route is not None and _may_fetch(self, request, client.read_level):
-                self._missing(request, missing)
-        if not self.when_here(missing, client.go_on):
+                count = len(missing)
+                if len(self._missing(request, missing)) > count and _uses_elements(self, request):
+                    requests.append(arguments_of(request))
+        if not self.when_here(missing, client.go_on, requests):
             client.is_waiting = client.has_fetched = self.runner.has_news = True
         return at
 
@@ -808,7 +815,19 @@ cdef inline bint _is_here(Core core, Request* request, int slot, int at) except 
     """Whether a placed request needs no fetch for its key at an index."""
     if core.runner.cache is not None:
         return core.runner.cache.is_here(request, slot, at)
-    return core.keyspace.table.held(slot, request.args[at], request.sizes[at]) != NULL
+    cdef Entry* entry = core.keyspace.table.held(slot, request.args[at], request.sizes[at])
+    if entry == NULL or not entry.form & IS_OBJECT:
+        return entry != NULL
+    body = (<tuple>core.keyspace.table.record(entry))[4]
+    return is_native(body) or not (_uses_elements(core, request) and is_on_disk(body))
+
+
+cdef inline bint _uses_elements(Core core, Request* request) except -1:
+    """Whether a placed request may read elements that a store on disk can fetch."""
+    cdef Command command = <Command>request.command
+    if core.runner.cache is not None or command.native != NULL:
+        return False
+    return command.form == TRANSACTION or command.row.name in USES
 
 
 cdef inline bint _may_fetch(Core core, Request* request, int read_level) except -1:

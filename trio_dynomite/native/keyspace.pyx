@@ -16,6 +16,7 @@ from trio_dynomite.data.effect import EXPIRE as _EXPIRE
 from trio_dynomite.data.effect import PATCH as _PATCH
 from trio_dynomite.data.effect import PUT as _PUT
 from trio_dynomite.data.record import digest as digest_of_record
+from trio_dynomite.data.shelf import is_on_disk
 
 from trio_dynomite.native.buffers cimport (
     Buffer, Packed, pack_array, pack_bytes, pack_signed, pack_stamp, read_array, read_bytes, read_none,
@@ -425,14 +426,17 @@ cdef class Keyspace:
         cdef const uint8_t* key = NULL
         cdef size_t size = 0
         cdef list missing = []
+        cdef Entry* entry
         while data.at < data.end:
             skip(&data)
             read_unsigned(&data, &slot)
             read_bytes(&data, &key, &size)
             for _ in range(3):
                 skip(&data)
-            if size and slot < <uint64_t>self.table.slot_count and self.table.held(<int>slot, key, size) == NULL:
-                missing.append(key[:size])
+            if size and slot < <uint64_t>self.table.slot_count:
+                entry = self.table.held(<int>slot, key, size)
+                if entry == NULL or (entry.form & IS_OBJECT and is_on_disk((<tuple>self.table.record(entry))[4])):
+                    missing.append(key[:size])
         return missing
 
     def join(self, Effects effects not None, uint32_t origin, store, apply) -> list[bytes]:

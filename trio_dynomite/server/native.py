@@ -36,6 +36,7 @@ from trio_dynomite.coordinator.requests.internal_commands import (
     RUNS_SCRIPTS,
     TRY_READING,
     script_of,
+    uses_of,
 )
 from trio_dynomite.coordinator.requests.primary_reads import compares_first
 from trio_dynomite.data.databases import MARK
@@ -149,9 +150,12 @@ class NativeServer:
         elif data:
             self.received(session, client, data)
 
-    def when_fetched(self, keys: list[bytes], go_on: Callable[[], None]) -> bool:
-        """As `Store.when_here`, but `go_on` is called early if the storage server is late."""
+    def when_here(self, keys: list[bytes], go_on: Callable[[], None], requests: list[list[bytes]]) -> bool:
+        """As `Store.when_here`, with the elements of these requests. `go_on` is called early if a storage
+        server is late."""
         engine, wait = self.server.engine, object()
+        if not engine.store.capabilities.is_remote:
+            return engine.store.when_here(keys, go_on, uses_of(requests) if requests else ())
         if engine.store.when_here(keys, partial(self._end_wait, wait)):
             return True
         self._fetches[wait] = engine.turn.mono_s, go_on
@@ -376,8 +380,7 @@ def native_server(server: Server) -> NativeServer | None:
     core.script_announces = partial(of_script, engine)
     core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance
     native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
-    core.when_here = native.when_fetched if store.capabilities.is_remote else store.when_here
-    core.when_writable = store.when_writable
+    core.when_here, core.when_writable = native.when_here, store.when_writable
     engine.serving.bundles = native.for_groups
     engine.own.abilities |= int(Ability.ANY_GROUPS)
     return native

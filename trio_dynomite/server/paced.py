@@ -14,6 +14,7 @@ from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.server.outbox import Outbox, Place
 
 if TYPE_CHECKING:
+    from trio_dynomite.data.uses import Uses
     from trio_dynomite.native.clients import Client
     from trio_dynomite.server.skipping import Input
 
@@ -141,8 +142,8 @@ class Paced(Outbox):
         """Run commands in their order, as far as they may."""
         raise NotImplementedError
 
-    def _needs_of(self, commands: list[Any]) -> tuple[list[bytes], bool]:
-        """Return the names whose records these commands need on this node, and whether any of them writes."""
+    def _needs_of(self, commands: list[Any]) -> tuple[list[bytes], Uses, bool]:
+        """Return the records and elements that these commands need on this node, and whether any writes."""
         raise NotImplementedError
 
     def _run_fetched(self, commands: list[Any]) -> None:
@@ -153,12 +154,11 @@ class Paced(Outbox):
             self._run(commands)
             return
         for at in range(0, len(commands), _AHEAD):
-            names, writes = self._needs_of(some := commands[at : at + _AHEAD])
+            names, uses, writes = self._needs_of(some := commands[at : at + _AHEAD])
             if store.capabilities.is_remote:
                 names = []  # each request waits for its own
-            if not (
-                (not writes or store.when_writable(self._stored)) and store.when_here(names, self._stored)
-            ):
+            may_write = not writes or store.when_writable(self._stored)
+            if not (may_write and store.when_here(names, self._stored, uses)):
                 self._waits_for_store = True
                 self._put_off(commands[at:], lambda: self._waits_for_store)
                 return

@@ -20,8 +20,9 @@ from trio_dynomite.coordinator.forwarding.parts import keys_here
 from trio_dynomite.coordinator.forwarding.pipeline import divide
 from trio_dynomite.coordinator.replication.wait import Unconfirmed
 from trio_dynomite.coordinator.requests.announcements import refusal_after
-from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
+from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, uses_of
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
+from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
@@ -237,12 +238,13 @@ class Session(Paced):
         self.server.statistics.commands += len(commands)
         self._run_or_wait(commands, size)
 
-    def _needs_of(self, commands: list[list[bytes]]) -> tuple[list[bytes], bool]:
+    def _needs_of(self, commands: list[list[bytes]]) -> tuple[list[bytes], Uses, bool]:
         engine, rows = self.server.engine, filter(None, map(find, commands))
         if self.user is self.server.users.stranger:
-            return [], False
+            return [], (), False
         names = [name for args in commands for name in keys_here(engine, args, self.database)]
-        return names, engine.store.is_congested and any([guards.writes(self, row) for row in rows])
+        writes = engine.store.is_congested and any([guards.writes(self, row) for row in rows])
+        return names, uses_of(commands, self.database), writes
 
     def _run(self, commands: list[list[bytes]]) -> None:
         self.last_active_s = self.server.engine.turn.mono_s  # they may have been delayed

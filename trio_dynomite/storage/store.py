@@ -62,6 +62,7 @@ from trio_dynomite.data.record import (
 )
 from trio_dynomite.data.shelf import MEMORY, Shelf
 from trio_dynomite.data.stamp import NODE_BITS, HybridClock, is_partial, milliseconds
+from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Capabilities
 from trio_dynomite.protocol.frames import decode_effects
@@ -243,7 +244,7 @@ class Store(Listing):
     # Other engines fetch records before a turn uses them; here, all are available
 
     def missing_in(self, effects: Flat) -> list[bytes]:
-        """Return the keys of effects, or at least those whose records are not in memory. A flush has none."""
+        """Return the keys of effects, or at least those that are not wholly in memory. A flush has none."""
         return [key for key in effects[2::FIELDS] if key]
 
     def when_writable(self, then: Callable[[], None]) -> bool:
@@ -261,9 +262,9 @@ class Store(Listing):
         """Return the keys that must be fetched from a storage server."""
         return []
 
-    def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
-        """Whether these records are in memory. If not, they are fetched, and `then` is called in a later
-        turn."""
+    def when_here(self, keys: Sequence[bytes], then: Callable[[], None], uses: Uses = ()) -> bool:
+        """Whether these records are in memory, with the elements that `uses` names. If not, they are fetched,
+        and `then` is called in a later turn. `uses` is only read if a record has its elements on disk."""
         return True
 
     def refusal(self, keys: Iterable[bytes]) -> str | None:

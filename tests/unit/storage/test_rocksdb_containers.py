@@ -151,6 +151,9 @@ def test_sequences(disk: Disk, seed: int, size: int) -> None:
     start, stop = sorted(rng.randrange(len(model) + 1) for _ in range(2))
     assert mine.slice(start, stop) == list(model)[start:stop]
     assert [mine[at] for at in range(-len(model), len(model))] == [*model, *model]
+    mine.trim(start, stop)
+    on_disk = [value for _, value in mine._area.walk(mine._key(mine.head - size))]
+    assert list(mine) == on_disk == list(model)[start:stop]
 
 
 ACTS: list[Any] = [

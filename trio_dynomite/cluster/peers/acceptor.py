@@ -19,6 +19,7 @@ from trio_dynomite.cluster.peers.packed import entries_reader, raw, size_of
 from trio_dynomite.cluster.peers.parts import Parts
 from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked, shorten
 from trio_dynomite.data.stamp import NODE_BITS
+from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import ProtocolError, UnreadableError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.protocol.frames import (
@@ -134,7 +135,14 @@ class Acceptor:
         store, turn = self.roster.store, self.roster.turn
         self._gaps, self._joint = Gaps(self.roster.keyspace), JointFrames(store)
         self._line = FrameQueue(
-            store, turn, self.pipe, read_request, self._handle, self._broke, self._keys_of_groups
+            store,
+            turn,
+            self.pipe,
+            read_request,
+            self._handle,
+            self._broke,
+            self._keys_of_groups,
+            self._uses_of_groups,
         )
         self._reader = FrameReader(HELLO_MAX, store.read_effects, entries_reader(), reader_in_steps(store))
 
@@ -169,6 +177,9 @@ class Acceptor:
 
     def _keys_of_groups(self, groups: list[GroupEntry]) -> list[bytes]:
         return self.roster.coordinator.keys_to_fetch(groups)
+
+    def _uses_of_groups(self, groups: list[GroupEntry]) -> Uses:
+        return self.roster.coordinator.uses_to_fetch(groups)
 
     def _handle(self, message: Fields) -> None:
         if not self.is_closed:

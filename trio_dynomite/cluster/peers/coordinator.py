@@ -11,6 +11,7 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.data.effect import Flat
+    from trio_dynomite.data.uses import Uses
     from trio_dynomite.model import NodeState
     from trio_dynomite.protocol.messages import Gap, GroupEntry, RunEntry, Slots
 
@@ -60,6 +61,9 @@ class Coordinator(Protocol):
 
     def keys_to_fetch(self, groups: list[GroupEntry]) -> list[bytes]:
         """Return the keys whose records should be in memory before these requests are served."""
+
+    def uses_to_fetch(self, groups: list[GroupEntry]) -> Uses:
+        """The same for their elements."""
 
     def takes(self, size: int) -> bool:
         """Whether to accept this many more bytes although storage cannot write them."""

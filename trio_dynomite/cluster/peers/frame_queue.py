@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.data.uses import Uses, uses_of_effects
 from trio_dynomite.protocol.frames import MISTAKES, UNREAD
 from trio_dynomite.protocol.messages import (
     Deltas,
@@ -64,6 +65,7 @@ class FrameQueue:
     on_mistake: Callable[[Exception], None]
     """Ends the connection after a malformed frame."""
     keys_of_groups: Callable[[list[GroupEntry]], list[bytes]] = lambda groups: []
+    uses_of_groups: Callable[[list[GroupEntry]], Uses] = lambda groups: ()
     _fetches: bool = field(init=False)
     """Whether some records are not in memory."""
     undecoded: int = 0
@@ -107,7 +109,7 @@ class FrameQueue:
         """The same with a decoded frame. A mistake ends the connection."""
         frame = _Frame(message)
         frame.is_here = not self._fetches or self.store.when_here(
-            self._keys_of(message), partial(self._arrived, frame)
+            self._keys_of(message), partial(self._arrived, frame), self._uses_of(message)
         )
         if frame.is_here and not self._frames and self._may_write(message):
             self._handle(message)
@@ -160,6 +162,11 @@ class FrameQueue:
         if isinstance(message, Records):
             return self.store.missing_in(message.effects) + [delta.key for delta in message.deltas]
         return self.keys_of_groups(message.entries) if isinstance(message, Groups) else keys_of(message)
+
+    def _uses_of(self, message: Fields) -> Uses:
+        if isinstance(message, Effects):
+            return uses_of_effects(message.effects)
+        return self.uses_of_groups(message.entries) if isinstance(message, Groups) else ()
 
     def _may_write(self, message: Fields) -> bool:
         self._awaits_store = isinstance(message, _WRITING) and not self.store.when_writable(self._woken)

@@ -44,13 +44,13 @@ def brpoplpush(ks: Keyspace, args: list[bytes]) -> bytes:
 
 def lmpop(ks: Keyspace, args: list[bytes]) -> bytes:
     """LMPOP numkeys key [key ...] LEFT | RIGHT [COUNT count]."""
-    keys, left, count = _mpop_arguments(args, 1)
+    keys, left, count = mpop_arguments(args, 1)
     return _pop_first(ks, keys, count, left) or NULL_ARRAY[ks.resp]
 
 
 def blmpop(ks: Keyspace, args: list[bytes]) -> bytes:
     """BLMPOP timeout numkeys key [key ...] LEFT | RIGHT [COUNT count]."""
-    keys, left, count = _mpop_arguments(args, 2)
+    keys, left, count = mpop_arguments(args, 2)
     seconds(args[1])
     return _pop_first(ks, keys, count, left) or _nothing(ks, NULL_ARRAY[ks.resp])
 
@@ -120,7 +120,7 @@ def _pop_first(ks: Keyspace, keys: list[bytes], count: int, left: bool) -> bytes
     return b""
 
 
-def _mpop_arguments(args: list[bytes], at: int) -> tuple[list[bytes], bool, int]:
+def mpop_arguments(args: list[bytes], at: int) -> tuple[list[bytes], bool, int]:
     """Return the keys, whether to pop from the left, and how many; the number of keys is at `at`."""
     where = at + 1 + _positive(args[at], _NUMKEYS)
     if where >= len(args):

@@ -34,7 +34,7 @@ from trio_dynomite.coordinator.blocking.wait_queue import HOLD_S, QueueEntry, Wa
 from trio_dynomite.coordinator.forwarding.forward import may_wait
 from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group, final_reply
 from trio_dynomite.coordinator.multi_key.atomic import CROSS_SLOT
-from trio_dynomite.coordinator.requests.internal_commands import AWAIT, INTERNAL
+from trio_dynomite.coordinator.requests.internal_commands import AWAIT, INTERNAL, uses_of
 from trio_dynomite.coordinator.requests.lanes import NO_LANES
 from trio_dynomite.coordinator.requests.request import NOBODY, ReplyTo, Request
 from trio_dynomite.coordinator.requests.router import ask
@@ -53,6 +53,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller
     from trio_dynomite.coordinator.requests.router import Router
     from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.data.uses import Uses
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -526,9 +527,9 @@ class Blocking:
             entry.held_until_s = 0.0
             self._call_next(entry)
 
-    def when_usable(self, keys: list[bytes], then: Callable[[], None]) -> bool:
+    def when_usable(self, keys: list[bytes], then: Callable[[], None], uses: Uses = ()) -> bool:
         """Whether these keys are in memory, and not on loan. If not, `then` is called to try again."""
-        return self.when_free(keys, then) and self.store.when_here(keys, then)
+        return self.when_free(keys, then) and self.store.when_here(keys, then, uses)
 
     def run(
         self, row: Row, args: list[bytes], route: Route, caller: Caller, *, is_queued: bool
@@ -675,7 +676,7 @@ class Blocking:
         level = call.write_level if row.write else call.read_level
         may_run = route.may_block(level) and (until_ms is None or until_ms > self.turn.steady_ms)
         again = partial(self._on_block, acceptor, call, answer)
-        if acceptor.is_closed or (may_run and not self.when_usable(keys, again)):
+        if acceptor.is_closed or (may_run and not self.when_usable(keys, again, uses_of([args]))):
             return
         was_held = self._dequeue(acceptor, token)
         if not may_run:

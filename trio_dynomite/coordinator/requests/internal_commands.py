@@ -4,7 +4,8 @@ They carry the version of a key (WATCH), whole records (commands on keys with di
 transactions, and requests for the borrower (`loans/`).
 """
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import suppress
 from types import MappingProxyType
 from typing import Any
 
@@ -18,11 +19,14 @@ from trio_dynomite.commands.memcached.rows import MEMCACHED_ROWS
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.row import Row, Spread
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
-from trio_dynomite.commands.table import find, lookup
+from trio_dynomite.commands.table import TABLE, find, lookup
+from trio_dynomite.commands.uses import USES
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.data.digests import mixed
 from trio_dynomite.data.effect import pack_record
 from trio_dynomite.data.record import digest, is_live, newest
+from trio_dynomite.data.uses import Use
+from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import NULL_ARRAY, OK, array, bulk, error, integer
 from trio_dynomite.storage.undo import Undo
 
@@ -204,6 +208,19 @@ def _transaction(ks: Any, args: list[bytes]) -> bytes:
     if any(has_changed(ks, key, seen) for key, seen in watched):
         return NULL_ARRAY[ks.resp]
     return array([entry if isinstance(entry, bytes) else _run(ks, entry) for entry in commands])
+
+
+def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:
+    """Iterate over the elements that requests in a database read, also within packed transactions."""
+    for args in requests:
+        row = TABLE.get(args[0]) or INTERNAL.get(args[0]) or find(args)
+        if row is TRANSACTION:
+            yield from uses_of([entry for entry in _decode(args[1])[1] if isinstance(entry, list)])
+        elif row is not None and row.name in USES and row.takes(len(args)):
+            with suppress(CommandError):  # which the command will say, too
+                yield from [
+                    (name_of(database, key) if database else key, use) for key, use in USES[row.name](args)
+                ]
 
 
 def may_grow(args: list[bytes]) -> bool:

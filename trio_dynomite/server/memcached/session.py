@@ -89,10 +89,10 @@ class MemcachedSession(Paced):
             self._last_words = b""
             self._end_in_error()
 
-    def _needs_of(self, commands: list[Request]) -> tuple[list[bytes], bool]:
+    def _needs_of(self, commands: list[Request]) -> tuple[list[bytes], tuple[()], bool]:
         of_key = self.server.engine.table.of_key
         keys = [key for request in commands for key in requests.keys_of(request) if of_key(key).serves]
-        return keys, any(map(requests.writes, commands))
+        return keys, (), any(map(requests.writes, commands))
 
     def _run(self, commands: list[Request]) -> None:
         out: list[bytes] = []

@@ -19,6 +19,7 @@ from trio_dynomite.data.merge import merge
 from trio_dynomite.data.record import COUNTS, STAMP, Record, newest, tombstone
 from trio_dynomite.data.shelf import MEMORY
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.uses import Uses
 from trio_dynomite.protocol.frames import MISTAKES
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
@@ -102,7 +103,7 @@ class RemoteStore(Store):
         """As in `Store`."""
         return next(filter(None, map(self.driver.refusal, keys)), None)
 
-    def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
+    def when_here(self, keys: Sequence[bytes], then: Callable[[], None], uses: Uses = ()) -> bool:
         """As in `Store`."""
         if all(map(self.cache.has, keys)) and self.cache.locked.keys().isdisjoint(keys):
             return True

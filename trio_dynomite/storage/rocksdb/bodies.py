@@ -12,6 +12,7 @@ from trio_dynomite.data.cells import ShelvedCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
+from trio_dynomite.data.uses import Use
 from trio_dynomite.storage.codec import signed, signed_in
 from trio_dynomite.storage.rocksdb.disk import Disk
 from trio_dynomite.storage.rocksdb.shelf import SMALL_AT, DiskShelf
@@ -70,6 +71,16 @@ def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
     last_id, max_deleted_id, added = counters
     ids = (signed_in(last_id), signed_in(max_deleted_id))
     return StreamBody(shelf.entries(), *ids, added, shelf.groups.load(), shelf=shelf)
+
+
+def entries_of(body: Any, use: Use) -> list[bytes]:
+    """Return the keys that must be read from the database for a use of a body on a `DiskShelf`."""
+    entries: list[bytes] = []
+    if isinstance(use, list):
+        entries = body.cells.entries_of(use) if isinstance(body, ShelvedCells) else []  # type: ignore[attr-defined]
+    elif body.kind == LIST:
+        entries = body.items.entries_of(use)
+    return entries
 
 
 def drop(body: Any) -> None:

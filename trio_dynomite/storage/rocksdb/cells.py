@@ -40,6 +40,10 @@ class DiskCells:
     def _key(self, element: bytes) -> bytes:
         return self._prefix + place(element).to_bytes(_PLACE_BYTES) + element
 
+    def entries_of(self, elements: list[bytes]) -> list[bytes]:
+        """Return the keys that `get` would read from the database for these elements."""
+        return self._area.unchanged([self._key(one) for one in elements if one not in self._recent])
+
     def get(self, element: bytes) -> Record | None:
         """Return the cell of `element`."""
         try:

@@ -65,6 +65,8 @@ class Disk:
         """Ranges to delete with the next commit, after everything else."""
         self.gone: list[bytes] = []
         """Keys to delete with the next commit."""
+        self.at_hand: dict[bytes, bytes | None] = {}
+        """Some committed values that are about to be used (`fetching.py`)."""
 
     def area(self, prefix: bytes) -> "Area":
         """Return the area with this prefix. While it has pending changes, there is only one."""
@@ -103,6 +105,7 @@ class Disk:
         self.doomed.clear()
         self._wiped.clear()
         self.gone.clear()
+        self.at_hand.clear()
 
     def _batch(self, put_more: Callable[[WriteBatch], None] | None) -> WriteBatch:
         batch = WriteBatch(raw_mode=True)
@@ -191,6 +194,7 @@ class Disk:
             raise NoRoomError(self.database.why) from why
         self.database = self.opened.database
         self.error = None
+        self.at_hand.clear()
         self.reopened += 1
 
     @contextmanager
@@ -258,7 +262,7 @@ class Area:
     def get(self, key: bytes) -> bytes | None:
         """Return the value of `key`. Raises UnreadableError."""
         value = self.pending.get(key, _UNKNOWN) if self.pending else _UNKNOWN
-        if value is not _UNKNOWN:
+        if value is not _UNKNOWN or (value := self._disk.at_hand.get(key, _UNKNOWN)) is not _UNKNOWN:
             return value
         get = self._disk.database.get
         try:
@@ -266,6 +270,18 @@ class Area:
         except Exception as why:  # RocksDB's errors have no type of their own
             raise UnreadableError(str(why)) from None
         return found
+
+    def get_all(self, keys: list[bytes]) -> list[bytes]:
+        """Return the values of keys that exist. Raises UnreadableError."""
+        try:
+            values = self._disk.database.get(keys)
+        except Exception as why:  # RocksDB's errors have no type of their own
+            raise UnreadableError(str(why)) from None
+        return [*map(self.pending.get, keys, values)]  # type: ignore[list-item]
+
+    def unchanged(self, keys: list[bytes]) -> list[bytes]:
+        """Return those keys that have no pending change."""
+        return [key for key in keys if key not in self.pending] if self.pending else keys
 
     def put(self, key: bytes, value: bytes | None) -> None:
         """Set the value of `key`; None: delete it."""

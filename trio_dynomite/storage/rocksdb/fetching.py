@@ -4,6 +4,9 @@ Whoever needs records asks for them before it runs, and is called when they are 
 turn are read by a `Reader`: threads (`reading.py`), or the simulator. This only saves waiting: a record
 that is still missing when it is used is read within the turn.
 
+The elements of a large body are fetched in a second step, since their keys follow from its record. They only
+go to RocksDB's own cache, where the turn reads them again. So writes meanwhile cannot outdate them.
+
 A thread reads the names of its batch one after the other. So batches are large while the operating system has
 the files in memory, and shrink to single names on a slow disk.
 """
@@ -29,7 +32,9 @@ _SLOW_S = 0.0001
 class _Waiter:
     names: list[bytes]
     then: Callable[[], None]
-    batches: int
+    entries: Callable[[], list[bytes]] | None
+    """Returns the keys of the elements. None: they were asked for."""
+    batches: int = 0
 
 
 @define(eq=False)
@@ -66,30 +71,56 @@ class Fetcher:
     _unsent: list[Batch] = field(factory=list)
     _served: Collection[bytes] = ()
     """The names of the waiter that is being called. It waits no more, even if they have left the cache."""
+    _has_asked_again: bool = False
 
-    def when_here(self, names: list[bytes], then: Callable[[], None]) -> bool:
-        """As `Store.when_here`."""
+    def when_here(
+        self, names: list[bytes], then: Callable[[], None], entries: Callable[[], list[bytes]]
+    ) -> bool:
+        """As `Store.when_here`. `entries` returns the keys of the elements, once the records are here."""
         if self.reader is None or self.disk.error is not None:
             return True
-        missing = self.cache.missing(names)
+        if names == self._served and not self._has_asked_again:
+            self._has_asked_again = True  # its next requests may have the same names, and other elements
+            return True
+        waiter = _Waiter(names, then, entries)
+        return self._has_records(waiter) and self._has_entries(waiter)
+
+    def _has_records(self, waiter: _Waiter) -> bool:
+        missing = self.cache.missing(waiter.names)
         if missing and (self._served or self.headers.pending):
             served, pending = set(self._served), self.headers.pending
             missing = [name for name in missing if name not in served and name not in pending]
+        if values := self._look(waiter, missing):
+            self._fill(missing[: len(values)], values)
+        return not waiter.batches
+
+    def _has_entries(self, waiter: _Waiter) -> bool:
+        find, waiter.entries = waiter.entries, None
+        if find is None or self.reader is None or self.disk.error is not None:
+            return True
+        try:
+            entries = find()
+        except Exception:  # whatever is malformed is refused when it runs
+            return True
+        if entries:
+            entries = [*dict.fromkeys(entries)]
+            self.disk.at_hand = dict(zip(entries, self._look(waiter, entries), strict=False))
+        return not waiter.batches
+
+    def _look(self, waiter: _Waiter, names: list[bytes]) -> list[bytes | None]:
+        """Return the values of the first names that need no disk. Let `waiter` wait for the rest."""
+        assert self.reader is not None
         values, wanted, peek = [], self.wanted, self.reader.peek
-        for name in missing:
+        for name in names:
             may_exist, data = (True, None) if name in wanted else peek(name)
             if may_exist and data is None:
                 break
             values.append(data)
-        if values:
-            self._fill(missing[: len(values)], values)
-        if len(values) == len(missing):
-            return True
-        batches = self._want(missing[len(values) :])
-        waiter = _Waiter(names, then, len(batches))
-        for batch in batches:
-            batch.waiters.append(waiter)
-        return False
+        if len(values) < len(names):
+            for batch in self._want(names[len(values) :]):
+                batch.waiters.append(waiter)
+                waiter.batches += 1
+        return values
 
     def _want(self, names: list[bytes]) -> dict[Batch, None]:
         """Return the batches that bring these names."""
@@ -107,6 +138,7 @@ class Fetcher:
 
     def send(self) -> None:
         """Begin to read what the turn has asked for."""
+        self.disk.at_hand.clear()
         if self._unsent:
             assert self.reader is not None
             unsent, self._unsent = self._unsent, []
@@ -121,8 +153,12 @@ class Fetcher:
         self.disk.users -= 1
         self.fetched += len(batch.names)
         self._adapt(len(batch.names), took_s)
-        wanted = self.wanted
-        valid = [at for at, name in enumerate(batch.names) if wanted.get(name) is batch and wanted.pop(name)]
+        wanted, prefix = self.wanted, self.headers.prefix
+        valid = [
+            at
+            for at, name in enumerate(batch.names)
+            if wanted.get(name) is batch and wanted.pop(name) and name.startswith(prefix)
+        ]
         if values is not None and len(valid) == len(values):
             self._fill(batch.names, values)
         elif values is not None:
@@ -136,7 +172,9 @@ class Fetcher:
             self.cache.fill(names, values)
 
     def _serve(self, waiter: _Waiter) -> None:
-        self._served = waiter.names
+        if not self._has_entries(waiter):
+            return
+        self._served, self._has_asked_again = waiter.names, False
         try:
             waiter.then()
         finally:

@@ -21,7 +21,7 @@ from rocksdict import (
 ALWAYS, EVERY_SECOND, NEVER = "always", "everysec", "none"
 DURABILITIES = (ALWAYS, EVERY_SECOND, NEVER)
 _COMPRESSIONS = {"none": DBCompressionType.none, "lz4": DBCompressionType.lz4, "zstd": DBCompressionType.zstd}
-_BLOCK_BYTES = 8 << 10
+BLOCK_BYTES = 8 << 10
 _BUFFER_FILTER = 0.02
 """The part of a write buffer for a filter that saves searches in it."""
 _FLUSHES_A_COMPACTION = 8
@@ -82,7 +82,7 @@ def open_database(path: str, tuning: Tuning, *, is_read_only: bool = False) -> O
 def _blocks(tuning: Tuning, cache: Cache) -> BlockBasedOptions:
     blocks = BlockBasedOptions()
     blocks.set_block_cache(cache)
-    blocks.set_block_size(_BLOCK_BYTES)
+    blocks.set_block_size(BLOCK_BYTES)
     blocks.set_format_version(5)
     blocks.set_cache_index_and_filter_blocks(True)
     blocks.set_index_type(BlockBasedIndexType.two_level_index_search())

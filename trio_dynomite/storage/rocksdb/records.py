@@ -108,6 +108,11 @@ class Book:
             return weight_of_any(b"", record)
         return _SHELF_WEIGHT + (len(body) if type(body) is OpaqueBody else 0)
 
+    def shelved(self, names: list[bytes]) -> dict[bytes, Any]:
+        """Return the bodies on shelves that these records in memory have, by the client's keys."""
+        notes = self.notes
+        return {name[_HEAD:]: body for name in notes.keys() & names if (body := notes[name][1]) is not None}
+
     def read(self, name: bytes, data: bytes) -> Record:
         """Return the record `name` from memory, or decode it from `data` without keeping it."""
         return self.cache.peek(name) or self._decode(name, data)

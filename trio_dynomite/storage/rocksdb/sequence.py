@@ -7,20 +7,26 @@ adding at an end writes one key, an index is found directly, and an insertion mo
 """
 
 from collections.abc import Iterable, Iterator
+from itertools import chain
 
+from trio_dynomite.data.uses import Pop, Span
 from trio_dynomite.storage.rocksdb.disk import Area
+from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES
 
 _MIDDLE = 1 << 62
 _AWAY = 1 << 24
 """A cleared sequence starts again this far from its deleted positions, which may be deleted after the next
 writes."""
 _CHUNK = 256
+_SINGLY_MAX = 1024
+"""So many elements are read by their keys, which threads can do ahead. More are cheaper as a range."""
+_NEAR_BYTES, _KEY_BYTES = BLOCK_BYTES // 2, 30
 
 
 class DiskSequence:
     """Implements what lists need of `collections.deque`, on disk."""
 
-    __slots__ = ("_area", "_prefix", "head", "tail")
+    __slots__ = ("_area", "_awaited", "_prefix", "_stride", "head", "tail")
 
     def __init__(self, area: Area, head: int = _MIDDLE, tail: int = _MIDDLE) -> None:
         self._area, self._prefix = area, area.prefix
@@ -28,6 +34,10 @@ class DiskSequence:
         """The position of the first element."""
         self.tail = tail
         """The position after the last element."""
+        self._awaited = [0, 0]
+        """For the right and the left end: how many elements were fetched for pops that have yet to run."""
+        self._stride = 1
+        """Fetching every so many elements brings all blocks of a span, judged by the last one."""
 
     def __len__(self) -> int:
         return self.tail - self.head
@@ -40,6 +50,25 @@ class DiskSequence:
         if not self.head <= position < self.tail:
             raise IndexError(index)
         return position
+
+    def entries_of(self, use: Span | Pop) -> list[bytes]:
+        """Return the keys that a use would read from the database."""
+        size = len(self)
+        if isinstance(use, Span):
+            first, last = (index + size if index < 0 else index for index in use)
+            span = range(max(first, 0), min(last + 1, size))
+            indexes = [*span[:: self._stride], *span[-1:]] if len(span) <= _SINGLY_MAX else []
+        else:
+            indexes = [at if use.is_left else size - 1 - at for at in self._depths(use) if at < size]
+        return self._area.unchanged([self._key(self.head + index) for index in indexes])
+
+    def _depths(self, pop: Pop) -> list[int]:
+        """Return how far from the end a pop finds its elements: if it runs first, or after those that wait.
+
+        Some of those never run, so their count begins again now and then."""
+        count, awaited = max(0, min(pop.number, _SINGLY_MAX)), self._awaited[pop.is_left] % _SINGLY_MAX
+        self._awaited[pop.is_left] = awaited + count
+        return [*range(min(count, awaited)), *range(awaited, awaited + count)]
 
     def __getitem__(self, index: int) -> bytes:
         element = self._area.get(self._key(self._position(index)))
@@ -68,7 +97,12 @@ class DiskSequence:
 
     def slice(self, start: int, stop: int) -> list[bytes]:
         """Return the elements start..stop-1."""
-        return self._between(self.head + start, min(self.head + stop, self.tail))
+        stop = min(stop, len(self))
+        if stop - start <= _SINGLY_MAX:
+            elements = self._area.get_all([self._key(self.head + index) for index in range(start, stop)])
+            self._stride = 1 + _NEAR_BYTES // (_KEY_BYTES + max(map(len, elements), default=0))
+            return elements
+        return self._between(self.head + start, self.head + stop)
 
     def _between(self, first: int, end: int) -> list[bytes]:
         return [element for _, element in self._area.walk(self._key(first), self._key(end))]
@@ -89,6 +123,7 @@ class DiskSequence:
         """Remove and return the last element."""
         element = self[-1]
         self.tail -= 1
+        self._awaited[False] = max(0, self._awaited[False] - 1)
         self._area.put(self._key(self.tail), None)
         return element
 
@@ -97,7 +132,16 @@ class DiskSequence:
         element = self[0]
         self._area.put(self._key(self.head), None)
         self.head += 1
+        self._awaited[True] = max(0, self._awaited[True] - 1)
         return element
+
+    def trim(self, start: int, stop: int) -> None:
+        """Keep only the elements start..stop-1."""
+        tail = self.head + max(0, min(stop, len(self)))
+        head = min(self.head + max(0, start), tail)
+        for position in chain(range(self.head, head), range(tail, self.tail)):
+            self._area.put(self._key(position), None)
+        self.head, self.tail = head, tail
 
     def insert(self, index: int, element: bytes) -> None:
         """Insert an element before the one at `index`."""

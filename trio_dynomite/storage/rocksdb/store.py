@@ -26,6 +26,7 @@ from attrs import define, field
 from trio_dynomite.data.databases import MARK, is_hidden
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import pack, unpack
+from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
@@ -33,6 +34,7 @@ from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
+from trio_dynomite.storage.rocksdb.bodies import entries_of
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
 from trio_dynomite.storage.rocksdb.disk import Area, Disk
 from trio_dynomite.storage.rocksdb.fetching import Fetcher
@@ -130,10 +132,20 @@ class RocksStore(Store):
         """Fetches the missing records, once it has a reader."""
         return self._book.fetcher
 
-    def when_here(self, keys: Sequence[bytes], then: Callable[[], None]) -> bool:
+    def when_here(self, keys: Sequence[bytes], then: Callable[[], None], uses: Uses = ()) -> bool:
         """As in `Store`."""
+        if not keys:
+            return True
         slot_of = self.slot_of
-        return not keys or self._book.fetcher.when_here([HEADS[slot_of(key)] + key for key in keys], then)
+        names = [HEADS[slot_of(key)] + key for key in keys]
+        return self._book.fetcher.when_here(names, then, partial(self._entries, names, uses))
+
+    def _entries(self, names: list[bytes], uses: Uses) -> list[bytes]:
+        """Return the keys on disk of the used elements, once the records are here."""
+        large = self._book.shelved(names)
+        if not large:
+            return []
+        return [entry for key, use in uses if key in large for entry in entries_of(large[key], use)]
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
