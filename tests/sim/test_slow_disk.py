@@ -6,6 +6,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.rocks import counted
 from trio_dynomite.cluster.peers.frame_queue import FrameQueue
 from trio_dynomite.commands.table import ROWS
 from trio_dynomite.commands.uses import USES
@@ -223,6 +224,26 @@ def test_a_malformed_request_does_not_stop_the_fetching_for_others(
 
     assert (len(replies), replies[-1], waited_for) == (5, b"1", [])
     assert {name.encode() for name in USES} <= ROWS.keys()
+
+
+def test_idle_nodes_read_nothing_once_a_wrong_sum_is_corrected(has_core: bool) -> None:
+    simulation = Simulation(layout([1, 1], repair=Repair(interval=1)), seed=1)
+    for node in simulation.nodes.values():
+        node.has_core = has_core
+    simulation.give_slow_disks()
+    simulation.start()
+    sent(simulation, *[f"SET k{number} v" for number in range(500)], level=Level.DC_QUORUM)
+    simulation.run_for(3)
+    stores = [store_of(simulation, name) for name in simulation.nodes]
+    slot = max([stores[0].slot_of(b"k%d" % number) for number in range(500)])
+    stores[0].set_counted(slot, (stores[0].sums[slot] + 1, 0))
+    simulation.run_for(10)
+    assert stores[0].slot_digests([slot]) == stores[1].slot_digests([slot])
+
+    before = [*map(counted, stores)]
+    simulation.run_for(30)
+
+    assert [*map(counted, stores)] == before
 
 
 def test_nothing_more_is_read_while_the_rest_of_a_long_pipeline_waits(

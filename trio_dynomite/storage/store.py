@@ -113,6 +113,8 @@ class Store(Listing):
     """At least the number of fields that have got an expiry time so far. Their removal keeps up with it."""
     written: list[bytes] | None = None
     """The keys written since the list was cleared; None while nobody needs them."""
+    writes: int = 0
+    """How many records were written to a disk in this run."""
     watched: Watched = field(factory=Watched)
     """The keys that are needed there."""
     newest: int = 0

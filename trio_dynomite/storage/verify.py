@@ -148,36 +148,52 @@ class Check:
 
 @define(eq=False)
 class Verifier:
-    """Checks the slots of one store in turn. On disk, only those that have changed since their last check:
-    RocksDB has checksums for the others."""
+    """Checks the slots of one store in turn, and suspects first.
+
+    On disk, only slots that have changed since their last check: RocksDB has checksums for the others. It
+    reads one record there for each that is written, so an idle node reads only for suspects."""
 
     store: Store
     slot: int = 0
     """The next slot."""
+    suspects: set[int] = field(factory=set)
+    """Slots whose digests differ from a replica's, although their records are equal."""
     _check: Check | None = None
     _next_s: float = 0.0
+    _next_writes: int = 1
+    """On disk, the `Store.writes` from which the next step is due."""
     _checked: dict[int, int] = field(factory=dict)
     """For slots on disk, the sum at their last check."""
 
     def step(self, now_s: float) -> int | None:
         """Take the next step, if that is due. Return the number of a slot that had to be corrected."""
-        store, slot = self.store, self.slot
+        store = self.store
         if store.capabilities.is_remote or now_s < self._next_s:
             return None  # a remote store would have to load everything again and again
-        if self._check is None:
-            self.slot = (slot + 1) % len(store.sums)
-            if not len(store.records[slot]) or self._checked.get(slot) == store.sums[slot]:
-                return None
-        check = self._check or Check(store, slot)
-        self._check = None
+        if store.capabilities.is_on_disk and store.writes < self._next_writes and not self.suspects:
+            return None
+        check, self._check = self._check or self._next_check(), None
+        if check is None:
+            return None
         with store.beside_damage():
             self._check = None if check.step() else check
+        if self._check is None:
+            self.suspects.discard(check.slot)
         if store.capabilities.is_on_disk:
+            self._next_writes = store.writes + check.read
             self._checked[check.slot] = store.sums[check.slot]
             self._next_s = now_s + check.read / _RECORDS_A_SECOND
         if self._check is None and check.followed:
             self._next_s = max(now_s, self._next_s) + check.followed / _WRITES_A_SECOND
         return None if self._check or check.is_right else check.slot
+
+    def _next_check(self) -> Check | None:
+        store, slot = self.store, self.slot
+        if self.suspects:
+            return Check(store, min(self.suspects))
+        self.slot = (slot + 1) % len(store.sums)
+        is_due = len(store.records[slot]) and self._checked.get(slot) != store.sums[slot]
+        return Check(store, slot) if is_due else None
 
 
 def verify(store: Store, slot: int) -> bool:

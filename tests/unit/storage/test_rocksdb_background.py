@@ -1,7 +1,8 @@
 """Work in the background reads a disk at a limited rate, and holds little of a slot in memory."""
 
 import tracemalloc
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from itertools import count
 
 import pytest
 
@@ -27,19 +28,24 @@ def filled(slots: int, keys: int, value: bytes = b"v") -> RocksStore:
     return store
 
 
-def test_verifier_is_paced_and_rereads_only_after_a_write() -> None:
+def test_verifier_is_paced_by_time_and_by_writes() -> None:
     store = filled(4, 500)
-    verifier = Verifier(store)
+    verifier, stamps = Verifier(store), count(2 * TICK)
 
-    def slots_read(times_s: list[float]) -> int:
+    def slots_read(times_s: Iterable[float], writes: int = 0) -> int:
         before = counted(store)
-        assert {verifier.step(now_s) for now_s in times_s} == {None}
+        for now_s in times_s:
+            for _ in range(writes):
+                store.put(0, b"0", next(stamps), b"v", 0)
+                store.commit()
+            assert verifier.step(now_s) is None
         return (counted(store) - before) // 500
 
-    assert slots_read([tick / 20 for tick in range(20)]) == 2
-    assert slots_read([1.0 + second for second in range(2 * SLOTS)]) == 2
-    store.put(3, b"3", 2 * TICK, b"v", 0)
-    assert slots_read([10.0**5 + second for second in range(2 * SLOTS)]) == 1
+    assert slots_read(range(2 * SLOTS)) == 1  # and then it is idle
+    assert slots_read([10**5, 10**5 + 0.4], writes=500) == 1
+    assert slots_read(range(10**6, 10**6 + 100), writes=10) == 2
+    assert slots_read([10**7], writes=500) == 0  # the next slot is empty
+    assert slots_read(range(10**7, 10**7 + 2 * SLOTS)) == 1  # only one has changed
 
 
 @pytest.mark.parametrize("drift", [0, 1])

@@ -57,7 +57,7 @@ def test_background_work_reports_damage_and_goes_on(store: RocksStore) -> None:
     errors: list[UnreadableError] = []
     store.on_unreadable, total = errors.append, store.sums[SLOT]
 
-    assert Verifier(store, SLOT).step(1.0) is None
+    assert Verifier(store, suspects={SLOT}).step(1.0) is None
     assert (len(errors), store.sums[SLOT]) == (1, total)
     expire(store, NOW + 1, len(KEYS))
     assert store.key_count(SLOT, SLOT) == len(errors) - 1 < 20

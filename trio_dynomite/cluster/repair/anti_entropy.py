@@ -195,6 +195,8 @@ class AntiEntropy:
             return
         self.compared += 1
         name = comparison.peer.name
+        if not comparison.records:  # a wrong sum would cause this comparison again and again
+            self.verifier.suspects.update(comparison.differing)
         if comparison.is_whole:
             self.tombstones.compared(comparison)
             if comparison.peer.hints.refused == self._refused:  # it sends its records as hints
@@ -204,7 +206,9 @@ class AntiEntropy:
                 self.agreed_s[name] = comparison.began_s
         if comparison.records:
             self.repaired += comparison.records
-            self.roster.log("repair.done", peer=name, records=comparison.records, slots=comparison.differing)
+            self.roster.log(
+                "repair.done", peer=name, records=comparison.records, slots=len(comparison.differing)
+            )
 
     def _next_peer(self) -> Peer | None:
         """Return the peer with the oldest comparison, among those that serve and have the same slots."""

@@ -111,7 +111,7 @@ class Comparison:
     began_s: float
     is_whole: bool = True
     """Whether these are all slots that both nodes have."""
-    differing: int = 0
+    differing: list[int] = field(factory=list)
     """Slots that differed for longer than a moment."""
     records: int = 0
     """Records that were exchanged."""
@@ -208,7 +208,7 @@ class Comparison:
 
     def _slots(self, slots: list[int], theirs: list[int]) -> None:
         self.left = _unequal(slots, self._digests(slots), theirs)
-        self.differing = len(self.left)
+        self.differing = [*self.left]
         if self.peer.compares_parts:
             store = self.whole.roster.store
             self.huge = {slot: count for slot in self.left if (count := parts_for(store, slot))}

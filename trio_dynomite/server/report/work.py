@@ -136,9 +136,9 @@ class Work:
             return
         moved = one.link.received_bytes
         now = before.get(id(one)) or Progress(COMPARISON, [one.peer.name], one.began_s, moved)
-        now.slots = one.differing + sum(one.huge.values()) - len(one.huge) or len(one.slots)
+        now.slots = len(one.differing) + sum(one.huge.values()) - len(one.huge) or len(one.slots)
         now.left, now.records, now.bytes_now = min(now.slots, one.slots_left), one.records, moved
-        now.is_reported = one.differing > 0 or self.engine.turn.mono_s - one.began_s > _LONG_S
+        now.is_reported = bool(one.differing) or self.engine.turn.mono_s - one.began_s > _LONG_S
         self._progress[id(one)] = now
 
     def _move(self, before: Mapping[Hashable, Progress]) -> None:

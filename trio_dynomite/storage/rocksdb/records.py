@@ -84,6 +84,8 @@ class Book:
         self.fetcher = Fetcher(disk, self.headers, self.cache, {})
         self.replaced: dict[int, Any] | None = None
         """The bodies that `drop` has kept, by their `id`; None: it keeps none."""
+        self.writes = 0
+        """As in `Store`."""
         self.recount: Recounting | None = None
         """Gets the written keys of its slot."""
         reserved = self._numbers.get(NUMBERS)
@@ -217,6 +219,7 @@ class Book:
         if not self.cache.is_changed:
             return
         encoded, others = self.cache.take()
+        self.writes += len(encoded) + len(others)
         self.headers.put_all(encoded)
         data: bytes | None
         for name, record in others.items():

@@ -302,6 +302,7 @@ class RocksStore(Store):
             self._has_numbered = True
             self.disk.area(_DATABASES).put(_DATABASES, b"")
         self._book.commit()
+        self.writes = self._book.writes
 
     def unsynced(self) -> int | None:
         """The newest commit, if it must still be synced."""
