@@ -67,6 +67,16 @@ def check_storage(storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
         yield ("storage", "snapshot_every"), f"{_must_be_zero(engines)}: snapshots are of what is in memory"
 
 
+def check_backups(rocksdb: RocksDB, storage: Storage, nodes: Numbered = ()) -> Iterator[Problem]:
+    """Check that some node makes the backups that are scheduled."""
+    engines = _engines(storage, nodes)
+    if rocksdb.backup_every and kinds.ROCKSDB not in engines:
+        how = (
+            "set storage.snapshot_every" if kinds.MEMORY in engines else "use the storage server's own tools"
+        )
+        yield ("rocksdb", "backup_every"), f"{_must_be_zero(engines)}: only RocksDB has such backups; {how}"
+
+
 def _must_be_zero(engines: set[str]) -> str:
     return f"must be 0 with storage.engine {' and '.join(map(repr, sorted(engines)))}"
 
