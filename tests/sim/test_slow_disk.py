@@ -246,6 +246,26 @@ def test_idle_nodes_read_nothing_once_a_wrong_sum_is_corrected(has_core: bool) -
     assert [*map(counted, stores)] == before
 
 
+def test_a_huge_slot_is_repaired_and_copied_with_its_names_in_a_file(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("trio_dynomite.storage.store.KEYS_A_STEP", 40)
+    monkeypatch.setattr("trio_dynomite.cluster.peers.parts._KEYS_A_PART", 50)
+    monkeypatch.setattr("trio_dynomite.storage.rocksdb.name_lists._MEMORY_BYTES", 2000)
+    simulation, keys = a_cluster([1, 1], has_core), [b"{t}%d" % number for number in range(300)]
+    sent(simulation, *[f"SET {key.decode()} v" for key in keys], level=Level.DC_QUORUM)
+    simulation.run_for(3)
+    here, there = (node.engine for node in simulation.nodes.values())
+    slot, peer = here.store.slot_of(keys[0]), here.roster.peers[there.node.name]
+
+    for mend in (here.repair.hurry, lambda peer: here.roster.syncs.copy_again(peer, [slot])):
+        for key in keys[::3]:
+            here.store.forget(slot, key)
+        mend(peer)
+        simulation.run_for(5)
+        assert set(here.store.records[slot]) == set(keys)
+
+
 def test_nothing_more_is_read_while_the_rest_of_a_long_pipeline_waits(
     has_core: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:

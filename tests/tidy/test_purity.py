@@ -28,6 +28,7 @@ NOT_PURE = {
     "storage.rocksdb.backups": "the task that makes backups, and their directories",
     "storage.rocksdb.tidying": "the task that compacts what was deleted, in a thread",
     "storage.rocksdb.reading": "the threads that read records",
+    "storage.rocksdb.name_lists": "the temporary file for the names of a huge slot",
     "storage.rocksdb.syncing": "the task that syncs the database's log, in a thread",
     "storage.saving": "the task that makes copies, whatever kind",
     "storage.snapshotter": "the task that makes snapshots",

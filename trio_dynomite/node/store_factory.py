@@ -10,6 +10,7 @@ import math
 import shutil
 from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from operator import attrgetter
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -92,6 +93,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
         return _from_snapshot(path) if settings.storage.snapshot_every else in_memory
     if settings.storage.engine in kinds.SERVED:
         return _on_server(settings, path)
+    from trio_dynomite.storage.rocksdb.name_lists import DiskNameLists
     from trio_dynomite.storage.rocksdb.opening import Tuning
     from trio_dynomite.storage.rocksdb.store import open_store
 
@@ -99,7 +101,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
 
     def on_disk(partitioner: Partitioner) -> Store:
         _make(path)
-        return open_store(
+        store = open_store(
             str(path),
             partitioner.slot,
             partitioner.fingerprint,
@@ -108,6 +110,8 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
             Tuning(**chosen),
             cache_bytes=settings.storage.cache,
         )
+        store.name_lists = partial(DiskNameLists, str(path))
+        return store
 
     return on_disk
 

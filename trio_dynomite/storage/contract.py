@@ -49,3 +49,18 @@ class Records(Protocol):
 
     def clear(self) -> None:
         """Delete all records."""
+
+
+class NameLists:
+    """Numbered lists, which may have all names of a huge slot. An engine on disk has its own kind."""
+
+    def __init__(self) -> None:
+        self._lists: dict[int, list[bytes]] = {}
+
+    def add(self, number: int, name: bytes) -> None:
+        """Append a name to a list."""
+        self._lists.setdefault(number, []).append(name)
+
+    def names(self, number: int) -> list[bytes]:
+        """Return a list. Raises UnreadableError."""
+        return self._lists.get(number, [])

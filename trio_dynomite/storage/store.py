@@ -66,7 +66,7 @@ from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Capabilities
 from trio_dynomite.protocol.frames import decode_effects
-from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS, hash_of
+from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS, NameLists, hash_of
 from trio_dynomite.storage.expiry_index import Calendar, ExpiryIndex
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.listing import Listing
@@ -113,6 +113,8 @@ class Store(Listing):
     """At least the number of fields that have got an expiry time so far. Their removal keeps up with it."""
     written: list[bytes] | None = None
     """The keys written since the list was cleared; None while nobody needs them."""
+    name_lists: Callable[[], NameLists] = NameLists
+    """Makes empty lists for the keys of a huge slot."""
     writes: int = 0
     """How many records were written to a disk in this run."""
     watched: Watched = field(factory=Watched)

@@ -24,6 +24,8 @@ _RECORDS_A_SECOND = 1000
 _WRITES_A_SECOND = 5000
 """The writes that recounts follow, on average. Each costs several times as much as otherwise."""
 _GROUPS, _SHARE_BYTES = 1 << 15, 25
+_FOLLOWED_MAX = 500_000
+"""On disk, a recount follows the writes of a slot with at most so many records, since each takes memory."""
 
 
 @define(eq=False)
@@ -33,6 +35,8 @@ class Recount:
 
     store: Store
     slot: int
+    gives_up: bool = False
+    """Whether it keeps nothing for each key. Then it is void after a write."""
     total: int = 0
     dead: int = 0
     followed: int = 0
@@ -43,7 +47,8 @@ class Recount:
     def count(self, key: bytes, record: Record | None) -> None:
         """Replace what a key adds to the sums."""
         hashed = hash_of(key)
-        shares, name = self._shares.setdefault(hashed % _GROUPS, bytearray()), hashed.to_bytes(8)
+        shares = bytearray() if self.gives_up else self._shares.setdefault(hashed % _GROUPS, bytearray())
+        name = hashed.to_bytes(8)
         if (at := shares.find(name)) >= 0:
             former = int.from_bytes(shares[at + 8 : at + 8 + _SHARE_BYTES])
             self.total, self.dead = self.total - (former >> 1), self.dead - (former & 1)
@@ -105,10 +110,13 @@ class Check:
         store, slot, recount = self.store, self.slot, self._sums
         if self._keys is None or recount is None or not store.catch_up(recount):
             self._keys, self._floor = store.keys(slot), store.floors[slot]
-            self._sums = recount = Recount(store, slot)
+            is_too_large = store.capabilities.is_on_disk and len(store.records[slot]) > _FOLLOWED_MAX
+            self._sums = recount = Recount(store, slot, is_too_large)
             store.follow(recount)
         if store.floors[slot] != self._floor:
             return True  # the flush has counted the slot
+        if recount.gives_up and recount.followed:
+            return True
         if keys := list(islice(self._keys, KEYS_A_STEP // 4)):
             for key, record in self._verified(store.found(slot, keys)):
                 recount.count(key, record)

@@ -11,10 +11,12 @@ import shutil
 import tempfile
 import weakref
 from collections.abc import Callable
+from functools import partial
 from typing import TYPE_CHECKING, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.storage.rocksdb.name_lists import DiskNameLists
 from trio_dynomite.storage.rocksdb.opening import Tuning
 from trio_dynomite.storage.rocksdb.store import RocksStore, open_store
 from trio_dynomite.testing.disk import SimDisk
@@ -66,7 +68,7 @@ class SlowDisk(SimDisk):
             cache_bytes=self.rng.choice(_CACHES),
             has_core=self.node.has_core,
         )
-        store.fetcher.reader = self
+        store.fetcher.reader, store.name_lists = self, partial(DiskNameLists, self._path)
         return store
 
     def peek(self, name: bytes) -> tuple[bool, bytes | None]:

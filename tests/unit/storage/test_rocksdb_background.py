@@ -76,6 +76,26 @@ def test_a_recount_follows_only_its_slot_and_spares_the_cache(
     assert verify.verify(store, 0)
 
 
+@pytest.mark.parametrize("is_written", [False, True])
+def test_a_recount_of_a_giant_slot_keeps_nothing_for_each_key(
+    monkeypatch: pytest.MonkeyPatch, is_written: bool
+) -> None:
+    for module in (stores, verify):
+        monkeypatch.setattr(module, "KEYS_A_STEP", 40)
+    monkeypatch.setattr(verify, "_FOLLOWED_MAX", 100)
+    store = filled(2, 200)
+    store.sums[0] += 1
+    check, stamps = verify.Check(store, 0), count(2 * TICK)
+
+    while not check.step():
+        assert check._sums is not None
+        assert not check._sums._shares
+        store.put(int(not is_written), b"0" if is_written else b"1", next(stamps), b"w", 0)
+
+    assert check.is_right == is_written
+    assert verify.verify(store, 0) != is_written
+
+
 def test_slots_with_few_tombstones_take_turns() -> None:
     store = filled(5, 100)
     for number in range(4, 100, 5):

@@ -10,7 +10,7 @@ from itertools import islice
 from attrs import define, field
 
 from trio_dynomite.data.record import digest
-from trio_dynomite.storage.contract import hash_of
+from trio_dynomite.storage.contract import NameLists, hash_of
 from trio_dynomite.storage.store import Store
 
 _KEYS_A_PART, _SORTED_A_TURN = 2000, 10_000
@@ -30,8 +30,11 @@ class Parts:
     count: int
     used_s: float = 0.0
     """When the peer last asked for one."""
-    _keys: dict[int, list[bytes]] = field(factory=dict)
+    _keys: NameLists = field(init=False)
     _unsorted: Iterator[bytes] | None = None
+
+    def __attrs_post_init__(self) -> None:
+        self._keys = self.store.name_lists()
 
     def sort(self) -> bool:
         """Sort some keys into their parts. Return whether all are sorted."""
@@ -44,7 +47,7 @@ class Parts:
 
     def add(self, key: bytes) -> None:
         """Sort a key into its part."""
-        self._keys.setdefault(hash_of(key) % self.count, []).append(key)
+        self._keys.add(hash_of(key) % self.count, key)
 
     def digests(self, part: int) -> list[tuple[bytes, int]]:
         """Like `Store.digests`, for one part."""
@@ -52,4 +55,4 @@ class Parts:
 
     def keys(self, part: int) -> list[bytes]:
         """Return the keys of a part. Some may be gone by now."""
-        return self._keys.get(part, [])
+        return self._keys.names(part)
