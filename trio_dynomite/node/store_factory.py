@@ -6,7 +6,10 @@ be installed elsewhere.
 
 from __future__ import annotations
 
+import ctypes
 import math
+import os
+import platform
 import shutil
 from collections.abc import Callable
 from contextlib import suppress
@@ -39,6 +42,8 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.rocksdb.syncing import Syncing
     from trio_dynomite.storage.rocksdb.tidying import Tidying
     from trio_dynomite.storage.snapshotter import Snapshotter
+
+_M_ARENA_MAX = -8
 
 
 def folder_of(settings: Settings, name: str) -> Path:
@@ -88,6 +93,15 @@ def note_run(settings: Settings, name: str, *, has_stopped: bool) -> None:
     last_run.update_last_run(path, engine, state)
 
 
+def _use_one_arena() -> None:
+    """Let all threads share their free memory, unless the operator has chosen otherwise.
+
+    The GNU C library gives threads arenas of their own. The blocks of RocksDB's cache move between those of
+    the threads that read, and each arena keeps the most memory that it has ever had."""
+    if platform.libc_ver()[0] == "glibc" and "MALLOC_ARENA_MAX" not in os.environ:
+        ctypes.CDLL(None).mallopt(_M_ARENA_MAX, 1)
+
+
 def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Store]:
     if settings.storage.engine == kinds.MEMORY:
         return _from_snapshot(path) if settings.storage.snapshot_every else in_memory
@@ -101,6 +115,7 @@ def _engine_maker(settings: Settings, path: Path) -> Callable[[Partitioner], Sto
 
     def on_disk(partitioner: Partitioner) -> Store:
         _make(path)
+        _use_one_arena()
         store = open_store(
             str(path),
             partitioner.slot,

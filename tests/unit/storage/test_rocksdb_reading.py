@@ -1,6 +1,10 @@
 """Threads bring missing records into the cache of a RocksDB store."""
 
 import ctypes
+import os
+import platform
+import subprocess
+import sys
 from pathlib import Path
 
 import pytest
@@ -56,3 +60,24 @@ def test_looking_for_absent_keys_leaks_no_memory(tmp_path: Path) -> None:
     assert all(reading.peek(b"absent") == (False, None) for _ in range(100_000))
     assert allocated().in_use - before < 1 << 20
     store.close()
+
+
+_ARENAS = """
+import ctypes, threading
+from trio_dynomite.node.store_factory import _use_one_arena
+_use_one_arena()
+thread = threading.Thread(target=bytearray, args=[8000])
+thread.start()
+thread.join()
+ctypes.CDLL(None).malloc_stats()
+"""
+
+
+@pytest.mark.skipif(platform.libc_ver()[0] != "glibc", reason="this needs the GNU C library")
+@pytest.mark.parametrize(("chosen", "arenas"), [({}, 1), ({"MALLOC_ARENA_MAX": "4"}, 2)])
+def test_threads_share_free_memory_unless_the_operator_objects(chosen: dict[str, str], arenas: int) -> None:
+    others = {name: value for name, value in os.environ.items() if name != "MALLOC_ARENA_MAX"}
+    ended = subprocess.run(
+        [sys.executable, "-c", _ARENAS], env=others | chosen, capture_output=True, check=True
+    )
+    assert ended.stderr.count(b"Arena ") == arenas
