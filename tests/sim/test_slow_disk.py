@@ -114,19 +114,16 @@ def waited_for(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
             waited.append(key)
         return get(area, key)
 
-    def note_keys(area: Area, keys: list[bytes]) -> list[bytes]:
-        return [note_key(area, key) or b"" for key in keys]
-
     def note_range(disk: Disk, lower: bytes, *rest: Any, **options: Any) -> Any:
-        waited.extend([lower] * (lower[:1] == BODIES))
-        return pairs(disk, lower, *rest, **options)
+        found = pairs(disk, lower, *rest, **options)
+        waited.extend([key for key, _ in found if key[:1] == BODIES and (disk, key) not in cached])
+        return found
 
     monkeypatch.setattr(sequence, "_NEAR_BYTES", 0)  # here, each key has a block of its own
     monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
     monkeypatch.setattr(Fetcher, "arrived", note_batch)
     monkeypatch.setattr(slow_disk.SlowDisk, "peek", peek)
     monkeypatch.setattr(Area, "get", note_key)
-    monkeypatch.setattr(Area, "get_all", note_keys)
     monkeypatch.setattr(Disk, "pairs", note_range)
     return waited
 

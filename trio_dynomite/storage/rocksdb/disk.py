@@ -271,14 +271,6 @@ class Area:
             raise UnreadableError(str(why)) from None
         return found
 
-    def get_all(self, keys: list[bytes]) -> list[bytes]:
-        """Return the values of keys that exist. Raises UnreadableError."""
-        try:
-            values = self._disk.database.get(keys)
-        except Exception as why:  # RocksDB's errors have no type of their own
-            raise UnreadableError(str(why)) from None
-        return [*map(self.pending.get, keys, values)]  # type: ignore[list-item]
-
     def unchanged(self, keys: list[bytes]) -> list[bytes]:
         """Return those keys that have no pending change."""
         return [key for key in keys if key not in self.pending] if self.pending else keys

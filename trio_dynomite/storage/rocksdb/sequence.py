@@ -18,15 +18,15 @@ _AWAY = 1 << 24
 """A cleared sequence starts again this far from its deleted positions, which may be deleted after the next
 writes."""
 _CHUNK = 256
-_SINGLY_MAX = 1024
-"""So many elements are read by their keys, which threads can do ahead. More are cheaper as a range."""
+_AHEAD_MAX = 1024
+"""The most elements that are fetched for a use."""
 _NEAR_BYTES, _KEY_BYTES = BLOCK_BYTES // 2, 30
 
 
 class DiskSequence:
     """Implements what lists need of `collections.deque`, on disk."""
 
-    __slots__ = ("_area", "_awaited", "_prefix", "_stride", "head", "tail")
+    __slots__ = ("_area", "_awaited", "_prefix", "_read", "_stride", "head", "tail")
 
     def __init__(self, area: Area, head: int = _MIDDLE, tail: int = _MIDDLE) -> None:
         self._area, self._prefix = area, area.prefix
@@ -36,8 +36,10 @@ class DiskSequence:
         """The position after the last element."""
         self._awaited = [0, 0]
         """For the right and the left end: how many elements were fetched for pops that have yet to run."""
+        self._read = range(0)
+        """The positions of the last slice. RocksDB probably still has their blocks."""
         self._stride = 1
-        """Fetching every so many elements brings all blocks of a span, judged by the last one."""
+        """Fetching every so many elements brings all blocks of a span, judged by the last slice."""
 
     def __len__(self) -> int:
         return self.tail - self.head
@@ -57,7 +59,8 @@ class DiskSequence:
         if isinstance(use, Span):
             first, last = (index + size if index < 0 else index for index in use)
             span = range(max(first, 0), min(last + 1, size))
-            indexes = [*span[:: self._stride], *span[-1:]] if len(span) <= _SINGLY_MAX else []
+            indexes = [*span[:: self._stride], *span[-1:]] if len(span) <= _AHEAD_MAX else []
+            indexes = [index for index in indexes if self.head + index not in self._read]
         else:
             indexes = [at if use.is_left else size - 1 - at for at in self._depths(use) if at < size]
         return self._area.unchanged([self._key(self.head + index) for index in indexes])
@@ -66,7 +69,7 @@ class DiskSequence:
         """Return how far from the end a pop finds its elements: if it runs first, or after those that wait.
 
         Some of those never run, so their count begins again now and then."""
-        count, awaited = max(0, min(pop.number, _SINGLY_MAX)), self._awaited[pop.is_left] % _SINGLY_MAX
+        count, awaited = max(0, min(pop.number, _AHEAD_MAX)), self._awaited[pop.is_left] % _AHEAD_MAX
         self._awaited[pop.is_left] = awaited + count
         return [*range(min(count, awaited)), *range(awaited, awaited + count)]
 
@@ -97,12 +100,10 @@ class DiskSequence:
 
     def slice(self, start: int, stop: int) -> list[bytes]:
         """Return the elements start..stop-1."""
-        stop = min(stop, len(self))
-        if stop - start <= _SINGLY_MAX:
-            elements = self._area.get_all([self._key(self.head + index) for index in range(start, stop)])
-            self._stride = 1 + _NEAR_BYTES // (_KEY_BYTES + max(map(len, elements), default=0))
-            return elements
-        return self._between(self.head + start, self.head + stop)
+        read = self._read = range(self.head + start, min(self.head + stop, self.tail))
+        elements = self._between(read.start, read.stop)
+        self._stride = 1 + _NEAR_BYTES // (_KEY_BYTES + max(map(len, elements), default=_NEAR_BYTES))
+        return elements
 
     def _between(self, first: int, end: int) -> list[bytes]:
         return [element for _, element in self._area.walk(self._key(first), self._key(end))]
