@@ -165,7 +165,7 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_route() -> None:
     assert node.engine.table.of_key(A.encode()) is not node.engine.table.of_key(B.encode())
 
     lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
-    node.turn(lambda: node.engine.unreplicated(lost))
+    node.turn(lambda: node.engine.unreplicated(lost, 0))
     assert [list(doubt.keys) for doubt in node.engine.doubts.each] == [[C.encode()]]
 
 

@@ -8,6 +8,7 @@ import pytest
 from tests.sim.planting import find
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
+from trio_dynomite.coordinator.replication.unconfirmed import Unconfirmed
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.data.record import STAMP, tombstone
 from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -23,7 +24,7 @@ def guard_nothing(patch: pytest.MonkeyPatch) -> None:
 
 
 def keep_overruled_writes(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(Doubts, "_withdraw", lambda self, keys, copies: None)
+    patch.setattr(Doubts, "_withdraw", lambda self, doubt, keys, copies: None)
 
 
 def hold_no_records(patch: pytest.MonkeyPatch) -> None:
@@ -78,3 +79,8 @@ def test_a_planted_fault_is_found(
         monkeypatch.setattr(transacting, "CHECKERS", (getattr(transacting, checker),))
     plant(monkeypatch)
     find(f"{plant.__name__} {checker}", "transacting", known)
+
+
+def test_a_write_that_a_minority_keeps_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(Unconfirmed, "accepted", lambda self, route, primary, effects: None)
+    find("confirm nothing", "minority", 0)

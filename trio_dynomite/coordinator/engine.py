@@ -56,6 +56,7 @@ from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.terms import TERMS, Terms
+from trio_dynomite.coordinator.replication.unconfirmed import Unconfirmed
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
@@ -114,6 +115,7 @@ class Engine:
     log: Callable[..., None] = field(init=False)
     terms: Terms = field(init=False)
     doubts: Doubts = field(init=False)
+    unconfirmed: Unconfirmed = field(init=False)
     unsettled: Unsettled = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
@@ -160,7 +162,8 @@ class Engine:
         self.counters = self.load.counters
         self.terms = Terms(roster)
         self.doubts = Doubts(roster, self.table, self.terms)
-        self.unsettled = Unsettled(roster, self.table, self.doubts)
+        self.unconfirmed = Unconfirmed(roster, self.doubts)
+        self.unsettled = Unsettled(roster, self.table, self.doubts, self.unconfirmed)
         self.sender = Sender(self.node, self.turn, self.table, self.deadlines, self.unsettled)
         self.executor = Executor(self.keyspace, self.sender.mark_dirty, self.counters, self.log)
         self.executor.keep_time = self.keep_time
@@ -284,6 +287,7 @@ class Engine:
             or self.read_your_writes.is_awaited
             or self.disk.is_troubled
             or self.doubts.is_busy
+            or self.unconfirmed.open
             or self.eviction.is_due
             or self.repair.is_under_way
             or self.moves.is_busy
@@ -479,6 +483,7 @@ class Engine:
         self.own.primaries = primaries
         for route, primary in zip(self.table.routes, primaries, strict=True):
             route.note_primary(primary, self.own.view_number)
+        self.unconfirmed.ask()
         if is_new_view:
             for peer in self.roster.awake:
                 peer.synced = False
@@ -551,6 +556,7 @@ class Engine:
             self.roster.syncs.let_finish(primaries)
         self.routes_changed()
         self.doubts.ring_changed()
+        self.unconfirmed.ring_changed()
 
     def adopt(self, nodes: list[Node]) -> None:
         """Use these nodes as the members of the cluster; this node is one of them.
@@ -724,18 +730,22 @@ class Engine:
             number = self.table.of_effects(effects).number
             self.read_your_writes.note((origin, number), last_clock(effects))
 
-    def accepted(self, peer: Peer, token: int, effects: Flat) -> None:
+    def accepted(self, peer: Peer, token: int, origin: int, effects: Flat) -> None:
         """A guarded frame of this primary is merged."""
-        for route in self._routes_of_frame(token, effects):
+        routes = self._routes_of_frame(token, effects)
+        for route in routes:
             self.terms.accepted(route, peer, token, newest_clock(effects))
+            if origin == peer.node.id:  # a borrower's effects are in the journal already
+                own = effects if len(routes) == 1 else self.table.by_route(effects)[route]
+                self.unconfirmed.accepted(route, peer, own)
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """A peer has rejected a guarded frame, and has not merged it."""
         self.unsettled.dropped(peer, effects)
 
-    def unreplicated(self, effects: Flat) -> None:
-        """A link has ended before any replica acknowledged these writes at `DC_ONE`."""
-        self.unsettled.spare(effects)
+    def unreplicated(self, effects: Flat, acks: int) -> None:
+        """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
+        self.unsettled.spare(effects, acks)
 
     def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
         """Return the places of a peer's questions for digests that are about lent keys."""

@@ -516,6 +516,10 @@ class Verdict(Fields):
     """The node has lost nothing that it has acknowledged."""
     is_in_doubt: bool
     """The node has doubtful writes there, too."""
+    has_writes: bool = False
+    """The node has accepted these writes from their author."""
+    has_majority: bool = True
+    """The node reaches a majority of the replicas."""
 
 
 class AskVerdict(NodeCall):
@@ -525,6 +529,15 @@ class AskVerdict(NodeCall):
     spans: tuple[tuple[int, int], ...]
     since: int
     until: int
+    author: int = 0
+
+
+class Confirm(NodeCall):
+    """Asks a primary whether its guarded frames after the clock `since` are settled. True: they are."""
+
+    name = b"confirm"
+    spans: tuple[tuple[int, int], ...]
+    since: int
 
 
 class KeepWrites(NodeCall):
@@ -539,6 +552,7 @@ class KeepWrites(NodeCall):
     records: list[Any]
     effects: list[Any]
     """The writes to large collections, which are not among the records."""
+    author: int = 0
 
 
 # Loans (`coordinator/loans/`).

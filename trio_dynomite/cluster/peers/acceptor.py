@@ -340,7 +340,7 @@ class Acceptor:
         gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.merged(origin, effects, token, relay=sent.relay)
         if is_guarded:
-            roster.coordinator.accepted(self.peer, token, effects)
+            roster.coordinator.accepted(self.peer, token, origin, effects)
         self._gaps.merged(effects)
         if gaps:
             self._ask(self._gaps.found(gaps, self._frames, has_deltas=self.peer.takes_deltas))

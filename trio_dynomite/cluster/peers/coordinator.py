@@ -74,14 +74,14 @@ class Coordinator(Protocol):
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
 
-    def accepted(self, peer: Peer, token: int, effects: Flat) -> None:
+    def accepted(self, peer: Peer, token: int, origin: int, effects: Flat) -> None:
         """A guarded frame of this primary is merged."""
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """A peer has rejected a guarded frame, and has not merged it."""
 
-    def unreplicated(self, effects: Flat) -> None:
-        """A link has ended before any replica acknowledged these writes at `DC_ONE`."""
+    def unreplicated(self, effects: Flat, acks: int) -> None:
+        """A link has ended when only so many replicas had acknowledged these writes at `DC_ONE`."""
 
     def lent_among(self, peer: Peer, questions: Sequence[bytes | list[bytes]]) -> list[int]:
         """Return the places of a peer's questions for digests that are about lent keys."""

@@ -451,8 +451,8 @@ class Link:
         lost = list(self._unacked)
         self._unacked.clear()
         for batch, effects, origin, _, _, token in lost:
-            if token and batch.effects and not batch.guarded and not batch.acks:
-                self.roster.coordinator.unreplicated(effects)
+            if token and batch.effects and not batch.guarded:
+                self.roster.coordinator.unreplicated(effects, batch.acks)
             if not batch.is_hinted:
                 self.peer.hints.append(origin, effects)
             batch.lost()

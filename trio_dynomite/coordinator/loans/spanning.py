@@ -26,6 +26,7 @@ from trio_dynomite.cluster.peers.batch import is_unknown, nothing_done
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
+from trio_dynomite.coordinator.replication.doubts import RACKS
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import (
@@ -61,8 +62,6 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.routes import Route
 
 _LOANS = int(Ability.LOANS)
-_GUARDED_RACKS = 3
-"""With more racks, the guard of quorum writes does not keep a write of several keys whole."""
 _STRAYING_S = 10.0
 """After a script has strayed, it goes directly to the borrower for this long."""
 _SCRIPTS_MAX = 10_000
@@ -234,7 +233,7 @@ class Spanning:
     @property
     def is_wide(self) -> bool:
         """Whether quorum writes of several keys need the borrower even on one route."""
-        return len(self.router.table.routes[0].order) > _GUARDED_RACKS
+        return len(self.router.table.routes[0].order) > RACKS
 
     def is_for_borrower(self, row: Row, args: list[bytes], caller: Caller, script: bytes = b"") -> bool:
         """Whether the declared keys of a request call for the borrower."""

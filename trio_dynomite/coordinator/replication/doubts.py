@@ -18,6 +18,11 @@ once, by the former and the present replicas together. If all of them answer, th
 is safe with any primaries, and a replica that has the writes gives all of them back. While one is silent,
 they are kept only by a replica that is a majority with this node both before and after the change.
 
+With four racks or more, a replica can be in doubt about its primary's writes, too (`unconfirmed.py`). It
+keeps them if a majority has accepted them, and otherwise asks as the primary would. Some may be settled, so
+it withdraws them only with the records of replicas that must have those. It does not stop a majority from
+serving: if too few of these replicas answer, it keeps the writes.
+
 A sync from another datacenter does not wait for a doubt: it gets the other keys, and a node that lacks its
 data asks again.
 """
@@ -54,7 +59,7 @@ _PAUSE_S = 0.05
 """Between two attempts to end a doubt."""
 _ATTEMPTS = 40
 """After this many, a doubt is reported."""
-_RACKS = 3
+RACKS = 3
 """Up to this many, a primary and one other replica are a majority. With more, transactions use loans."""
 Answers = dict["Peer", Any]
 
@@ -74,6 +79,8 @@ class Doubt:
     """The clock of the last write."""
     is_overruled: bool = False
     """Whether a part was withdrawn already, so that the rest cannot be kept."""
+    author: int = 0
+    """The id of the primary that made the writes, if that is another node."""
     effects: list[Flat] | None = None
     """The writes, in order; None after a restart, or if a replica has a gap."""
     routes: list[Route] = field(factory=list)
@@ -104,10 +111,13 @@ class Doubt:
             self.since,
             self.until,
             self.is_overruled,
+            self.author,
         ]
 
     def followed_by(self, later: Doubt) -> Doubt:
-        """Return one doubt for both."""
+        """Return one doubt for both. Of two authors, as after a change of the ring, only one can remain."""
+        if self.author != later.author:
+            return later if self.author else self
         return Doubt(
             self.keys | later.keys,
             union(self.spans + later.spans),
@@ -115,6 +125,7 @@ class Doubt:
             min(self.since, later.since),
             max(self.until, later.until),
             self.is_overruled or later.is_overruled,
+            self.author,
             None if self.effects is None or later.effects is None else self.effects + later.effects,
         )
 
@@ -137,7 +148,12 @@ class Doubts:
     """A doubt with several routes is under each."""
     has_changed: bool = False
     """Whether they must be stored."""
+    last_accepted: dict[Route, tuple[int, int]] = field(factory=dict)
+    """With four racks or more: the author and the clock of the last guarded frame."""
+    withdrawn_until: int = 0
+    """The clock of the last write that this node has made and withdrawn."""
     _waiting: list[Callable[[], None]] = field(factory=list)
+    _pages: list[tuple[Peer, Doubt, Callable[[], None], Callable[[], None]]] = field(factory=list)
 
     def __attrs_post_init__(self) -> None:
         self.roster.broadcasts.listen_late(AskVerdict, self._on_asked)
@@ -161,6 +177,8 @@ class Doubts:
         for old in self._on(self._routes_of(doubt.keys)):
             self._remove(old)
             doubt = old.followed_by(doubt)
+            if old.author:
+                self._wake()
         # A new object, since answers that are on their way are about fewer writes, or another ring.
         doubt = evolve(doubt, routes=self._routes_of(doubt.keys), is_asking=False)
         for route in doubt.routes:
@@ -189,6 +207,9 @@ class Doubts:
     def ring_changed(self) -> None:
         """Move the doubts to the routes that their keys have now."""
         self.terms.ring_changed()
+        self.last_accepted = {
+            route: last for route, last in self.last_accepted.items() if not route.is_retired
+        }
         moved = self._on([route for route in self.open if route.is_retired])
         for doubt in moved:
             self._remove(doubt)
@@ -200,8 +221,27 @@ class Doubts:
         """Call `then` when the next doubt has ended."""
         self._waiting.append(then)
 
+    def hold_page(
+        self, peer: Peer, doubts: list[Doubt], send: Callable[[], None], again: Callable[[], None]
+    ) -> None:
+        """Call `again` when a doubt has ended, or `send` if `peer` is the primary of this node's minority.
+
+        Otherwise it could not write at `DC_ONE` until the partition ends. Mostly, it is the author."""
+        if not doubts:
+            send()
+        elif not all([doubt.author for doubt in doubts]):
+            self.when_ended(again)
+        else:
+            self._pages.append(
+                (peer, doubts[0], partial(self.hold_page, peer, doubts[1:], send, again), again)
+            )
+            if not self._reaches_majority(doubts[0].routes):
+                doubts[0].next_s = 0.0
+                self.roster.turn.soon(self.tick)
+
     def _wake(self) -> None:
-        waiting, self._waiting = self._waiting, []
+        waiting = self._waiting + [again for *_, again in self._pages]
+        self._waiting, self._pages = [], []
         for then in waiting:
             self.roster.turn.soon(then)
 
@@ -246,8 +286,9 @@ class Doubts:
             if not (judges and may_guard):
                 self._end(doubt, "doubt.kept")
             elif peers and not doubt.is_asking and self.roster.turn.mono_s >= doubt.next_s:
-                call = AskVerdict(doubt.spans, doubt.since, doubt.until)
-                self._ask(doubt, peers, partial(self._send, call), self._judge)
+                call = AskVerdict(doubt.spans, doubt.since, doubt.until, doubt.author)
+                judge = self._judge_copy if doubt.author else self._judge
+                self._ask(doubt, peers, partial(self._send, call), judge)
 
     def _send(self, call: AskVerdict | KeepWrites, peer: Peer, answer: Reply) -> None:
         self.roster.broadcasts.send(peer, call, answer)
@@ -285,7 +326,7 @@ class Doubts:
         # A peer in doubt sends no records, and may be waiting for those of this node.
         prefers_all = (is_moved or doubt.is_overruled) and not any([v.is_in_doubt for v in verdicts.values()])
         keepers = willing
-        if silent and len(doubt.witnesses) <= _RACKS:
+        if silent and len(doubt.witnesses) <= RACKS:
             # If two had to accept, one could do so while the other writes with the silent replica.
             keepers = [peer for peer in willing if self._are_enough(doubt, [peer])]
         if copied := [peer for peer, verdict in verdicts.items() if verdict.has_copied]:
@@ -303,6 +344,38 @@ class Doubts:
             if doubt.attempts >= _ATTEMPTS:
                 doubt.waits_for = silent
 
+    def _judge_copy(self, doubt: Doubt, verdicts: dict[Peer, Verdict]) -> None:
+        """Decide about writes that this node has as a replica."""
+        willing = [peer for peer, verdict in verdicts.items() if not verdict.is_overruled]
+        holders = [peer for peer in willing if verdicts[peer].has_writes]
+        holders += [peer for peer in self._judges(doubt) if peer.node.id == doubt.author]
+        sources = [peer for peer, verdict in verdicts.items() if verdict.has_data and not verdict.is_in_doubt]
+        read = {peer.name for peer in sources}
+        has_settled = any([verdicts[peer].has_copied for peer in sources]) or all(
+            [2 * len(group - read) <= len(group) for group in doubt.groups]
+        )
+        if self._are_enough(doubt, holders):
+            self._end(doubt)
+        elif len(willing) < len(verdicts) and has_settled:
+            self._fetch(doubt, sources)
+        elif not self._are_enough(doubt, verdicts):
+            primaries = [route.primary for route in doubt.routes if route.primary in willing]
+            self._send_pages(doubt, [peer for peer in primaries if peer and not verdicts[peer].has_majority])
+        elif doubt.attempts >= _ATTEMPTS:
+            self._end(doubt, "doubt.kept")
+        else:
+            doubt.attempts += 1
+            if self._are_enough(doubt, willing):
+                self._offer(doubt, willing)
+
+    def _send_pages(self, doubt: Doubt, peers: list[Peer]) -> None:
+        for page in [page for page in self._pages if page[0] in peers and page[1] is doubt]:
+            self._pages.remove(page)
+            page[2]()
+
+    def _reaches_majority(self, routes: list[Route]) -> bool:
+        return any([sum([peer.is_open for peer in one.copies]) >= one.others_needed for one in routes])
+
     def _offer(self, doubt: Doubt, peers: list[Peer]) -> None:
         """Send the records. Of a large collection, the effects are enough if a replica has no gap."""
         store = self.roster.store
@@ -318,6 +391,7 @@ class Doubts:
             self.terms.settled_on(doubt.spans),
             self.roster.replica.records_of([key for key in doubt.keys if key not in large]),
             selected(writes, lambda one: one[2] in large and one[0] != FLUSH),
+            doubt.author,
         )
         self._ask(doubt, peers, partial(self._send, call), self._offered)
 
@@ -326,7 +400,7 @@ class Doubts:
         if len(accepting) < len(answers):
             doubt.effects = None
         if accepting and self._are_enough(doubt, accepting):
-            for route in doubt.routes:
+            for route in () if doubt.author else doubt.routes:
                 self.terms.kept_late(route, self.roster.node.id)
             self._end(doubt, "doubt.kept")
 
@@ -337,7 +411,7 @@ class Doubts:
 
         def fetched(doubt: Doubt, answers: Answers) -> None:
             if len(answers) == len(peers) and self._has_records(list(doubt.keys)):
-                self._withdraw(doubt.keys, [answer.effects for answer in answers.values()])
+                self._withdraw(doubt, doubt.keys, [answer.effects for answer in answers.values()])
                 self._end(doubt, "doubt.withdrawn")
 
         self._ask(doubt, peers, send, fetched)
@@ -346,8 +420,10 @@ class Doubts:
         """Whether these records are in memory. If not, they are for the next attempt."""
         return self.roster.store.when_here(keys, self.tick)
 
-    def _withdraw(self, keys: Iterable[bytes], copies: list[Flat]) -> None:
+    def _withdraw(self, doubt: Doubt, keys: Iterable[bytes], copies: list[Flat]) -> None:
         """Replace the records of these keys by the merge of other replicas' records."""
+        if not doubt.author:
+            self.withdrawn_until = max(self.withdrawn_until, doubt.until)
         store, keyspace = self.roster.store, self.roster.keyspace
         slots = {key: store.slot_of(key) for key in keys}
         for key, slot in slots.items():
@@ -377,48 +453,61 @@ class Doubts:
         if acceptor.peer is None or not self._may_judge(acceptor.peer, routes):
             answer(None)
             return
-        author, terms = acceptor.peer.node.id, self.terms
+        author, terms = call.author or acceptor.peer.node.id, self.terms
         primaries = terms.overruling(call.spans, author, call.since)
         is_replica = all([route.is_replica for route in routes])  # or it may have handed its records over
-        has_copied = is_replica and terms.has_copied(call.spans, author, call.until)
+        # A write that was kept late counts for a lease, but its author may lack what a replica has.
+        until = call.until + terms.lease if call.author else call.until
+        has_copied = is_replica and terms.has_copied(call.spans, author, until)
         if primaries and not has_copied:
             terms.copy_again(routes, primaries)
-        answer(Verdict(bool(primaries), has_copied, terms.has_data(call.spans), bool(self._on(routes))))
+        lasts = [self.last_accepted.get(route, (0, 0)) for route in routes]
+        answer(
+            Verdict(
+                bool(primaries),
+                has_copied,
+                terms.has_data(call.spans),
+                bool(self._on(routes)),
+                all([its == author and clock >= call.until for its, clock in lasts]),
+                self._reaches_majority(routes),
+            )
+        )
 
     def _on_offered(self, acceptor: Acceptor, call: KeepWrites, answer: Reply) -> None:
         keys, store = call.records[2::FIELDS] + call.effects[2::FIELDS], self.roster.store
         if not store.when_here(keys, lambda: self._on_offered(acceptor, call, answer)):
             return
         routes, peer = self._routes_of(keys), acceptor.peer
-        owns = self._on(routes)
+        owns = [] if call.author else [own for own in self._on(routes) if not own.author]
+        author = call.author or (peer.node.id if peer else 0)
         if (
             peer is None
             or acceptor.is_closed
             or store.has_unstored
             or not self._may_judge(peer, routes)
-            or self.terms.overruling(call.spans, peer.node.id, call.since)
+            or self.terms.overruling(call.spans, author, call.since)
             or any(map(self.is_writing, routes))
             or any([call.settled <= own.until for own in owns])
         ):
             answer(None)
             return
-        if call.effects and (owns or has_gaps(store, peer.node.id, call.effects)):
+        if call.effects and (owns or has_gaps(store, author, call.effects)):
             answer(False)
             return
         for own in owns:  # that peer was a later primary, so its records are complete
             both = [key for key in keys if key in own.keys]
-            self._withdraw(both, [call.records])
+            self._withdraw(own, both, [call.records])
             own.is_overruled = self.has_changed = True
             self.spare(own.routes[0], both)
         self.roster.replica.merge_records(call.records)
         if call.effects:
-            self.roster.replica.merge_effects(peer.node.id, call.effects)
-        for route in routes:
-            self.terms.kept_late(route, peer.node.id)
-        self._fence(routes)
+            self.roster.replica.merge_effects(author, call.effects)
+        for route in () if call.author else routes:
+            self.terms.kept_late(route, author)
+        self.fence(routes)
         answer(True)
 
-    def _fence(self, routes: list[Route]) -> None:
+    def fence(self, routes: list[Route]) -> None:
         """Accept no frame on these routes from a primary that has not read this node again."""
         own = self.roster.own
         own.view_number += 1

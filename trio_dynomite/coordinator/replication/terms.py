@@ -65,9 +65,13 @@ class Terms:
         """Note that a doubtful write was kept. It overrules all writes of primaries that do not know it yet.
 
         These may go on until their lease ends."""
-        lease = int(self.roster.rhythm.lease_s * 1000) << COUNTER_BITS
-        self._raise(self._written, route.spans, author, self._now() + lease)
+        self._raise(self._written, route.spans, author, self._now() + self.lease)
         self.has_changed = True
+
+    @property
+    def lease(self) -> int:
+        """The length of a lease, as a difference of clocks."""
+        return int(self.roster.rhythm.lease_s * 1000) << COUNTER_BITS
 
     def overrule(self, route: Route) -> None:
         """Let all replicas refuse the doubtful writes of former primaries, as after a guarded write."""

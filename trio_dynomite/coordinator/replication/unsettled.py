@@ -24,11 +24,16 @@ from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.frame_queue import keys_of
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.coordinator.replication.doubts import Doubt, Doubts
+from trio_dynomite.coordinator.replication.unconfirmed import Unconfirmed
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
+from trio_dynomite.protocol.calls import Confirm
 from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
 from trio_dynomite.protocol.messages import Gap, Slots
+from trio_dynomite.topology.spans import common
 
 if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
+    from trio_dynomite.cluster.peers.broadcast import Reply
     from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
@@ -89,6 +94,7 @@ class Unsettled:
     roster: Roster
     table: RouteTable
     doubts: Doubts
+    unconfirmed: Unconfirmed
     has_changed: bool = False
     """Whether there are guarded writes that were not stored yet."""
     _pending: dict[Route, deque[Pending]] = field(factory=dict)
@@ -103,6 +109,7 @@ class Unsettled:
         if able.can_list and able.has_stamps:  # caches cannot copy a primary's records
             self.roster.own.abilities |= int(Ability.GUARDS)
         self.doubts.is_writing = lambda route: bool(self._guarded(route))
+        self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
 
     def guard(self, batch: Batch, first: int) -> None:
         """Note that the effects of `batch` from `first` on belong to a quorum write."""
@@ -173,9 +180,19 @@ class Unsettled:
             self.hint(pending.effects)
             pending.batch.expire()
 
-    def spare(self, effects: Flat) -> None:
-        """Never withdraw the keys of these writes at `DC_ONE`, which came before the unsettled ones."""
+    def _on_confirm(self, acceptor: Acceptor, call: Confirm, answer: Reply) -> None:
+        routes = [route for route in self.table.routes if common(route.spans, call.spans)]
+        if self.doubts.withdrawn_until > call.since or any([route.is_in_doubt for route in routes]):
+            answer(None)
+        else:
+            self._hold(routes, [], partial(answer, True), partial(answer, None))
+
+    def spare(self, effects: Flat, acks: int) -> None:
+        """Never withdraw the keys of these writes at `DC_ONE`, which came before the unsettled ones, unless
+        they are on a majority."""
         for route, group in self.table.by_route(effects).items():  # the ring may have changed since
+            if acks >= route.others_needed:
+                continue
             if queue := self._pending.get(route):
                 queue[-1].spared += tuple(group[2::FIELDS])
             if route.is_in_doubt:
@@ -208,7 +225,8 @@ class Unsettled:
         if any([not doubt.keys.keys().isdisjoint(keys) for doubt in self.doubts.open.values()]):
             self.doubts.when_ended(again)
         else:
-            self._hold(dict.fromkeys(map(self.table.of_key, keys)), send, again)
+            routes = dict.fromkeys(map(self.table.of_key, keys))
+            self._hold(routes, self.unconfirmed.of_keys(keys), send, again)
 
     def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
         """Like `hold_keys`, for a page of a sync.
@@ -218,13 +236,13 @@ class Unsettled:
         routes = self._shared(peer)
         if doubts := [self.doubts.open[route] for route in routes if route.is_in_doubt]:
             if peer.node.datacenter == self.roster.node.datacenter:
-                self.doubts.when_ended(again)
+                self.doubts.hold_page(peer, doubts, partial(self._hold_all, routes, send, again), again)
                 return
             keys = {key for doubt in doubts for key in doubt.keys}
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
             if peer.may_guard:
                 page.withheld = tuple(sorted(set(map(self.roster.store.slot_of, keys))))
-        self._hold(routes, send, again)
+        self._hold_all(routes, send, again)
 
     def hold_answer(self, peer: Peer, answer: Callable[[Any], None], value: Any) -> None:
         """Answer a call with any records of which `peer` is a replica, or with None if they are in doubt."""
@@ -232,23 +250,28 @@ class Unsettled:
         if any([route.is_in_doubt for route in routes]):
             answer(None)
         else:
-            self._hold(routes, partial(answer, value), partial(answer, None))
+            self._hold_all(routes, partial(answer, value), partial(answer, None))
 
     def _shared(self, peer: Peer) -> list[Route]:
         is_moving = self.table.is_changing or not peer.has_same_ring
         routes = self.table.routes
         return [one for one in routes if is_moving or peer.name in one.placement.all or peer in one.learners]
 
-    def _hold(self, routes: Iterable[Route], send: Act, again: Act) -> None:
+    def _hold_all(self, routes: list[Route], send: Act, again: Act) -> None:
+        self._hold(routes, [route for route in routes if route.has_unconfirmed], send, again)
+
+    def _hold(self, routes: Iterable[Route], unconfirmed: list[Route], send: Act, again: Act) -> None:
         retired = [route for route in self._pending if route.is_retired]
         batches = [(route, batch) for route in (*routes, *retired) for batch in self._guarded(route)]
-        if not batches:
+        if not (batches or unconfirmed):
             send()
             return
-        held = Held(len(batches), send, lambda: self.roster.turn.soon(again))
+        held = Held(len(batches) + len(unconfirmed), send, lambda: self.roster.turn.soon(again))
         for route, batch in batches:
             batch.waiting.append((route.others_needed, held, b""))
             batch.is_urgent = True
+        for route in unconfirmed:
+            self.unconfirmed.wait(route, held)
 
     def fill_gaps(self, link: Link, gap: Gap) -> None:
         """Send a replica the records that it asks for, route by route, so that they keep their place among
@@ -300,8 +323,10 @@ class Unsettled:
         if self._has_stored_keys and unsent and unsent != self._unsent:
             self.has_changed = True
         self._unsent = unsent
+        if self.unconfirmed.has_changed:
+            self.has_changed, self.unconfirmed.has_changed = True, False
         if (self.has_changed or doubts.has_changed or doubts.terms.has_changed) and self._is_open:
-            self._has_stored_keys = self.has_changed or bool(self._pending)
+            self._has_stored_keys = self.has_changed or self._has_keys
             self.has_changed = doubts.has_changed = doubts.terms.has_changed = False
             self.roster.store.keep_unsettled()
 
@@ -309,10 +334,15 @@ class Unsettled:
         """Do the periodic work. Keys that are settled by now are removed from storage."""
         self.doubts.terms.tick()
         self.doubts.tick()
-        self.doubts.has_changed |= self._has_stored_keys and not self._pending
+        self.unconfirmed.ask()
+        self.doubts.has_changed |= self._has_stored_keys and not self._has_keys
+
+    @property
+    def _has_keys(self) -> bool:
+        return bool(self._pending or self.unconfirmed.open)
 
     def _packed(self) -> bytes:
-        doubts = self.doubts.each
+        doubts = [*self.doubts.each, *self.unconfirmed.as_doubts()]
         for route in dict.fromkeys([*self._pending, *self.table.routes]):
             queue = self._pending.get(route, deque())
             unsent = [one for one in (route.batch, route.direct) if one.guarded or (queue and one.effects)]

@@ -110,6 +110,8 @@ class Route:
     """How many replicas beside a primary are a majority."""
     is_in_doubt: bool = False
     """Whether this node has writes that it may have to withdraw."""
+    has_unconfirmed: bool = False
+    """Whether it has a primary's writes that may not be settled (`replication/unconfirmed.py`)."""
     primary: Peer | None = None
     """The primary, if it is another node; else None."""
     acks: list[int] = field(factory=lambda: [UNREACHABLE] * len(Level))
@@ -214,7 +216,7 @@ class Route:
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
         if self.formers and self.is_ready:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
-        if self.is_in_doubt and len(reachable) >= self.others_needed:
+        if (self.is_in_doubt or self.has_unconfirmed) and len(reachable) >= self.others_needed:
             self.is_ready = False  # with fewer, it can only write at DC_ONE
         if self.is_ready and not before:
             self.term, self.has_acted, self.ready_clock = self.term + 1, True, self.clock.last >> NODE_BITS

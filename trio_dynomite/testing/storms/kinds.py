@@ -18,7 +18,7 @@ from trio_dynomite.testing.storms.storm import (
     Storm,
     SuccessionStorm,
 )
-from trio_dynomite.testing.storms.transacting import TransactingStorm
+from trio_dynomite.testing.storms.transacting import MinorityStorm, TransactingStorm
 
 _KINDS = (
     Storm,
@@ -39,6 +39,7 @@ _KINDS = (
     SpreadingStorm,
     SlowStorm,
     MovingStorm,
+    MinorityStorm,
 )
 STORMS: Mapping[str, type[Storm]] = MappingProxyType({storm.kind: storm for storm in _KINDS})
 """The storms by kind."""

@@ -274,9 +274,13 @@ class TransactingStorm(Storm):
 
     def _write_unheard(self, victim: str) -> None:
         """Cut off a node, and let every client send it a request."""
-        self.simulation.isolate([victim])
+        self.simulation.isolate(self._side_of(victim))
         for shared in self.workload.shared:
             shared.act(victim)
+
+    def _side_of(self, victim: str) -> list[str]:
+        """The nodes that are cut off together."""
+        return [victim]
 
     def _isolate(self, victim: str) -> None:
         self._note(f"isolate {victim}")
@@ -318,3 +322,28 @@ class TransactingStorm(Storm):
         self.simulation.crash(victim, power=True)
         self.simulation.network.heal()
         self._blackout((0.0, 0.3))
+
+
+@define(eq=False)
+class MinorityStorm(TransactingStorm):
+    """With four racks or more, a primary's last writes reach only a minority of its replicas."""
+
+    kind: ClassVar[str] = "minority"
+    layouts: ClassVar[tuple[Callable[[], Settings], ...]] = (
+        lambda: layout([1] * 5),
+        lambda: layout([1] * 7),
+        lambda: layout([2, 1, 1, 2], [1], partitioner="murmur"),
+    )
+    few: ClassVar[tuple[Callable[[], Settings], ...]] = (
+        lambda: layout([1] * 5),
+        lambda: layout([1] * 5, partitioner="murmur"),
+        lambda: layout([1] * 4),
+    )
+
+    def _begin(self) -> None:
+        home = self._datacenters()["dc1"]
+        self.workload.share([Restarted(self.workload, b"{t}%d" % number, home) for number in range(4)])
+
+    def _side_of(self, victim: str) -> list[str]:
+        others = self._neighbours(victim)
+        return [victim, *self.rng.sample(others, (len(others) - 1) // 2)]

@@ -1,0 +1,147 @@
+"""Unconfirmed writes: with four racks or more, a replica keeps a guarded frame to itself until it is settled.
+
+With three racks, a frame that one replica has accepted is on a majority. With more, a new primary may never
+have seen it, and an old `SET` would wipe later increments. So the replica asks the primary to **confirm** its
+frames: with the next tick, or as soon as somebody wants these records. If the primary is gone, or does not
+confirm them, they are in doubt here, too (`doubts.py`).
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+from functools import partial
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.coordinator.replication.doubts import RACKS, Doubt, Doubts
+from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, newest_clock, selected
+from trio_dynomite.protocol.calls import Confirm
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.routing.routes import Route
+
+_KEYS_MAX = 64
+"""With more, the replica does not wait for the tick: it stores them again in each turn."""
+_IN_DOUBT = b"in doubt"
+
+
+@define(eq=False)
+class Frames:
+    """Guarded frames of one route that are confirmed together."""
+
+    primary: Peer
+    since: int
+    """As in `Doubt`."""
+    until: int = 0
+    keys: dict[bytes, None] = field(factory=dict)
+    effects: list[Flat] = field(factory=list)
+    waiting: list[Waiter] = field(factory=list)
+    is_asked: bool = False
+
+    def doubt(self, route: Route) -> Doubt:
+        """Make the doubt of these frames."""
+        doubt = Doubt.on(route, self.keys, self.since, self.until)
+        doubt.author, doubt.effects = self.primary.node.id, self.effects
+        return doubt
+
+
+@define(eq=False)
+class Unconfirmed:
+    """The unconfirmed writes of one replica."""
+
+    roster: Roster
+    doubts: Doubts
+    open: dict[Route, list[Frames]] = field(factory=dict)
+    """For each route, those that the primary was asked about, and those that came after the question."""
+    has_changed: bool = False
+    """Whether there are keys that were not stored yet."""
+
+    def accepted(self, route: Route, primary: Peer, effects: Flat) -> None:
+        """Note a guarded frame with writes of its primary."""
+        if len(route.local_names) <= RACKS:
+            return
+        clock, each = newest_clock(effects), self.open.setdefault(route, [])
+        if not each or each[-1].is_asked or each[-1].primary is not primary:
+            each.append(Frames(primary, clock - 1))
+        frames = each[-1]
+        frames.until = max(frames.until, clock)
+        if b"" in (keys := effects[2::FIELDS]):
+            keys = selected(effects, lambda one: one[0] != FLUSH)[2::FIELDS]
+        frames.keys |= dict.fromkeys(keys)
+        frames.effects.append(effects)
+        route.has_unconfirmed = self.has_changed = True
+        self.doubts.last_accepted[route] = primary.node.id, clock
+        if len(frames.keys) > _KEYS_MAX or route.primary is not primary:
+            self._ask(route)
+
+    def of_keys(self, keys: Collection[bytes]) -> list[Route]:
+        """Return the routes on which some of these keys have unconfirmed writes."""
+        return [
+            route
+            for route, each in self.open.items()
+            if any([not frames.keys.keys().isdisjoint(keys) for frames in each])
+        ]
+
+    def wait(self, route: Route, waiter: Waiter) -> None:
+        """Call `waiter` when all frames of a route so far are confirmed, or with a reason if they are not."""
+        self.open[route][-1].waiting.append(waiter)
+        self._ask(route)
+
+    def as_doubts(self) -> Iterator[Doubt]:
+        """Iterate over what would be in doubt after a crash."""
+        for route, each in self.open.items():
+            yield from [frames.doubt(route) for frames in each]
+
+    def ask(self) -> None:
+        """Ask the primaries to confirm their frames."""
+        for route in list(self.open):
+            self._ask(route)
+
+    def ring_changed(self) -> None:
+        """Doubt the frames of routes that have ended: only a doubt can stop the primary of a new route."""
+        for route in [route for route in self.open if route.is_retired]:
+            self._doubt(route)
+
+    def _ask(self, route: Route) -> None:
+        frames = self.open[route][0]
+        if not frames.is_asked:
+            frames.is_asked, then = True, partial(self._answered, route, frames)
+            if frames.primary.is_open:
+                self.roster.broadcasts.send(frames.primary, Confirm(route.spans, frames.since), then)
+            else:
+                self.roster.turn.soon(partial(then, None))
+
+    def _answered(self, route: Route, frames: Frames, is_settled: Any) -> None:
+        each = self.open.get(route, [])
+        if frames not in each:
+            return
+        if is_settled is not True:
+            self.doubts.fence([route])  # its next frames may be of a later term
+            self._doubt(route)
+            return
+        each.remove(frames)
+        if not each:
+            self._close(route)
+        elif each[-1].waiting or len(each[-1].keys) > _KEYS_MAX or route.primary is not frames.primary:
+            self._ask(route)
+        for waiter in frames.waiting:
+            waiter.done(b"")
+
+    def _doubt(self, route: Route) -> None:
+        each = self.open[route]
+        for frames in each:
+            self.doubts.add(frames.doubt(route))
+        self._close(route)
+        for frames in each:
+            for waiter in frames.waiting:
+                waiter.done(_IN_DOUBT)
+
+    def _close(self, route: Route) -> None:
+        del self.open[route]
+        route.has_unconfirmed = False
+        if route.is_primary:
+            self.roster.coordinator.synced()
