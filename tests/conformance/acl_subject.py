@@ -61,6 +61,11 @@ class AclServer:
         self.shared += 1
         then()
 
+    @property
+    def clients(self) -> dict[int, "AclSession"]:
+        """It has no other protocol."""
+        return self.sessions
+
     def open_session(self, resp: int = 2) -> "AclSession":
         session = AclSession(self, self.users.newcomer(), len(self.sessions), resp)
         self.sessions[session.id] = session

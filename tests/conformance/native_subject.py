@@ -97,7 +97,7 @@ class NativeSubject:
         theirs.settimeout(10)
         channel = Channel(self.hub, ours)
         if of_memcached:
-            open_client(self.hub, self.memcached.open_session(channel, "test:1"), channel, channel)
+            open_client(self.hub, self.memcached.open_session(channel, "test:1", "test:2"), channel, channel)
         else:
             open_client(self.hub, self.server.open_session(channel, "test:1", "test:2"), channel, channel)
         self.wires.append(theirs)

@@ -378,6 +378,20 @@ def test_memcached_requests_of_the_core_are_counted_logged_and_checked() -> None
 
 
 @pytest.mark.usefixtures("few_slots")
+def test_memcached_client_of_the_core_is_not_idle() -> None:
+    subject = NativeSubject(True)
+    admin, wire = subject.connect(), subject.connect(of_memcached=True)
+    subject.passed_ms += 5000
+
+    assert replies(subject, wire, [b"set k 0 0 1\r\nv\r\nget k\r\n"]).endswith(b"END\r\n")
+
+    assert not subject.memcached.counts  # Python has run none
+    line = asked(subject, admin, "CLIENT LIST ID 2")
+    assert {b"age=5", b"idle=0", b"cmd=memcached|get", b"tot-cmds=2"} <= set(line.split())
+    subject.close()
+
+
+@pytest.mark.usefixtures("few_slots")
 def test_exception_in_the_loop_ends_only_its_client(monkeypatch: pytest.MonkeyPatch) -> None:
     subject = NativeSubject(True)
     assert subject.server.native is not None

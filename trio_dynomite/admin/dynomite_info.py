@@ -153,7 +153,7 @@ def _pool(server: Server) -> dict[str, int]:
         return sum([link.unacked_bytes for link in links if link is not None])
 
     return {
-        "client_connections": len(server.sessions),
+        "client_connections": len(server.clients),
         "client_dropped_requests": engine.counters.refused,
         "dnode_client_connections": len(engine.roster.acceptors),
         "peer_connections": len(peers),

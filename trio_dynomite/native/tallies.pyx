@@ -58,10 +58,9 @@ cdef class Tallies:
             command.untimed = 0
         if alone != NULL and ns >= self.slow_ns:
             self.slow.append((client.session, alone[:size], ns / 1e9))
-        if client.item_max is None:  # memcached's requests are counted by command only
-            if not client.requests:
-                self.active.append(client)
-            client.requests += self.number
+        if not client.requests:
+            self.active.append(client)
+        client.requests += self.number
         client.asked += self.number
         self.lap_ns, self.number = now_ns, 0
         return 0

@@ -131,15 +131,11 @@ class Listeners:
         session = server.open_session(pipe, address, endpoint(channel.sock.getsockname()))
         session.share, session.is_secure = server.is_shard_of if of_shard else None, pipe is not channel
         open_client(self.hub, session, pipe, channel)
-        others = 0 if self.memcached is None else len(self.memcached.sessions)
-        if len(server.sessions) + others > server.settings.limits.clients:
-            server.statistics.rejected += 1
-            pipe.write(error("ERR max number of clients reached"))
-            pipe.close_when_sent()
+        server.refuse_if_too_many(session, error("ERR max number of clients reached"))
 
     def _accept_memcached(self, pipe: Channel | TlsPipe, channel: Channel, address: str) -> None:
         assert self.memcached is not None
-        session = self.memcached.open_session(pipe, address)
+        session = self.memcached.open_session(pipe, address, endpoint(channel.sock.getsockname()))
         open_client(self.hub, session, pipe, channel)
         self.memcached.refuse_if_too_many(session)
 

@@ -39,9 +39,10 @@ class IdleClients:
             return
         self.server.catch_up()
         before_s = self.server.engine.turn.mono_s - self.timeout_s
-        for session in list(self.server.sessions.values()):
+        for session in list(self.server.clients.values()):
             in_core = session.client is not None and session.client.has_work()
-            waits = session.is_waiting or in_core or session.modes & (SUBSCRIBED | MONITORING)
+            listens = session.modes & (SUBSCRIBED | MONITORING)
+            waits = session.is_waiting or session.is_blocked or in_core or listens
             if session.last_active_s < before_s and not waits:
                 session.pipe.close("it was idle for longer than timeout")
         self.set_timeout(self.timeout_s)

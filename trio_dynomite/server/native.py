@@ -283,9 +283,10 @@ class NativeServer:
         statistics.durations.learn(*ran.take_waits())
         for session, count, name in ran.take_clients():
             session.commands += count
-            session.last_command, session.last_active_s = name, server.engine.turn.mono_s
-            statistics.commands += count
-            statistics.native_commands += count
+            session.last_command, session.last_active_s = shown_as(name), server.engine.turn.mono_s
+            if name not in NAMES:  # memcached's requests are counted by command only
+                statistics.commands += count
+                statistics.native_commands += count
         for reply, times in ran.take_errors():
             if reply.startswith(FAILURES):
                 tallies.gave_failure(reply, times)

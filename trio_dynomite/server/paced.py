@@ -14,6 +14,7 @@ from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.server.outbox import Outbox, Place
 
 if TYPE_CHECKING:
+    from trio_dynomite.access.user import User
     from trio_dynomite.data.uses import Uses
     from trio_dynomite.native.clients import Client
     from trio_dynomite.server.skipping import Input
@@ -57,6 +58,18 @@ class _Nowhere:
 class Paced(Outbox):
     """A session that runs commands when it may. Each protocol parses and runs its own."""
 
+    id: int
+    address: str
+    """host:port of the client."""
+    local_address: str
+    user: User = field(init=False)
+    """The client's user. Changes of its permissions apply immediately."""
+    name: bytes = field(default=b"", init=False)
+    created_s: float = field(default=0.0, init=False)
+    """Monotonic time."""
+    last_active_s: float = field(default=0.0, init=False)
+    last_command: str = field(default="NULL", init=False)
+    commands: int = field(default=0, init=False)
     input: Input | None = field(default=None, init=False)
     """Its socket, if it has one."""
     _backlog: list[Any] = field(factory=list, init=False)
@@ -102,6 +115,12 @@ class Paced(Outbox):
         """Whether Python has requests of it, or must see the next ones."""
         is_waiting = self._queue or self._is_put_off or self.pending_reads or self.lanes.are_busy
         return bool(is_waiting or self._last_words is not None or self.lanes.is_watching or self.is_closing)
+
+    @property
+    def is_blocked(self) -> bool:
+        """Whether its command blocks, or CLIENT PAUSE holds it back."""
+        blocked = bool(self._queue) and self._queue[-1].is_blocked and self._is_put_off
+        return blocked or self in self.server.pause.held
 
     def take_start(self, most: int) -> bytes:
         """Take the beginning of an incomplete request out of the reader, unless it is larger than `most`."""
@@ -330,4 +349,6 @@ class Paced(Outbox):
         self._stall = self._waits_for = None
         if self.client is not None:
             self.client.close()
+        self.server.clients.pop(self.id, None)
+        self.server.pause.held.pop(self, None)
         self._forget()

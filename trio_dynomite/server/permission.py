@@ -22,6 +22,7 @@ from trio_dynomite.server.answers.client.line import client_line
 from trio_dynomite.server.modes import MULTI
 
 if TYPE_CHECKING:
+    from trio_dynomite.server.paced import Paced
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
 
@@ -102,13 +103,13 @@ def after_change(server: Server, changed: Iterable[User], asking: Session | None
     A blocked command that is now forbidden fails.
     """
     users = set(changed)
+    for client in [client for client in server.clients.values() if client.user in users]:
+        if server.users.find(client.user.name) is not client.user:
+            _end(client, asking, "its user was deleted")
     for session in [session for session in server.sessions.values() if session.user in users]:
-        user = session.user
-        if server.users.find(user.name) is not user:
-            _end(session, asking, "its user was deleted")
-        elif not _may_go_on_listening(session):
+        if not _may_go_on_listening(session):
             _end(session, asking, "its user may not listen to that channel any more")
-        session.enter(user)
+        session.enter(session.user)
         _check_blocked(session)
 
 
@@ -142,7 +143,7 @@ def _may_go_on_listening(session: Session) -> bool:
     )
 
 
-def _end(session: Session, asking: Session | None, why: str) -> None:
+def _end(session: Paced, asking: Session | None, why: str) -> None:
     """End a session: after its reply, when its own command is the reason."""
     if session is asking:
         session.is_closing = True

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
 from heapq import heappop, heappush
 from math import ceil, inf
 from typing import TYPE_CHECKING
@@ -82,9 +82,10 @@ class Server:
     snapshots: Saver | None = None
     """Makes snapshots or backups, if the storage has any."""
     session_kind: type[Session] = Session
+    clients: dict[int, Paced] = field(factory=dict)
+    """The sessions of all protocols, by id."""
     sessions: dict[int, Session] = field(factory=dict)
-    item_sessions: Collection[Paced] = ()
-    """Those of memcached's clients."""
+    """Those that speak Redis's protocol. Use it only for what the others lack, such as subscriptions."""
     statistics: Statistics = field(init=False)
     work: Work = field(init=False)
     """The progress of syncs, comparisons and hint delivery."""
@@ -184,26 +185,42 @@ class Server:
         self.modes &= ~LOOKING
 
     def open_session(self, pipe: Pipe, address: str, local_address: str) -> Session:
-        """A client has connected."""
-        self.statistics.connections += 1
-        now = self.engine.turn.mono_s
+        """A client of Redis's protocol has connected."""
         session = self.session_kind(
             self,
             pipe,
-            self.statistics.connections,
+            self.new_id(),
             address,
             local_address,
             self.session_kind.new_reader(self.limits),
-            now,
             self.read_level,
             self.write_level,
-            last_active_s=now,
         )
         session.enter(self.users.newcomer())
         self.sessions[session.id] = session
+        self.admit(session)
+        return session
+
+    def new_id(self) -> int:
+        """Count a connection, and return the id of its session."""
+        self.statistics.connections += 1
+        return self.statistics.connections
+
+    def admit(self, session: Paced) -> None:
+        """Add a new session of any protocol."""
+        session.created_s = session.last_active_s = self.engine.turn.mono_s
+        self.clients[session.id] = session
         if self.native is not None:
             self.native.admit(session)
-        return session
+
+    def refuse_if_too_many(self, session: Paced, last_words: bytes) -> bool:
+        """End a new session that exceeds `limits.clients`. Return whether it does."""
+        if len(self.clients) <= self.settings.limits.clients:
+            return False
+        self.statistics.rejected += 1
+        session.pipe.write(last_words)
+        session.pipe.close_when_sent()
+        return True
 
     @property
     def due_s(self) -> float:
@@ -268,19 +285,18 @@ class Server:
 
     def withhold(self) -> None:
         """Close the connections that have replies to send, since the turn's writes could not be stored."""
-        for session in [*self.sessions.values(), *self.item_sessions]:
+        for session in list(self.clients.values()):
             if session.has_replies:
                 session.pipe.close("a write could not be stored")
 
     def forget(self, session: Session) -> None:
-        """A session has ended."""
+        """A session of Redis's protocol has ended."""
         self.sessions.pop(session.id, None)
         self.engine.blocking.gone(session)
         self.engine.acknowledgements.waiting.pop(session, None)
         self.pubsub.forget(session)
         self.tracking.disable(session)
         self.monitors.remove(session)
-        self.pause.held.pop(session, None)
 
     def refused_foreign(self, address: str, mistake: ProtocolError) -> None:
         """A client that spoke HTTP or TLS is disconnected: log that, once a minute at most."""
@@ -318,7 +334,7 @@ class Server:
         """Change the levels of this node's sessions, but for those whose client chose its own."""
         self.read_level, self.write_level = read, write
         self.sentinel.look()
-        for session in [*self.sessions.values(), *self.item_sessions]:
+        for session in list(self.clients.values()):
             session.follow_levels()
             if session.client is not None:
                 session.client.is_free = False  # the core has a copy of the old levels

@@ -57,19 +57,10 @@ _find_end_of_transaction = re.compile(rb"\*1\r\n\$(?:4\r\nexec|7\r\ndiscard)\r\n
 class Session(Paced):
     """One client."""
 
-    id: int
-    address: str
-    """host:port of the client."""
-    local_address: str
     reader: RequestReader
-    created_s: float
-    """Monotonic time."""
     read_level: Level
     write_level: Level
     resp: int = 2
-    user: User = field(init=False)
-    """The client's user. Changes of its permissions apply immediately."""
-    name: bytes = b""
     capabilities: bytes = b""
     """Letters of CLIENT CAPA."""
     replication: frozenset[bytes] = frozenset()
@@ -84,12 +75,9 @@ class Session(Paced):
     """CLIENT REPLY OFF."""
     skip_replies: int = 0
     """CLIENT REPLY SKIP: this many replies are not sent."""
-    last_command: str = "NULL"
     last_blocking: tuple[Row, list[bytes]] | None = None
     """Its last request that has blocked, as the client sent it."""
-    last_active_s: float = 0.0
     unconfirmed: Unconfirmed = field(factory=Unconfirmed)
-    commands: int = 0
     subscriptions: Subscriptions = NONE
     tracking: Tracking | None = None
     """What CLIENT TRACKING asked for."""
@@ -505,12 +493,6 @@ class Session(Paced):
         return row.name == "exec" and self.unanswered.hold_requests(
             self.server.engine, self.transaction.requests
         )
-
-    @property
-    def is_blocked(self) -> bool:
-        """Whether its command blocks, or CLIENT PAUSE holds it back."""
-        blocked = bool(self._queue) and self._queue[-1].is_blocked and self._is_put_off
-        return blocked or self in self.server.pause.held
 
     @property
     def commands_begun(self) -> int:

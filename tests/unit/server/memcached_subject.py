@@ -26,7 +26,7 @@ class MemcachedStage(Stage):
     def connect(self) -> None:
         """A client connects; what it says and hears is this stage's from now on."""
         self.pipe = Pipe()
-        session: MemcachedSession = self.service.open_session(self.pipe, "10.0.0.9:1")
+        session: MemcachedSession = self.service.open_session(self.pipe, "10.0.0.9:1", "here:2")
         self.session = self.pipe.session = session  # type: ignore[assignment]
 
 
@@ -46,7 +46,7 @@ class Alone:
     def connect(self) -> None:
         """A client connects."""
         self.pipe = Pipe()
-        self.session = self.service.open_session(self.pipe, "10.0.0.9:1")
+        self.session = self.service.open_session(self.pipe, "10.0.0.9:1", "here:2")
         self.pipe.session = self.session  # type: ignore[assignment]
 
     def say(self, data: bytes) -> bytes:

@@ -415,12 +415,50 @@ class TestPace:
 
     def test_one_connection_too_many(self, alone: Alone) -> None:
         service = alone.service
-        for number in range(service.server.settings.limits.clients - len(service.sessions)):
-            service.sessions[number] = None  # type: ignore[index]
+        for number in range(1, service.server.settings.limits.clients):
+            service.server.clients[-number] = alone.session
         alone.connect()
         service.refuse_if_too_many(alone.session)
         assert alone.pipe.take() == b"ERROR Too many open connections\r\n"
         assert alone.pipe.is_closing
+        assert [one.kind for one in service.server.troubles.look()] == ["clients_refused"]
+
+    def test_an_idle_client_is_disconnected(self, alone: Alone) -> None:
+        alone.subject.server.idle.set_timeout(10)
+        for _ in range(3):
+            alone.later(8)
+            assert alone.say(b"get k\r\n") == b"END\r\n"
+        assert alone.service.sessions
+        alone.later(11)
+        assert not alone.service.sessions
+
+    def test_a_paused_client_is_not_idle(self, alone: Alone) -> None:
+        redis(alone, "CLIENT", "PAUSE", "60000", "WRITE")
+        alone.subject.server.idle.set_timeout(10)
+        assert alone.say(b"delete k\r\n") == b""
+        alone.later(11)
+        redis(alone, "CLIENT", "UNPAUSE")
+        assert alone.settle() == b"NOT_FOUND\r\n"
+
+    def test_deleting_its_user_disconnects_a_client(self, alone: Alone) -> None:
+        root = alone.subject.client()
+        root("ACL", "SETUSER", "u", "on", ">p", "+@all", "~*")
+        root("ACL", "SETUSER", "default", ">secret")
+        alone.connect()
+        assert alone.say(b"set login 0 0 3\r\nu p\r\n") == b"STORED\r\n"
+        root("ACL", "SETUSER", "u", "-del")
+        assert alone.session in alone.service.sessions
+        root("ACL", "DELUSER", "u")
+        assert alone.session not in alone.service.sessions
+
+    def test_administrators_count_list_and_kill_clients(self, alone: Alone) -> None:
+        root = alone.subject.client()
+        alone.say(b"get k\r\ndelete k\r\nget k\r\n")
+        assert b"connected_clients:2\r\n" in root("INFO", "clients")
+        line = root("CLIENT", "LIST", "LADDR", "here:2", "NOT-LIB-NAME", "x", "NOT-CAPA", "r", "FLAGS", "N")
+        assert {b"addr=10.0.0.9:1", b"cmd=memcached|get", b"user=default", b"tot-cmds=3"} <= set(line.split())
+        assert root("CLIENT", "KILL", "USER", "default") == 1
+        assert list(alone.subject.server.clients) == [root.session.id]
 
     def test_a_pause_holds_writes_or_all(self, alone: Alone) -> None:
         redis(alone, "CLIENT", "PAUSE", "1000", "WRITE")

@@ -55,7 +55,7 @@ def memory_stats(session: Session, args: list[bytes]) -> bytes:
     store = server.engine.store
     total, peak = resident_bytes(), peak_bytes()
     keys = store.key_count(0, len(store.records) - 1)
-    unread = sum([other.pipe.unsent for other in server.sessions.values()])
+    unread = sum([other.pipe.unsent for other in server.clients.values()])
     numbers = {
         "peak.allocated": peak,
         "total.allocated": total,

@@ -35,7 +35,6 @@ class Memcached:
 
     server: Server
     item_max: int
-    sessions: dict[MemcachedSession, None] = field(factory=dict)
     connections: int = 0
     """Accepted so far."""
     rejected: int = 0
@@ -50,39 +49,35 @@ class Memcached:
     _version: int = 0
 
     def __attrs_post_init__(self) -> None:
-        self.server.item_sessions = self.sessions
         if self.server.native is not None:
             self.server.native.on_items = self._count
 
     def _count(self, verb: bytes, count: int) -> None:
         self.counts[verb] = self.counts.get(verb, 0) + count
 
-    def open_session(self, pipe: Pipe, address: str) -> MemcachedSession:
+    def open_session(self, pipe: Pipe, address: str, local_address: str) -> MemcachedSession:
         """Create the session of a new client."""
         self.connections += 1
         server = self.server
         reader = RequestReader(self.item_max, server.settings.limits.client_input)
-        session = MemcachedSession(server, pipe, self, address, reader, server.read_level, server.write_level)
+        levels = server.read_level, server.write_level
+        session = MemcachedSession(
+            server, pipe, server.new_id(), address, local_address, self, reader, *levels
+        )
         session.user = server.users.newcomer()
         if not server.users.is_open:
             reader.log_in = partial(permission.log_in, session)
-        self.sessions[session] = None
-        if server.native is not None:
-            server.native.admit(session)
+        server.admit(session)
         return session
 
     def refuse_if_too_many(self, session: MemcachedSession) -> None:
         """End a session that is one too many."""
-        if len(self.sessions) + len(self.server.sessions) > self.server.settings.limits.clients:
-            self.rejected += 1
-            session.pipe.write(_TOO_MANY)
-            session.pipe.close_when_sent()
+        self.rejected += self.server.refuse_if_too_many(session, _TOO_MANY)
 
-    def forget(self, session: MemcachedSession) -> None:
-        """Remove a session that has ended."""
-        self.sessions.pop(session, None)
-        self.server.pause.held.pop(session, None)
-        self.server.engine.blocking.gone(session)
+    @property
+    def sessions(self) -> list[MemcachedSession]:
+        """The open sessions."""
+        return [one for one in self.server.clients.values() if isinstance(one, MemcachedSession)]
 
     def reset(self) -> None:
         """Count from 0 again."""
@@ -105,6 +100,8 @@ class Memcached:
         """Count requests by verb; `is_counted`: they are already in INFO commandstats."""
         for verb, count in counts.items():
             self._count(verb, count)
+        session.commands += sum(counts.values())
+        session.last_command = name_of(next(one.verb for one in reversed(requests) if one.verb in counts))
         if is_counted:
             return
         tallies = self.server.statistics.tallies

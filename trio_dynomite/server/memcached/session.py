@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from time import perf_counter
-from typing import TYPE_CHECKING, ClassVar
+from typing import TYPE_CHECKING
 
-from attrs import define, field
+from attrs import define
 
 from trio_dynomite.commands.memcached.rows import NAMES
 from trio_dynomite.commands.row import Row
@@ -26,7 +26,6 @@ from trio_dynomite.server.outbox import Place
 from trio_dynomite.server.paced import QUEUE_MAX, TURN_BYTES, Paced
 
 if TYPE_CHECKING:
-    from trio_dynomite.access.user import User
     from trio_dynomite.cluster.peers.batch import Batch
     from trio_dynomite.native.clients import Client
     from trio_dynomite.server.memcached.service import Memcached
@@ -37,16 +36,10 @@ class MemcachedSession(Paced):
     """One client."""
 
     service: Memcached
-    address: str
-    """host:port of the client."""
-    name: ClassVar[bytes] = b""
-    """The name in the slow log; memcached's clients have none."""
     reader: RequestReader
     read_level: Level
     write_level: Level
     resp: int = 2
-    user: User = field(init=False)
-    """Its user, whose permissions apply immediately when they change."""
 
     @property
     def is_plain(self) -> bool:
@@ -73,6 +66,7 @@ class MemcachedSession(Paced):
     def parse(self, data: bytes) -> None:
         """Run the requests in bytes that the native core has not taken."""
         mistake: ProtocolError | None = None
+        self.last_active_s = self.server.engine.turn.mono_s
         try:
             found = self.reader.feed(data)
         except ProtocolError as error:
@@ -95,6 +89,7 @@ class MemcachedSession(Paced):
         return keys, (), any(map(requests.writes, commands))
 
     def _run(self, commands: list[Request]) -> None:
+        self.last_active_s = self.server.engine.turn.mono_s  # they may have been delayed
         out: list[bytes] = []
         queue, engine, service = self._queue, self.server.engine, self.service
         counts: dict[bytes, int] = {}
@@ -191,4 +186,4 @@ class MemcachedSession(Paced):
         return None
 
     def _forget(self) -> None:
-        self.service.forget(self)
+        self.server.engine.blocking.gone(self)

@@ -27,6 +27,7 @@ from trio_dynomite.server.answers.connection import checked_name
 from trio_dynomite.server.modes import QUIET
 
 if TYPE_CHECKING:
+    from trio_dynomite.server.paced import Paced
     from trio_dynomite.server.session import Session
 
 
@@ -57,11 +58,11 @@ def client_kill(session: Session, args: list[bytes]) -> bytes:
     return integer(_kill([other for other in _everybody(session) if wanted(other)], session))
 
 
-def _everybody(session: Session) -> list[Session]:
-    return list(session.server.sessions.values())
+def _everybody(session: Session) -> list[Paced]:
+    return list(session.server.clients.values())
 
 
-def _kill(victims: list[Session], killer: Session) -> int:
+def _kill(victims: list[Paced], killer: Session) -> int:
     for victim in victims:
         if victim is killer:
             victim.is_closing = True

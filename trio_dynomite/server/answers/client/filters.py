@@ -7,7 +7,6 @@ A client must match all of them. Source: `parseClientFiltersOrReply` in Valkey's
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import SYNTAX, quoted
@@ -15,11 +14,10 @@ from trio_dynomite.errors import CommandError
 from trio_dynomite.server.answers.answer import yes_or_no
 from trio_dynomite.server.answers.client.line import FLAGS, flags
 from trio_dynomite.server.modes import SUBSCRIBED
+from trio_dynomite.server.paced import Paced
+from trio_dynomite.server.session import Session
 
-if TYPE_CHECKING:
-    from trio_dynomite.server.session import Session
-
-Filter = Callable[["Session"], bool]
+Filter = Callable[[Paced], bool]
 
 _TYPES = frozenset([b"normal", b"master", b"primary", b"replica", b"slave", b"pubsub"])
 _CAPABILITIES = frozenset(b"r")
@@ -96,7 +94,7 @@ def _by_flags(me: Session, values: list[bytes]) -> Filter:
 def _by_capability(me: Session, values: list[bytes]) -> Filter:
     if not set(values[0]) <= _CAPABILITIES:
         raise CommandError(f"ERR Unknown capa found in the provided filter: {quoted(values[0])}")
-    return lambda session: set(values[0]) <= set(session.capabilities)
+    return lambda session: set(values[0]) <= set(session.capabilities if isinstance(session, Session) else ())
 
 
 def _by_database(me: Session, values: list[bytes]) -> Filter:
@@ -128,7 +126,7 @@ def _by_idleness(me: Session, values: list[bytes]) -> Filter:
     return lambda session: session.last_active_s <= last_s
 
 
-def _by(attribute: Callable[[Session], bytes]) -> Callable[[Session, list[bytes]], Filter]:
+def _by(attribute: Callable[[Paced], bytes]) -> Callable[[Session, list[bytes]], Filter]:
     return lambda me, values: lambda session: attribute(session) == values[0]
 
 
@@ -141,8 +139,8 @@ _MAKERS: dict[bytes, Callable[[Session, list[bytes]], Filter]] = {
     b"IDLE": _by_idleness,
     b"IP": _by(lambda session: session.address.rpartition(":")[0].encode()),
     b"LADDR": _by(lambda session: session.local_address.encode()),
-    b"LIB-NAME": _by(lambda session: session.library),
-    b"LIB-VER": _by(lambda session: session.library_version),
+    b"LIB-NAME": _by(lambda session: session.library if isinstance(session, Session) else b""),
+    b"LIB-VER": _by(lambda session: session.library_version if isinstance(session, Session) else b""),
     b"MAXAGE": _by_age,
     b"NAME": _by(lambda session: session.name),
     b"TYPE": _by_type,

@@ -7,15 +7,17 @@ from typing import TYPE_CHECKING
 from trio_dynomite.server.modes import MONITORING, MULTI, SUBSCRIBED, TRACKING
 
 if TYPE_CHECKING:
+    from trio_dynomite.server.paced import Paced
     from trio_dynomite.server.session import Session
 
 FLAGS = frozenset("OSMPxbtRBdcuAUreTIiEN")
 """Valkey's flags. No client here has some of them."""
 
 
-def flags(session: Session) -> str:
+def flags(session: Paced) -> str:
     """Return the flags of a connection in CLIENT LIST: a letter each, or N."""
-    tracking = session.tracking
+    redis = session.server.sessions.get(session.id)
+    tracking = None if redis is None else redis.tracking
     is_set = {
         "O": session.modes & MONITORING,
         "P": session.modes & SUBSCRIBED,
@@ -25,17 +27,17 @@ def flags(session: Session) -> str:
         "R": tracking is not None and tracking.is_broken,
         "B": tracking is not None and tracking.prefixes is not None,
         "c": session.is_closing,
-        "e": session.no_evict,
-        "T": session.no_touch,
+        "e": redis is not None and redis.no_evict,
+        "T": redis is not None and redis.no_touch,
     }
     return "".join([letter for letter, is_true in is_set.items() if is_true]) or "N"
 
 
-def client_line(session: Session) -> str:
+def client_line(session: Paced) -> str:
     """Describe a connection. Memory that is not measured is 0."""
     now_s = session.server.engine.turn.mono_s
     unsent = session.pipe.unsent
-    fields = {
+    fields: dict[str, object] = {
         "id": session.id,
         "addr": session.address,
         "laddr": session.local_address,
@@ -44,13 +46,13 @@ def client_line(session: Session) -> str:
         "age": int(now_s - session.created_s),
         "idle": int(now_s - session.last_active_s),
         "flags": flags(session),
-        "capa": session.capabilities.decode(),
+        "capa": "",
         "db": session.database,
-        "sub": len(session.subscriptions.channels),
-        "psub": len(session.subscriptions.patterns),
-        "ssub": len(session.subscriptions.shards),
-        "multi": -1 if session.transaction is None else len(session.transaction.requests),
-        "watch": len(session.watched),
+        "sub": 0,
+        "psub": 0,
+        "ssub": 0,
+        "multi": -1,
+        "watch": 0,
         "qbuf": session.backlog_bytes,
         "qbuf-free": 0,
         "argv-mem": 0,
@@ -64,10 +66,28 @@ def client_line(session: Session) -> str:
         "events": "rw" if unsent else "r",
         "cmd": session.last_command,
         "user": session.user.name.decode("utf-8", "replace"),
+        "redir": -1,
+        "resp": 2,
+        "lib-name": "",
+        "lib-ver": "",
+        "tot-cmds": session.commands,
+    }
+    if (redis := session.server.sessions.get(session.id)) is not None:
+        fields |= _only_of_redis(redis)
+    return " ".join([f"{name}={value}" for name, value in fields.items()])
+
+
+def _only_of_redis(session: Session) -> dict[str, object]:
+    """Return the fields that a client of memcached cannot change."""
+    return {
+        "capa": session.capabilities.decode(),
+        "sub": len(session.subscriptions.channels),
+        "psub": len(session.subscriptions.patterns),
+        "ssub": len(session.subscriptions.shards),
+        "multi": -1 if session.transaction is None else len(session.transaction.requests),
+        "watch": len(session.watched),
         "redir": -1 if session.tracking is None else session.tracking.redirect,
         "resp": session.resp,
         "lib-name": session.library.decode(),
         "lib-ver": session.library_version.decode(),
-        "tot-cmds": session.commands,
     }
-    return " ".join([f"{name}={value}" for name, value in fields.items()])

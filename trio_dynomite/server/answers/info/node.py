@@ -64,15 +64,15 @@ def server_fields(server: Server) -> Fields:
 
 def client_fields(server: Server) -> Fields:
     """# Clients."""
-    sessions = list(server.sessions.values())
+    clients, sessions = server.clients.values(), server.sessions.values()
     pause = server.pause
     return {
-        "connected_clients": len(sessions),
+        "connected_clients": len(clients),
         "cluster_connections": len(server.engine.roster.acceptors),
         "maxclients": server.settings.limits.clients,
-        "client_recent_max_input_buffer": max([session.backlog_bytes for session in sessions], default=0),
-        "client_recent_max_output_buffer": max([session.pipe.unsent for session in sessions], default=0),
-        "blocked_clients": sum([session.is_blocked for session in sessions]),
+        "client_recent_max_input_buffer": max([client.backlog_bytes for client in clients], default=0),
+        "client_recent_max_output_buffer": max([client.pipe.unsent for client in clients], default=0),
+        "blocked_clients": sum([client.is_blocked for client in clients]),
         "tracking_clients": server.tracking.sessions,
         "pubsub_clients": sum([bool(session.modes & SUBSCRIBED) for session in sessions]),
         "watching_clients": sum([bool(session.watched) for session in sessions]),
@@ -91,7 +91,7 @@ def memory_fields(server: Server) -> Fields:
     used, peak, eviction = resident_bytes(), peak_bytes(), server.engine.eviction
     startup = server.statistics.startup_bytes
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    unsent = sum([session.pipe.unsent for session in server.sessions.values()])
+    unsent = sum([client.pipe.unsent for client in server.clients.values()])
     overhead = min(used, startup + unsent)
     return {
         "used_memory": used,
