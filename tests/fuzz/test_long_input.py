@@ -1,9 +1,16 @@
 """Long input takes linear time. In quadratic time, each case would exceed the limit of CPU time."""
 
+from unittest.mock import Mock
+
+import hiredis
 import pytest
 
 from tests.fuzz.spoiling import watched
 from tests.unit.server.answers_subject import Client, make_subject
+from trio_dynomite.access import touched
+from trio_dynomite.commands import patterns
+from trio_dynomite.commands.hyperloglogs import hyperloglogs
+from trio_dynomite.commands.hyperloglogs.dense import merge
 from trio_dynomite.commands.patterns import PATTERN_MAX
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
 from trio_dynomite.config import units
@@ -98,6 +105,44 @@ def test_many_rules_of_a_user_are_read(client: Client, rule: bytes) -> None:
     rules = [rule % number for number in range(20_000)]
     with watched("rules"):
         assert client.error("ACL", "SETUSER", "alice", *rules, "nonsense").endswith("Syntax error")
+
+
+@pytest.mark.parametrize(
+    ("line", "word"),
+    [
+        ("CONFIG GET", b"maxmemory?"),
+        ("ACL SETUSER alice", b"(+@all ~?)"),
+        ("PSUBSCRIBE", b"news:?:*"),
+        ("HSCAN hash 0", b"MATCH [?]"),
+    ],
+)
+def test_many_words_cost_no_expression_and_no_walk_of_all_commands(
+    client: Client, monkeypatch: pytest.MonkeyPatch, line: str, word: bytes
+) -> None:
+    client("HSET", "hash", "field", "value")
+    client("ACL", "SETUSER", "alice", "(+get)")
+    spies = Mock(wraps=patterns._expression), Mock(wraps=touched.has_keys)
+    monkeypatch.setattr(patterns, "_expression", spies[0])
+    monkeypatch.setattr(touched, "has_keys", spies[1])
+    words = [word.replace(b"?", b"%d" % number) for number in range(2000)]
+    if word.startswith(b"MATCH"):
+        words = [part for pair in words for part in pair.split()]
+    client.session.parse(hiredis.pack_command((*line.encode().split(), *words)))
+    assert sum([spy.call_count for spy in spies]) <= 1
+
+
+@pytest.mark.parametrize("command", ["PFCOUNT", "PFMERGE"])
+def test_small_and_repeated_hyperloglogs_are_not_merged_as_a_whole(
+    client: Client, monkeypatch: pytest.MonkeyPatch, command: str
+) -> None:
+    keys = [b"small%d" % number for number in range(100)]
+    for key in keys:
+        client("PFADD", key, key)
+    client("PFADD", "large", *[b"%d" % number for number in range(5000)])
+    expected = client("PFCOUNT", "large", *keys)
+    monkeypatch.setattr(hyperloglogs, "merge", spy := Mock(wraps=merge))
+    assert client(command, "all", *keys, *["large"] * 100) in (expected, b"OK")
+    assert spy.call_count == 1
 
 
 def test_scripts_are_examined_for_their_keys() -> None:

@@ -26,6 +26,7 @@ EVERY_ROW: Mapping[str, Row] = {
 }
 """The node's own rows by their names. Rules cannot name those of modules, which a node learns after it has
 read its users, and which its peers may lack."""
+_EVERY_NAME = frozenset(EVERY_ROW)
 
 SYNTAX = "Syntax error"
 UNKNOWN = "Unknown command or category name in ACL"
@@ -82,7 +83,7 @@ class Draft:
             self._databases = () if word == b"resetdbs" else None
         elif word in (b"allcommands", b"+@all", b"nocommands", b"-@all"):
             self._begins_with_all = word in (b"allcommands", b"+@all")
-            self._allowed = frozenset(EVERY_ROW if self._begins_with_all else ())
+            self._allowed = _EVERY_NAME if self._begins_with_all else frozenset()
             self._first, self._commands, self._parts = {}, {}, {}
         elif word.startswith(b"db="):
             self._databases = _databases(rule[3:])

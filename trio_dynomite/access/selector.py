@@ -4,7 +4,6 @@ A user has a selector of its own and any number of others. One of them must allo
 Selectors are values: rules make a new one (`rules.Draft`).
 """
 
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
@@ -14,7 +13,7 @@ from attrs import field, frozen
 from trio_dynomite.access import touched
 from trio_dynomite.access.denial import Reason
 from trio_dynomite.access.touched import READ, WRITE, Key
-from trio_dynomite.commands.patterns import compile_glob
+from trio_dynomite.commands.patterns import Glob, compile_glob
 from trio_dynomite.commands.row import Row
 
 _MARKS = {READ: b"%R~", WRITE: b"%W~", READ | WRITE: b"~"}
@@ -50,12 +49,12 @@ class Selector:
 
     # Compiled at their first use, because each change makes a new selector.
     @cached_property
-    def _globs(self) -> tuple[tuple[int, re.Pattern[bytes]], ...]:
+    def _globs(self) -> tuple[tuple[int, Glob], ...]:
         patterns = self.key_patterns or {}
         return tuple((rights, compile_glob(pattern)) for pattern, rights in patterns.items())
 
     @cached_property
-    def _channel_globs(self) -> tuple[re.Pattern[bytes], ...]:
+    def _channel_globs(self) -> tuple[Glob, ...]:
         return tuple(map(compile_glob, self.channels or ()))
 
     def words(self) -> list[bytes]:
@@ -87,16 +86,6 @@ class Selector:
     def command_words(self) -> list[bytes]:
         """Return the rules about commands."""
         return [b"+@all" if self.begins_with_all else b"-@all", *self.commands]
-
-    def lets_all(self, row: Row) -> bool:
-        """Whether every request of `row` is allowed, with any arguments."""
-        if not self._allows(row):
-            return False
-        return (
-            (self.databases is None or not touched.has_database(row))
-            and (self.key_patterns is None or not touched.has_keys(row))
-            and (self.channels is None or not touched.has_channels(row))
-        )
 
     def lack(self, row: Row, args: list[bytes], keys: Sequence[Key], database: int) -> Lack | None:
         """Return why a request in `database` is refused, or None. The order of the checks is Valkey's."""
@@ -134,7 +123,7 @@ class Selector:
             return True
         # A loop, not a generator, because it runs for every command of a user with patterns.
         for rights, glob in self._globs:  # noqa: SIM110
-            if rights & needs == needs and glob.fullmatch(key):
+            if rights & needs == needs and glob(key):
                 return True
         return False
 
@@ -149,7 +138,7 @@ class Selector:
             return True
         if is_pattern:
             return channel in self.channels
-        return any(glob.fullmatch(channel) for glob in self._channel_globs)
+        return any(glob(channel) for glob in self._channel_globs)
 
     def lets_touch_every_key(self, needs: int) -> bool:
         """Whether every key may be accessed as `needs` says."""

@@ -7,6 +7,8 @@ that a change immediately applies to all its sessions. Source: `ACLSetUser` in V
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from functools import cache
+from itertools import chain
 
 from attrs import define, field
 
@@ -27,6 +29,7 @@ _BAD_HASH = (
 _NO_SUCH_PASSWORD = "The password you are trying to remove from the user does not exist"
 _IGNORED = frozenset([b"", b"sanitize-payload", b"skip-sanitize-payload"])
 """These are ignored, because payloads of RESTORE are always checked."""
+_WITHOUT_LOGIN = frozenset([name for name, row in rules.EVERY_ROW.items() if "no_auth" in row.flags])
 
 
 @define(eq=False)
@@ -80,7 +83,7 @@ class User:
     def _become(self, draft: Draft) -> None:
         self.is_enabled, self.needs_no_password = draft.is_enabled, draft.needs_no_password
         self.passwords, self.selectors = tuple(draft.passwords), (draft.root.selector(), *draft.others)
-        self.free = frozenset().union(*[_let_free(selector) for selector in self.selectors])
+        self.free = frozenset(chain.from_iterable(map(_let_free, self.selectors)))
         self.is_all = len(self.free) == len(rules.EVERY_ROW)
         self._by_key = {} if self.is_all else _let_by_key(self.selectors[0])
 
@@ -227,7 +230,23 @@ def _kept(rule: bytes) -> bytes:
 
 
 def _let_free(selector: Selector) -> frozenset[str]:
-    return frozenset([name for name, row in rules.EVERY_ROW.items() if selector.lets_all(row)])
+    """Return the names of the rows that a selector allows with any arguments."""
+    free = selector.allowed | _WITHOUT_LOGIN
+    for limit, names in zip(
+        (selector.databases, selector.key_patterns, selector.channels), _limited(), strict=True
+    ):
+        if limit is not None:
+            free -= names
+    return free
+
+
+@cache
+def _limited() -> list[frozenset[str]]:
+    """Return the names of the rows that use databases, keys, and channels."""
+    return [
+        frozenset([name for name, row in rules.EVERY_ROW.items() if uses(row)])
+        for uses in (touched.has_database, touched.has_keys, touched.has_channels)
+    ]
 
 
 def _let_by_key(selector: Selector) -> dict[str, int]:

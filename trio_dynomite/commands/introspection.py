@@ -116,7 +116,7 @@ def _filter(kind: bytes, value: bytes) -> Callable[[Row], bool]:
             return lambda row: category in row.categories
         case b"PATTERN":
             glob = compile_glob(pattern_argument(value), ignore_case=True)
-            return lambda row: glob.fullmatch(row.name.encode()) is not None
+            return lambda row: bool(glob(row.name.encode()))
     raise CommandError(SYNTAX)
 
 

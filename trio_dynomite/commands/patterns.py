@@ -1,15 +1,21 @@
 """Match glob patterns as Redis does (`stringmatchlen` in its `util.c`): KEYS, SCAN MATCH, CONFIG GET.
 
 `*` matches any bytes, `?` one byte, `[a-c]` and `[^abc]` one byte of a set; a backslash escapes the next
-byte. A pattern becomes one regular expression. Everything between two stars is an atomic group that takes the
-first match, so matching never backtracks over a star. It still takes up to the length of the pattern for each
-byte of the text, as in Redis, so the length of patterns is limited.
+byte. The usual patterns are simple comparisons. Any other becomes a regular expression, which costs far more
+to make. There, everything between two stars is an atomic group that takes the first match, so matching never
+backtracks over a star. It still takes up to the length of the pattern for each byte of the text, as in Redis,
+so the length of patterns is limited.
 """
 
 import re
-from functools import lru_cache
+from collections.abc import Callable
+from functools import lru_cache, partial
+from operator import eq, methodcaller
 
 from trio_dynomite.errors import CommandError
+
+Glob = Callable[[bytes], object]
+"""Returns something true for a text that matches as a whole."""
 
 PATTERN_MAX = 8192
 """The bytes of a client's pattern. To compile one takes some microseconds for each byte."""
@@ -17,6 +23,7 @@ _NEVER = b"(?!)"
 _STARS_MAX = 1000
 """With more stars, Redis gives up and matches nothing."""
 _LITERAL = re.compile(rb"(?:[^*?[\\]|\\.)*", re.DOTALL)
+_find_special = re.compile(rb"[?[\\]").search
 _ESCAPED = re.compile(rb"\\(.)", re.DOTALL)
 
 
@@ -28,8 +35,34 @@ def pattern_argument(text: bytes) -> bytes:
 
 
 @lru_cache(maxsize=512)
-def compile_glob(pattern: bytes, *, ignore_case: bool = False) -> re.Pattern[bytes]:
-    """The regular expression whose `fullmatch` finds what the glob `pattern` finds."""
+def compile_glob(pattern: bytes, *, ignore_case: bool = False) -> Glob:
+    """Return the check for `pattern`."""
+    simple = _comparison(pattern.lower() if ignore_case else pattern)
+    if simple is None:
+        return _expression(pattern, ignore_case=ignore_case).fullmatch
+    return (lambda text: simple(text.lower())) if ignore_case else simple
+
+
+def is_literal(pattern: bytes) -> bool:
+    """Whether `pattern` has no special byte, so that it matches only itself."""
+    return b"*" not in pattern and not _find_special(pattern)
+
+
+def _comparison(pattern: bytes) -> Glob | None:
+    """Return the check for a pattern with at most one star, or one at each end; None for others."""
+    match [] if _find_special(pattern) else pattern.split(b"*"):
+        case [whole]:
+            return partial(eq, whole)
+        case [start, b""]:
+            return methodcaller("startswith", start)
+        case [start, end]:
+            return lambda text: text.startswith(start) and text.endswith(end, len(start))
+        case [b"", middle, b""]:
+            return methodcaller("__contains__", middle)
+    return None
+
+
+def _expression(pattern: bytes, *, ignore_case: bool) -> re.Pattern[bytes]:
     first, *rest = _split(pattern)
     if len(rest) > _STARS_MAX:
         return re.compile(_NEVER)
@@ -42,7 +75,7 @@ def compile_glob(pattern: bytes, *, ignore_case: bool = False) -> re.Pattern[byt
 
 def matches(pattern: bytes, text: bytes, *, ignore_case: bool = False) -> bool:
     """Whether the glob `pattern` matches all of `text`."""
-    return compile_glob(pattern, ignore_case=ignore_case).fullmatch(text) is not None
+    return bool(compile_glob(pattern, ignore_case=ignore_case)(text))
 
 
 def literal_prefix(pattern: bytes) -> bytes:

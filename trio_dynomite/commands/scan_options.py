@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from attrs import define
 
 from trio_dynomite.commands.numeric import integer_argument
-from trio_dynomite.commands.patterns import compile_glob, pattern_argument
+from trio_dynomite.commands.patterns import Glob, compile_glob, pattern_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import array, bulk, bulk_array
@@ -33,14 +33,14 @@ class ScanOptions:
 
     count: int = 10
     """COUNT: about how many elements to look at."""
-    pattern: re.Pattern[bytes] | None = None
+    pattern: Glob | None = None
     """MATCH: only elements (fields, members) that this matches fully; None: all."""
     bare: bool = False
     """NOVALUES or NOSCORES: the fields or members alone."""
 
     def picks(self, name: bytes) -> bool:
         """Whether MATCH accepts `name`."""
-        return self.pattern is None or self.pattern.fullmatch(name) is not None
+        return self.pattern is None or bool(self.pattern(name))
 
 
 def cursor_argument(text: bytes) -> int:
@@ -60,7 +60,7 @@ def scan_options(args: Sequence[bytes], bare: bytes = b"") -> ScanOptions:
     Raises:
         CommandError: an unknown word, a word without its value, a count that is no positive integer.
     """
-    options = ScanOptions()
+    options, pattern = ScanOptions(), b"*"
     rest = iter(args[3:])
     for argument in rest:
         word = argument.upper()
@@ -71,9 +71,10 @@ def scan_options(args: Sequence[bytes], bare: bytes = b"") -> ScanOptions:
         elif word not in (b"COUNT", b"MATCH") or (value := next(rest, None)) is None:
             raise CommandError(SYNTAX)
         elif word == b"MATCH":
-            options.pattern = None if value == b"*" else compile_glob(pattern_argument(value))
+            pattern = pattern_argument(value)
         else:
             options.count = _count(value)
+    options.pattern = None if pattern == b"*" else compile_glob(pattern)
     return options
 
 

@@ -7,14 +7,13 @@ channel or pattern, so each subscriber costs one call.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
 from trio_dynomite.access.gate import acting
-from trio_dynomite.commands.patterns import compile_glob
+from trio_dynomite.commands.patterns import Glob, compile_glob
 from trio_dynomite.protocol.calls import AskPubSub, Publish, PublishToShard
 from trio_dynomite.protocol.replies import bulk
 from trio_dynomite.server.modes import GATED, SUBSCRIBED
@@ -60,7 +59,7 @@ class PubSub:
     channels: dict[bytes, Listeners] = field(factory=dict)
     patterns: dict[bytes, Listeners] = field(factory=dict)
     shards: dict[bytes, Listeners] = field(factory=dict)
-    _globs: dict[bytes, re.Pattern[bytes]] = field(factory=dict)
+    _globs: dict[bytes, Glob] = field(factory=dict)
     """The compiled patterns."""
 
     def listen(self, engine: Engine) -> None:
@@ -143,7 +142,7 @@ class PubSub:
         if (listeners := self.channels.get(channel)) is not None:
             receivers = _send(listeners, (b"message", channel, message), database)
         for pattern, glob in self._globs.items():
-            if glob.fullmatch(channel) is not None:
+            if glob(channel):
                 receivers += _send(self.patterns[pattern], (b"pmessage", pattern, channel, message), database)
         return receivers
 
@@ -160,7 +159,7 @@ class PubSub:
         return len(self.channels.get(channel, ())) + sum([len(self.patterns[one]) for one in patterns])
 
     def _patterns_of(self, channel: bytes) -> list[bytes]:
-        return [pattern for pattern, glob in self._globs.items() if glob.fullmatch(channel) is not None]
+        return [pattern for pattern, glob in self._globs.items() if glob(channel)]
 
     def publish_to_shard(self, channel: bytes, message: bytes) -> int:
         """Deliver a message to this node's subscribers of a shard channel, and return their number."""
@@ -216,8 +215,7 @@ def _may_select(session: Session, database: int) -> bool:
 
 
 def _matching(names: Iterable[bytes], pattern: bytes = b"*") -> list[bytes]:
-    glob = compile_glob(pattern)
-    return [name for name in names if glob.fullmatch(name) is not None]
+    return list(filter(compile_glob(pattern), names))
 
 
 def _subscriptions(session: Session) -> Subscriptions:

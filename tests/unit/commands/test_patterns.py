@@ -1,5 +1,8 @@
+from itertools import product
+
 import pytest
 
+from trio_dynomite.commands import patterns
 from trio_dynomite.commands.patterns import matches
 
 
@@ -54,3 +57,12 @@ def test_many_stars_do_not_try_every_way() -> None:
 def test_with_too_many_stars_nothing_is_found() -> None:
     assert matches(b"*?" * 1000, b"a" * 1000)
     assert not matches(b"*?" * 1001, b"a" * 1001)
+
+
+@pytest.mark.parametrize("ignore_case", [False, True])
+def test_comparisons_agree_with_expressions(ignore_case: bool) -> None:
+    texts = [bytes(text) for size in range(4) for text in product(b"aA*\n", repeat=size)]
+    for pattern in [*texts, b"aa*aa", b"*aA*"]:
+        expression = patterns._expression(pattern, ignore_case=ignore_case)
+        found = [text for text in texts if matches(pattern, text, ignore_case=ignore_case)]
+        assert found == list(filter(expression.fullmatch, texts)), pattern

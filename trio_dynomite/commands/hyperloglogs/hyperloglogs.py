@@ -23,7 +23,7 @@ from trio_dynomite.commands.hyperloglogs.dense import (
     stale,
     unpack,
 )
-from trio_dynomite.commands.hyperloglogs.sparse import EMPTY, decoded, parse
+from trio_dynomite.commands.hyperloglogs.sparse import EMPTY, decoded, merge_into, parse
 from trio_dynomite.commands.hyperloglogs.sparse import registers as registers_of_sparse
 from trio_dynomite.commands.keyspace import Keyspace
 from trio_dynomite.commands.refusals import quoted
@@ -32,6 +32,8 @@ from trio_dynomite.protocol.replies import OK, ONE, ZERO, array, bulk, integer, 
 
 _NOT_ONE = "WRONGTYPE Key is not a valid HyperLogLog string value."
 _NOTHING = bytes(REGISTERS)
+_SHORT = 300
+"""The bytes of a sparse string up to which raising its registers is faster than comparing all."""
 _STANDARD_ERROR = 1.04 / math.sqrt(REGISTERS)
 _SELF_TEST_SIZES = (1, 10, 100, 1000)
 """Fewer sizes than Redis tests, so that other clients do not wait."""
@@ -59,7 +61,7 @@ def pfcount(ks: Keyspace, args: list[bytes]) -> bytes:
             return ZERO
         known = cached(value)
         return integer(_count(value) if known is None else known)
-    _, registers = _merged(ks, args[1:])
+    registers, _, _ = _merged(ks, args[1:])
     return integer(estimate(registers))
 
 
@@ -71,14 +73,14 @@ def _count(value: bytes) -> int:
 
 def pfmerge(ks: Keyspace, args: list[bytes]) -> bytes:
     """PFMERGE destkey [sourcekey ...]: the destination also counts what is in the sources."""
-    values, registers = _merged(ks, args[1:])
-    target = values[0] or EMPTY
-    if any(value is not None and value[4] == DENSE for value in values):
+    registers, old, has_dense = _merged(ks, args[1:])
+    target = old or EMPTY
+    if has_dense:
         value = pack(target, registers)
     else:
         ranks = zip(registers, registers_of_sparse(target), strict=True)
-        value, _ = _raised(target, [(index, new) for index, (new, old) in enumerate(ranks) if new > old])
-    _store(ks, args[1], values[0], stale(value))
+        value, _ = _raised(target, [(index, new) for index, (new, was) in enumerate(ranks) if new > was])
+    _store(ks, args[1], old, stale(value))
     return OK
 
 
@@ -142,15 +144,21 @@ def _registers(value: bytes) -> bytes:
     return unpack(value) if value[4] == DENSE else registers_of_sparse(value)
 
 
-def _merged(ks: Keyspace, keys: list[bytes]) -> tuple[list[bytes | None], bytes]:
-    """Return the HyperLogLogs at `keys`, and their merged registers."""
-    values, registers = [], _NOTHING
+def _merged(ks: Keyspace, keys: list[bytes]) -> tuple[bytes, bytes | None, bool]:
+    """Return the merged registers of the HyperLogLogs at `keys`, the first of them, and whether any is dense."""
+    registers, first, has_dense = bytearray(REGISTERS), None, False
+    seen: set[bytes] = set()
     for key in keys:
-        value = _value(ks, key)
-        values.append(value)
-        if value is not None:
-            registers = merge(registers, _registers(value))
-    return values, registers
+        value = _value(ks, key)  # also of a repeated key, which counts as a hit
+        if value is None or key in seen:
+            continue
+        seen.add(key)
+        first, has_dense = value if key == keys[0] else first, has_dense or value[4] == DENSE
+        if len(value) <= _SHORT:
+            merge_into(registers, value)
+        else:
+            registers[:] = merge(bytes(registers), _registers(value))
+    return bytes(registers), first, has_dense
 
 
 def _raised(value: bytes, places: Sequence[Place]) -> tuple[bytes, bool]:

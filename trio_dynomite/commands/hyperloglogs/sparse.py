@@ -134,6 +134,24 @@ def registers(value: bytes) -> bytes:
     return b"".join(pieces)
 
 
+def merge_into(ranks: bytearray, value: bytes) -> None:
+    """Raise `ranks` to the registers of `value`, at a cost that depends only on its length.
+
+    Raises CommandError if the string is damaged."""
+    at = 0
+    heads = iter(value[HEADER_SIZE:])
+    for head in heads:
+        start, at = at, at + (_SPANS[head] or ((head & 63) << 8 | next(heads, 0)) + 1)
+        if at > REGISTERS:
+            break
+        if head & _VALUE_BIT:
+            rank = _rank(head)
+            for index in range(start, at):
+                ranks[index] = max(ranks[index], rank)
+    if at != REGISTERS:
+        raise CommandError(CORRUPTED)
+
+
 def decoded(value: bytes) -> bytes:
     """Print the opcodes as in PFDEBUG DECODE."""
     words = []

@@ -101,7 +101,7 @@ def list_borrowed(
     elif row.name == "scan":
         keyspace_commands.place_of(args[1])
         pattern, _, wanted = keyspace_commands.scan_options(args[2:])
-    matches = compile_glob(b"*" if pattern is None else pattern).fullmatch
+    matches = compile_glob(b"*" if pattern is None else pattern)
     slots = store.filled(range(SLOTS))
     kinds = {
         name: store.kind_at(slot, name, copies.now_ms)

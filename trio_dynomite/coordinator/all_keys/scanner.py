@@ -117,7 +117,7 @@ class Scanner:
     def _take(self, slot: int, following: list[Placed]) -> int | None:
         """Look at names in their order. Return the place at which the page is full, if it is."""
         asked, kind_at, now_ms = self.asked, self.store.kind_at, self.windows.turn.present_ms
-        matches = None if asked.pattern is None else compile_glob(asked.pattern).fullmatch
+        matches = None if asked.pattern is None else compile_glob(asked.pattern)
         before = -1
         for place, name in following:
             if (kind := kind_at(slot, name, now_ms)) is None:

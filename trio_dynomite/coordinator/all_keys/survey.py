@@ -182,7 +182,7 @@ def _live_names(
     partitioner, store, now_ms = surveyor.table.view.partitioner, surveyor.store, surveyor.turn.present_ms
     names = store.names_in(database, slot)
     if pattern != b"*":
-        matches = compile_glob(pattern).fullmatch
+        matches = compile_glob(pattern)
         names = [name for name in names if matches(name if name < MARK else key_of(name))]
     if partitioner.ring_size != SLOTS:
         names = [name for name in names if first <= partitioner.position(name) <= last]

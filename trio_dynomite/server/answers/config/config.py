@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import TYPE_CHECKING
 
-from trio_dynomite.commands.patterns import compile_glob, pattern_argument
+from trio_dynomite.commands.patterns import compile_glob, is_literal, pattern_argument
 from trio_dynomite.commands.refusals import SYNTAX, quoted
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK, bulk, mapping
@@ -36,12 +36,14 @@ _FAILED = "ERR CONFIG SET failed (possibly related to argument "
 
 def config_get(session: Session, args: list[bytes]) -> bytes:
     """CONFIG GET pattern [pattern…]."""
-    globs = [compile_glob(pattern_argument(pattern), ignore_case=True) for pattern in args[2:]]
-    pairs = [
-        (bulk(name.encode()), bulk(value))
-        for name, value in parameters(session.server).items()
-        if any(glob.fullmatch(name.encode()) for glob in globs)
-    ]
+    values = {name.encode(): value for name, value in parameters(session.server).items()}
+    wanted: set[bytes] = set()
+    for pattern in {pattern_argument(word).lower() for word in args[2:]}:  # as all names are
+        if is_literal(pattern):
+            wanted.add(pattern)
+        else:
+            wanted.update(filter(compile_glob(pattern), values))
+    pairs = [(bulk(name), bulk(value)) for name, value in values.items() if name in wanted]
     return mapping(pairs, session.resp)
 
 
