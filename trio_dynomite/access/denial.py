@@ -8,6 +8,8 @@ import enum
 
 from attrs import frozen
 
+from trio_dynomite.protocol.replies import text_of
+
 NOT_AUTHENTICATED = "NOAUTH Authentication required."
 
 
@@ -64,7 +66,7 @@ class Denial:
     @property
     def all_words(self) -> str:
         """The error for an administrator, who may see the names of keys and channels."""
-        who, what = _text(self.user), _text(self.object)
+        who, what = text_of(self.user), text_of(self.object)
         if self.reason is Reason.COMMAND:
             return self._words()
         if self.reason is Reason.DATABASE:
@@ -73,12 +75,8 @@ class Denial:
 
     def _words(self) -> str:
         if self.reason is Reason.COMMAND:
-            return f"User {_text(self.user)} has no permissions to run the '{self.command}' command"
+            return f"User {text_of(self.user)} has no permissions to run the '{self.command}' command"
         return _WORDS[self.reason]
 
     def _pattern(self) -> str:
-        return f"ERR {_text(self.object)} option of SORT denied due to insufficient ACL permissions."
-
-
-def _text(value: bytes) -> str:
-    return value.decode("utf-8", "replace")
+        return f"ERR {text_of(self.object)} option of SORT denied due to insufficient ACL permissions."

@@ -19,6 +19,7 @@ from trio_dynomite.access.selector import Lack, Selector
 from trio_dynomite.commands.row import Row
 from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.protocol.inline import split_arguments
+from trio_dynomite.protocol.replies import text_of
 
 Definition = list[list[bytes]]
 """The rules that turn a new user into this one: its flags and passwords, then the rules of each selector."""
@@ -57,7 +58,7 @@ class User:
             try:
                 draft.apply(rule)
             except ValueError as why:
-                shown = rule.decode("utf-8", "replace")
+                shown = text_of(rule)
                 raise CommandError(f"ERR Error in ACL SETUSER modifier '{shown}': {why}") from None
         self._become(draft)
 
@@ -199,7 +200,7 @@ def merged(words: Iterable[bytes]) -> list[bytes]:
                 found.append(b" ".join(selector))
                 selector = []
     if selector:
-        shown = selector[0].decode("utf-8", "replace")
+        shown = text_of(selector[0])
         raise CommandError(f"ERR Unmatched parenthesis in acl selector starting at '{shown}'.")
     return found
 

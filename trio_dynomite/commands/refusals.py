@@ -1,6 +1,7 @@
 """Error texts that several commands share. They are Redis's, because clients parse them."""
 
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import text_of
 
 STRINGS_ONLY = "ERR memcached storage keeps strings only"
 SYNTAX = "ERR syntax error"
@@ -40,4 +41,4 @@ def invalid_expire(name: str) -> str:
 
 def quoted(argument: bytes, size_max: int = 128) -> str:
     """A client's argument inside an error text, cut short, and at a zero byte as C would."""
-    return argument[:size_max].partition(b"\0")[0].decode("utf-8", "replace")
+    return text_of(argument[:size_max].partition(b"\0")[0])

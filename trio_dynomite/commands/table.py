@@ -30,6 +30,7 @@ from trio_dynomite.commands.sorted_sets.rows import SORTED_SET_ROWS
 from trio_dynomite.commands.streams.rows import STREAM_ROWS
 from trio_dynomite.commands.strings.rows import STRING_ROWS
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import bytes_of
 
 FAMILIES: Mapping[str, tuple[Row, ...]] = {
     "strings": STRING_ROWS,
@@ -149,7 +150,7 @@ def unknown(args: list[bytes]) -> str:
             break
         piece = f"'{quoted(argument, _SHOWN_MAX - size)}' "
         shown += piece
-        size += len(piece.encode())
+        size += len(bytes_of(piece))
     return f"ERR unknown command '{quoted(args[0])}', with args beginning with: {shown}"
 
 

@@ -49,9 +49,19 @@ def simple(text: str) -> bytes:
     return b"+%b\r\n" % text.encode()
 
 
+def text_of(data: bytes) -> str:
+    """Return a client's bytes for the text of a reply. `bytes_of` restores those that are no UTF-8."""
+    return data.decode("utf-8", "surrogateescape")
+
+
+def bytes_of(text: str) -> bytes:
+    """Encode a text that may contain results of `text_of`."""
+    return text.encode("utf-8", "surrogateescape")
+
+
 def error(text: str) -> bytes:
     """Encode an error. The first word is its kind (ERR, WRONGTYPE…). Line breaks become spaces."""
-    return b"-%b\r\n" % text.replace("\r", " ").replace("\n", " ").encode("utf-8", "replace")
+    return b"-%b\r\n" % bytes_of(text.replace("\r", " ").replace("\n", " "))
 
 
 def array(items: Sequence[bytes]) -> bytes:

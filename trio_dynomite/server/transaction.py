@@ -96,12 +96,14 @@ def unwatch(session: Session) -> None:
 
 
 def databases_of(session: Session, requests: list[Request]) -> list[int]:
-    """Return the database of each request; for SELECT, the one that it selects."""
+    """Return the database of each request; for SELECT and RESET, the one that they select."""
     found, database = [], session.database
     for row, args in requests:
         if row.name == "select":
             with suppress(CommandError):
                 database = session.server.databases.number_of(args[1])
+        elif row.name == "reset":
+            database = 0
         found.append(database)
     return found
 

@@ -162,3 +162,23 @@ def test_lolwut_draws_a_letter_for_each_primary(subject: Subject, client: Client
     assert {"a n1", "b n2", "c n3"} <= set(client.text("LOLWUT").splitlines())
     subject.down("n2")
     assert "n2" not in client.text("LOLWUT")
+
+
+@pytest.mark.parametrize(
+    "line",
+    [
+        b"XREADGROUP GROUP g c STREAMS \xff >",
+        b"XPENDING k \xff",
+        b"NOSUCH \xff",
+        b"CONFIG \xff",
+        b"ACL SETUSER u \xff",
+        b"ACL DRYRUN \xff GET k",
+        b"FUNCTION LIST \xff",
+        b"EVAL #!\xff\n 0",
+        b"EVAL redis.call('xpending',KEYS[1],'g') 1 \xff",
+    ],
+)
+def test_errors_repeat_bytes_that_are_no_utf8(line: bytes) -> None:
+    reply = make_subject(hosts=("127.0.0.1",)).client().raw(*line.split(b" "))
+    assert reply.startswith(b"-")
+    assert b"\xff" in reply

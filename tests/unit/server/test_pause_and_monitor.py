@@ -133,6 +133,14 @@ class TestMonitor:
         client.raw("EXEC")
         assert [line.rpartition(" ")[2] for line in lines(heard(monitor))] == ['"MULTI"', '"EXEC"']
 
+    def test_reset_is_seen_in_the_database_that_it_selects(self, subject: Subject, client: Client) -> None:
+        client("SELECT", "3")
+        monitor = subject.client()
+        monitor.raw("MONITOR")
+        heard(monitor)
+        client("RESET")
+        assert lines(heard(monitor)) == ['[0 10.0.0.9:5000] "RESET"']
+
     def test_no_password_is_seen(self, subject: Subject, client: Client) -> None:
         monitor = subject.client()
         monitor.raw("MONITOR")

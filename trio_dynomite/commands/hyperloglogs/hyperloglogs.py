@@ -145,7 +145,7 @@ def _registers(value: bytes) -> bytes:
 
 
 def _merged(ks: Keyspace, keys: list[bytes]) -> tuple[bytes, bytes | None, bool]:
-    """Return the merged registers of the HyperLogLogs at `keys`, the first of them, and whether any is dense."""
+    """Return the merged registers at `keys`, the string of the first key, and whether any is dense."""
     registers, first, has_dense = bytearray(REGISTERS), None, False
     seen: set[bytes] = set()
     for key in keys:

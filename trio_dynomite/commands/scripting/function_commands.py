@@ -15,7 +15,7 @@ from trio_dynomite.commands.scripting.libraries import (
 from trio_dynomite.commands.scripting.script_commands import NOT_BUSY
 from trio_dynomite.commands.scripting.shared import FLUSH, LIBRARY, Change
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import NULL, OK, array, bulk, integer, mapping, set_of, simple
+from trio_dynomite.protocol.replies import NULL, OK, array, bulk, integer, mapping, set_of, simple, text_of
 
 _HELP = (
     "FUNCTION <subcommand> [<arg> [value] [opt] ...]. Subcommands are:",
@@ -85,7 +85,7 @@ def repeated(host: ScriptHost, args: list[bytes]) -> bytes | None:
 def _load(host: ScriptHost, args: list[bytes], resp: int) -> tuple[bytes, Change]:
     for option in args[2:-1]:
         if option.upper() != b"REPLACE":
-            raise CommandError(f"ERR Unknown option given: {_shown(option)}")
+            raise CommandError(f"ERR Unknown option given: {text_of(option)}")
     library = host.libraries.check(args[-1], replace=len(args) > 3)
     host.refuse_too_many([library.code], without=[library.name])
     return bulk(library.name), [(LIBRARY + library.name, library.code)]
@@ -166,7 +166,7 @@ def _list_options(words: list[bytes]) -> tuple[bytes | None, bool]:
                 raise CommandError("ERR library name argument was not given")
             pattern = pattern_argument(pattern)
         else:
-            raise CommandError(f"ERR Unknown argument {_shown(word)}")
+            raise CommandError(f"ERR Unknown argument {text_of(word)}")
     return pattern, with_code
 
 
@@ -212,13 +212,10 @@ def _help(host: ScriptHost, args: list[bytes], resp: int) -> tuple[bytes, Change
 
 def _check_count(args: list[bytes], most: int) -> None:
     if len(args) > most:
+        shown = text_of(args[1])
         raise CommandError(
-            f"ERR unknown subcommand or wrong number of arguments for '{_shown(args[1])}'. Try FUNCTION HELP."
+            f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try FUNCTION HELP."
         )
-
-
-def _shown(text: bytes) -> str:
-    return text.decode("utf-8", "replace")
 
 
 _ANSWERS = {

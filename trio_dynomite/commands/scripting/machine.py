@@ -23,6 +23,7 @@ from attrs import define, field, setters
 
 from trio_dynomite.commands.scripting.bytecode import keep_callers
 from trio_dynomite.commands.scripting.sources import PLACE, SOURCES
+from trio_dynomite.protocol.replies import bytes_of, text_of
 
 MEMORY_LEAST = 1 << 20
 """The minimum memory of a machine. The sandbox takes half of it."""
@@ -49,7 +50,7 @@ LUA_LIBRARY = lupa.__file__
 
 def stop(reason: str) -> bytes:
     """Return the reply with which a call stops its script. `pcall` does not catch that."""
-    return b"\0" + reason.encode()
+    return b"\0" + bytes_of(reason)
 
 
 class ScriptError(Exception):
@@ -228,7 +229,7 @@ class Machine:
         try:
             count, problem = self._pair(self._box.load_library(code, place, seconds))
             if count is None:
-                raise ScriptError(f"Error registering functions: {_decoded(problem)}")
+                raise ScriptError(f"Error registering functions: {text_of(problem)}")
             self._lift()
             return [self._box.describe(i) for i in range(1, count + 1)]
         except lupa.LuaMemoryError as error:
@@ -251,7 +252,7 @@ class Machine:
         finally:
             self._limit()
         if code is None:
-            raise ScriptError(_decoded(problem))
+            raise ScriptError(text_of(problem))
         return keep_callers(code)
 
     def _pair(self, results: Any) -> Any:
@@ -363,7 +364,3 @@ def _split(sizes: bytes, joined: bytes) -> list[bytes]:
         strings.append(joined[start : start + size])
         start += size
     return strings
-
-
-def _decoded(text: bytes) -> str:
-    return text.decode("utf-8", "replace")

@@ -7,6 +7,7 @@ import re
 
 from trio_dynomite.errors import CommandError, ProtocolError
 from trio_dynomite.protocol.inline import split_arguments
+from trio_dynomite.protocol.replies import text_of
 
 FLAGS = ("no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys")
 """The flags of scripts and functions, in the order in which FUNCTION LIST names them."""
@@ -32,18 +33,18 @@ def script_flags(source: bytes) -> tuple[frozenset[str] | None, bytes]:
         raise CommandError("ERR Invalid engine in script shebang") from None
     flags = frozenset([flag for option in options for flag in _flags_in(option)])
     if engine[2:].lower() != b"lua":
-        raise CommandError(f"ERR Could not find scripting engine '{_shown(engine[2:])}'")
+        raise CommandError(f"ERR Could not find scripting engine '{text_of(engine[2:])}'")
     return flags, newline + code
 
 
 def _flags_in(option: bytes) -> list[str]:
     if not option.startswith(b"flags="):
-        raise CommandError(f"ERR Unknown lua shebang option: {_shown(option)}")
+        raise CommandError(f"ERR Unknown lua shebang option: {text_of(option)}")
     names = option[6:].split(b",") if option != b"flags=" else []
     for name in names:
-        if _shown(name) not in FLAGS:
-            raise CommandError(f"ERR Unexpected flag in script shebang: {_shown(name)}")
-    return [_shown(name) for name in names]
+        if text_of(name) not in FLAGS:
+            raise CommandError(f"ERR Unexpected flag in script shebang: {text_of(name)}")
+    return [text_of(name) for name in names]
 
 
 def library_name(source: bytes) -> tuple[bytes, bytes]:
@@ -62,7 +63,7 @@ def library_name(source: bytes) -> tuple[bytes, bytes]:
             " and must be at least one character long"
         )
     if engine[2:].lower() != b"lua":
-        raise CommandError(f"ERR Engine '{_shown(engine[2:])}' not found")
+        raise CommandError(f"ERR Engine '{text_of(engine[2:])}' not found")
     return name, newline + code
 
 
@@ -70,7 +71,7 @@ def _name_in(options: list[bytes]) -> bytes:
     name = None
     for option in options:
         if not option.lower().startswith(b"name="):
-            raise CommandError(f"ERR Invalid metadata value given: {_shown(option)}")
+            raise CommandError(f"ERR Invalid metadata value given: {text_of(option)}")
         if name is not None:
             raise CommandError("ERR Invalid metadata value, name argument was given multiple times")
         name = option[5:]
@@ -82,7 +83,3 @@ def _name_in(options: list[bytes]) -> bytes:
 def is_name(text: bytes) -> bool:
     """Whether this is a valid name for a library or a function."""
     return _NAME.fullmatch(text) is not None
-
-
-def _shown(text: bytes) -> str:
-    return text.decode("utf-8", "replace")

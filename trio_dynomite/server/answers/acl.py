@@ -18,7 +18,18 @@ from trio_dynomite.commands.refusals import quoted, wrong_arity
 from trio_dynomite.commands.sorted_sets.scores import score_reply
 from trio_dynomite.commands.table import find
 from trio_dynomite.errors import CommandError
-from trio_dynomite.protocol.replies import NULL, OK, array, bulk, bulk_array, integer, mapping, set_of
+from trio_dynomite.protocol.replies import (
+    NULL,
+    OK,
+    array,
+    bulk,
+    bulk_array,
+    bytes_of,
+    integer,
+    mapping,
+    set_of,
+    text_of,
+)
 from trio_dynomite.server.answers.answer import Answer, help_answer
 from trio_dynomite.server.deferred import reply_of
 from trio_dynomite.server.permission import after_change
@@ -142,14 +153,14 @@ def acl_dryrun(session: Session, args: list[bytes]) -> bytes:
     """ACL DRYRUN name command [argument…]: OK, or why the user may not run it."""
     user, request = session.server.users.find(args[2]), args[3:]
     if user is None:
-        raise CommandError(f"ERR User '{_shown(args[2])}' not found")
+        raise CommandError(f"ERR User '{text_of(args[2])}' not found")
     row = find(request)
     if row is None:
-        raise CommandError(f"ERR Command '{_shown(request[0])}' not found")
+        raise CommandError(f"ERR Command '{text_of(request[0])}' not found")
     if not row.takes(len(request)):
         raise CommandError(wrong_arity(row.name))
     denial = user.denial(row, request, session.database)
-    return OK if denial is None else bulk(denial.all_words.encode())
+    return OK if denial is None else bulk(bytes_of(denial.all_words))
 
 
 def acl_genpass(session: Session, args: list[bytes]) -> bytes:
@@ -185,7 +196,7 @@ def _logged(entry: Entry, now_ms: int, resp: int) -> bytes:
         (b"object", bulk(entry.object)),
         (b"username", bulk(entry.user)),
         (b"age-seconds", score_reply((now_ms - entry.updated_ms) / 1000, resp)),
-        (b"client-info", bulk(entry.client.encode())),
+        (b"client-info", bulk(bytes_of(entry.client))),
         (b"entry-id", integer(entry.number)),
         (b"timestamp-created", integer(entry.created_ms)),
         (b"timestamp-last-updated", integer(entry.updated_ms)),
@@ -205,10 +216,6 @@ def _takes(args: list[bytes], most: int) -> None:
         raise CommandError(
             f"ERR unknown subcommand or wrong number of arguments for '{shown}'. Try ACL HELP."
         )
-
-
-def _shown(name: bytes) -> str:
-    return name.decode("utf-8", "replace")
 
 
 ANSWERS: Mapping[str, Answer] = {

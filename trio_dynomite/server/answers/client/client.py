@@ -16,6 +16,7 @@ from trio_dynomite.protocol.replies import (
     NULL,
     OK,
     bulk,
+    bytes_of,
     integer,
     verbatim,
 )
@@ -38,14 +39,14 @@ def client_id(session: Session, args: list[bytes]) -> bytes:
 
 def client_info(session: Session, args: list[bytes]) -> bytes:
     """CLIENT INFO."""
-    return verbatim(client_line(session).encode() + b"\n", session.resp)
+    return verbatim(bytes_of(client_line(session)) + b"\n", session.resp)
 
 
 def client_list(session: Session, args: list[bytes]) -> bytes:
     """CLIENT LIST [filters]."""
     wanted = parse_filters(session, args[2:], skip_me=False)
     lines = [client_line(other) + "\n" for other in _everybody(session) if wanted(other)]
-    return verbatim("".join(lines).encode(), session.resp)
+    return verbatim(bytes_of("".join(lines)), session.resp)
 
 
 def client_kill(session: Session, args: list[bytes]) -> bytes:

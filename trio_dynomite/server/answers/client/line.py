@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
+from trio_dynomite.protocol.replies import text_of
 from trio_dynomite.server.modes import MONITORING, MULTI, SUBSCRIBED, TRACKING
 
 if TYPE_CHECKING:
@@ -65,7 +66,7 @@ def client_line(session: Paced) -> str:
         "tot-mem": unsent + session.backlog_bytes,
         "events": "rw" if unsent else "r",
         "cmd": session.last_command,
-        "user": session.user.name.decode("utf-8", "replace"),
+        "user": text_of(session.user.name),
         "redir": -1,
         "resp": 2,
         "lib-name": "",

@@ -18,7 +18,7 @@ from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.data.databases import name_of
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.replies import OK, array, error, integer, is_error, simple
+from trio_dynomite.protocol.replies import OK, array, error, integer, is_error, simple, text_of
 from trio_dynomite.server.answers.answer import Answer, help_answer
 from trio_dynomite.server.answers.debug.digest import canonical, digest
 from trio_dynomite.server.answers.debug.populate import Population
@@ -116,12 +116,12 @@ def _sleep(session: Session, args: list[bytes]) -> bytes | None:
 
 
 def _log(session: Session, args: list[bytes]) -> bytes:
-    session.server.engine.log("debug.log", message=quoted(args[2], 1024))
+    session.server.engine.log("debug.log", message=args[2][:1024].decode("utf-8", "replace"))
     return OK
 
 
 def _error(session: Session, args: list[bytes]) -> bytes:
-    return error(args[2].decode("utf-8", "replace"))
+    return error(text_of(args[2]))
 
 
 def _protocol(session: Session, args: list[bytes]) -> bytes:
