@@ -21,3 +21,8 @@ def request(node: LocalNode, method: str, path: str, **options: Any) -> httpx.Re
 
 def get(node: LocalNode, path: str, **headers: str) -> httpx.Response:
     return request(node, "GET", path, headers=headers)
+
+
+def has_problem(node: LocalNode, kind: str) -> bool:
+    """Whether the metrics of a node show a problem of this kind."""
+    return f'trio_dynomite_problem{{kind="{kind}"' in get(node, "/metrics").text

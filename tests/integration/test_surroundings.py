@@ -11,6 +11,7 @@ from collections.abc import Iterator
 import pytest
 
 from tests.clusters import PatientCluster, wait_logged
+from tests.integration.admin_port import has_problem
 from tests.integration.conftest import MakeCluster
 from trio_dynomite.testing.local import PATIENCE_S, LocalNode, wait_until
 
@@ -75,6 +76,9 @@ def test_a_mistake_in_the_file_changes_nothing(alone: LocalNode) -> None:
     wait_logged(alone, "configuration not read again")
 
     assert alone.command("PING") == b"PONG"
+    wait_until(lambda: has_problem(alone, "reload_failed"), "it is a problem")
+    rewrite(alone, "no_such = 1", "")
+    wait_until(lambda: not has_problem(alone, "reload_failed"), "it is none any more")
 
 
 def test_start_on_taken_ports_names_their_owner_and_exits(make_cluster: MakeCluster) -> None:

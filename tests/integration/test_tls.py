@@ -18,7 +18,7 @@ from redis.cluster import RedisCluster
 
 from tests.clusters import PatientCluster, wait_logged
 from tests.integration import others
-from tests.integration.admin_port import get
+from tests.integration.admin_port import get, has_problem
 from tests.integration.certificates import certify
 from tests.integration.cluster import QUORUM, Writers, assert_kept, client
 from tests.integration.conftest import MakeCluster
@@ -215,9 +215,13 @@ def test_new_certificates_keep_connections_open(make_cluster: MakeCluster) -> No
     with before.wrap_socket(
         socket.create_connection((node.host, node.tls_port), PATIENCE_S), server_hostname="node1"
     ) as old:
-        certify(cluster)
+        (cluster.directory / "certs" / "node1.pem").write_text("damaged")
         node.send_signal(1)  # SIGHUP
+        wait_until(lambda: has_problem(node, "certificates_unused"), "it is a problem")
+        certify(cluster)
+        node.send_signal(1)
         wait_logged(node, "new certificates are in use")
+        wait_until(lambda: not has_problem(node, "certificates_unused"), "it is none any more")
         after = ssl.create_default_context(cafile=trusted)
         with after.wrap_socket(
             socket.create_connection((node.host, node.tls_port), PATIENCE_S), server_hostname="node1"

@@ -304,6 +304,11 @@ def test_an_unreadable_record_fails_only_its_requests(
         *[True] * 3,
         2,
     ]
+    assert troubles(simulation) == {"disk_damaged"}
+
+
+def troubles(simulation: Simulation) -> set[str]:
+    return {one.kind for one in simulation.nodes[HOME].front.troubles.look()}
 
 
 @pytest.mark.parametrize("words", ["KEYS *", "RANDOMKEY", "FLUSHDB"])
@@ -317,6 +322,7 @@ def test_a_listing_that_meets_a_damaged_block_fails(words: str, monkeypatch: pyt
     simulation.run_for(1)
 
     assert ("cannot read some keys" in str(replies[0]), replies[1]) == (True, b"PONG")
+    assert "disk_damaged" in troubles(simulation)
 
 
 def test_a_frame_that_fails_after_its_wait_closes_the_connection() -> None:

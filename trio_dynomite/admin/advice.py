@@ -79,6 +79,30 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "The command `certs` shows which one. To replace the node's own, without a restart:",
             ("certs", "node", "{name}", "--renew"),
         ),
+        "certificates_unused": Advice(
+            WARNING,
+            "{name} cannot use its new certificates",
+            "{reason} It keeps the old ones, but would not start again.",
+            "Correct the files; the node reads them again by itself.",
+        ),
+        "reload_failed": Advice(
+            WARNING,
+            "{name} has refused its changed configuration",
+            "{reason} The old settings and passwords stay, and the node would not start again.",
+            f"{_LOG} Correct the file, and send SIGHUP again.",
+        ),
+        "name_conflicts": Advice(
+            WARNING,
+            "{name} has seen two nodes with one name",
+            "The cluster ignores the newer one, so writes to that one may reach no replica.",
+            "Stop or rename one of them. The log has its address, at gossip.conflict.",
+        ),
+        "name_taken": Advice(
+            WARNING,
+            "Another node has the name {name}",
+            "This one has stopped gossiping, so its writes may reach no replica.",
+            "Rename it, or stop the other one. Then restart it.",
+        ),
         "shard_port_closed": Advice(
             WARNING,
             "{name} cannot open its shard_port",
@@ -119,6 +143,12 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "Let subscribers read faster, or raise the limit:",
             "CONFIG GET client-*-buffer-limit",
         ),
+        "flush_failed": Advice(
+            WARNING,
+            "{name} could not run {count} delayed flush_all command{s}",
+            "The client was told OK, but some or all keys are still there.",
+            f"{_LOG} Repeat flush_all.",
+        ),
         "users_differ": Advice(
             WARNING,
             "{name} has other users or passwords than {nodes}",
@@ -138,6 +168,25 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
             "{name} cannot write to its storage",
             "{reason}",
             f"{_LOG} It recovers by itself when the storage works again.",
+        ),
+        "disk_damaged": Advice(
+            WARNING,
+            "{name} cannot read some of its data",
+            "{reason} Requests for these keys fail there, and repair does not replace them.",
+            "Check its disk. Restart it with an empty directory if other replicas serve, or with a backup.",
+        ),
+        "members_unstored": Advice(
+            WARNING,
+            "{name} cannot use its file of members",
+            "{reason} After a restart, it knows only the nodes of its settings and its last snapshot.",
+            f"{_CHECK_DISK} The next snapshot writes the file again:",
+            ("backup", "--node", "{name}"),
+        ),
+        "eviction_refused": Advice(
+            WARNING,
+            "{name} cannot choose the keys that its storage server evicts",
+            "The server refuses the script for that, and evicts keys without telling the replicas.",
+            "Permit EVAL_RO, SCAN, OBJECT and MEMORY USAGE on the server.",
         ),
         "memory_full": Advice(
             WARNING,

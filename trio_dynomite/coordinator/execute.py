@@ -15,7 +15,7 @@ from attrs import define, field
 
 from trio_dynomite.commands.long_replies import LongReply, Pieces
 from trio_dynomite.coordinator.counters import Counters
-from trio_dynomite.errors import CommandError
+from trio_dynomite.errors import CommandError, UnreadableError
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.reads import NOT_READ
 
@@ -162,7 +162,10 @@ class Executor:
         return self.report_bug(row.name, error)
 
     def report_bug(self, command: str, error: Exception) -> bytes:
-        """Log an exception in our code, and return the error reply."""
-        self.counters.internal_errors += 1
-        self.log("command.failed", command=command, error=repr(error))
+        """Log an exception in our code or from a damaged disk, and return the error reply."""
+        if isinstance(error, UnreadableError):
+            self.keyspace.store.on_unreadable(error)
+        else:
+            self.counters.internal_errors += 1
+            self.log("command.failed", command=command, error=repr(error))
         return _INTERNAL

@@ -46,6 +46,8 @@ class Certificates:
     now: Contexts = field(init=False)
     wake: trio.Event = field(factory=trio.Event)
     """Set to check the files now."""
+    failure: str = ""
+    """Why the present files are not in use."""
     _files: tuple[object, ...] = ()
     """The state of the files at the last reload."""
     _warned_s: float = 0.0
@@ -71,10 +73,10 @@ class Certificates:
         try:
             self.now = read(self.tls)
         except ConfigError as mistake:
-            problems = "; ".join(map(str, mistake.problems))
-            log.warning("new certificates are not used, the old ones stay", reason=problems)
+            self.failure = "; ".join(map(str, mistake.problems))
+            log.warning("new certificates are not used, the old ones stay", reason=self.failure)
         else:
-            self._warned_s = 0.0
+            self._warned_s, self.failure = 0.0, ""
             log.info("new certificates are in use", expires=_date(self.now.expires_s))
 
     def days_left(self, now_s: float) -> float:

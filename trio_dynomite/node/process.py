@@ -28,7 +28,7 @@ from trio_dynomite.cluster.hints.task import HintTask
 from trio_dynomite.cluster.peers.security import Security
 from trio_dynomite.config import Settings
 from trio_dynomite.coordinator.engine import Engine
-from trio_dynomite.errors import NoRoomError, TakenError, UnsentError
+from trio_dynomite.errors import NoRoomError, TakenError, UnreadableError, UnsentError
 from trio_dynomite.logs import get_logger
 from trio_dynomite.model import NodeState
 from trio_dynomite.network.calling import Caller
@@ -148,8 +148,9 @@ class NodeProcess:
         """Make the listeners, and the caller of other nodes."""
         settings, server = self.settings, self.server
         if settings.uses_tls(self.name):
-            self.certificates = self.certificates or Certificates(settings.tls)
-            server.certificate_days = self.certificates.days_left
+            self.certificates = certificates = self.certificates or Certificates(settings.tls)
+            server.certificate_days = certificates.days_left
+            server.troubles.reasons["certificates_unused"] = lambda: certificates.failure
         node, roster = self.engine.node, self.engine.roster
         security = Security(settings=settings.peers, place=(node.datacenter, node.rack))
         self.handshakes = Handshakes(self.hub)
@@ -177,6 +178,9 @@ class NodeProcess:
     def _on_error(self, error: Exception) -> None:
         """A handler ran into a mistake of ours; its connection is closed and the others go on."""
         if isinstance(error, NoRoomError):  # no mistake: the node ends for it
+            return
+        if isinstance(error, UnreadableError):
+            self.engine.store.on_unreadable(error)
             return
         self.engine.counters.internal_errors += 1
         log.error("a connection was closed by a mistake in the node", exc_info=error)

@@ -40,6 +40,8 @@ class Reload:
     """As they were read last."""
     node: NodeProcess | None = None
     """The node's latest run."""
+    _failure: str = field(default="", init=False)
+    """Why the file was refused the last time."""
     _has_begun: trio.Event = field(factory=trio.Event, init=False)
     """Set by the next run."""
     _at_start: Mapping[str, bytes] = field(factory=dict, init=False)
@@ -51,6 +53,7 @@ class Reload:
     def begin(self, node: NodeProcess) -> None:
         """Follow a node that starts, with the settings of the process's start."""
         self.node = node
+        node.server.troubles.reasons["reload_failed"] = lambda: self._failure
         put_in_force(node.server, self.started_with, self.settings)
         self._at_start = parameters(node.server)
         if self.file is not None:
@@ -66,7 +69,9 @@ class Reload:
             settings = await trio.to_thread.run_sync(self._read, abandon_on_cancel=True)
         except ConfigError as mistake:
             log.error("configuration not read again: all stays as it is", reason=str(mistake))
+            self._failure = "it has a mistake, or cannot be read"  # the details may quote a secret
             return
+        self._failure = ""
         while self.node is not None and self.node.hub.is_closed:
             self._has_begun = trio.Event()
             await self._has_begun.wait()

@@ -17,7 +17,6 @@ import os
 import time
 from collections.abc import Callable, Iterator
 from contextlib import suppress
-from functools import partial
 from pathlib import Path
 from typing import Any, ClassVar
 from zlib import crc32
@@ -77,6 +76,8 @@ class Snapshotter(Saver):
             while must_wait():
                 await trio.sleep(_PAUSE_S)
             if size := await self._write(time_ms, must_wait):
+                if self.store.members_failure:  # the disk works again
+                    self.store.keep_members(self.store.members)
                 return {"bytes": size}
 
     async def _write(self, time_ms: int, must_wait: Callable[[], bool]) -> int:
@@ -141,21 +142,30 @@ def restored(
     Raises ConfigError if the snapshot was made with other settings."""
     store = _loaded(folder, make_store, partitioner, log)
     store.was_damaged = (folder / DAMAGED).exists()
-    store.members = _read_members(folder / MEMBERS, log) or store.members
-    store.on_members = partial(_keep_members, folder / MEMBERS, log)
+
+    def failed(reason: str) -> None:
+        store.members_failure = reason
+        log("members.file_failed", reason=reason)
+
+    def keep(members: bytes) -> None:
+        store.members_failure = ""
+        _keep_members(folder / MEMBERS, failed, members)
+
+    store.members = _read_members(folder / MEMBERS, failed) or store.members
+    store.on_members = keep
     return store
 
 
-def _read_members(path: Path, log: Callable[..., None]) -> bytes:
+def _read_members(path: Path, failed: Callable[[str], None]) -> bytes:
     try:
         data = path.read_bytes()
     except FileNotFoundError:
         return b""
     except OSError as why:
-        log("members.file_failed", reason=str(why))
+        failed(str(why))
         return b""
     if data[:4] != crc32(data[4:]).to_bytes(4):
-        log("members.file_failed", reason=f"{path} is damaged: its checksum is wrong")
+        failed(f"{path} is damaged: its checksum is wrong")
         return b""
     return data[4:]
 
@@ -165,11 +175,11 @@ def write_members(path: Path, members: bytes) -> None:
     write_whole(path, [crc32(members).to_bytes(4), members])
 
 
-def _keep_members(path: Path, log: Callable[..., None], members: bytes) -> None:
+def _keep_members(path: Path, failed: Callable[[str], None], members: bytes) -> None:
     try:
         write_members(path, members)
     except OSError as why:
-        log("members.file_failed", reason=str(why))
+        failed(str(why))
         with suppress(OSError):  # the next snapshot has newer members than this file
             path.unlink()
 

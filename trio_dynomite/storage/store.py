@@ -155,6 +155,10 @@ class Store(Listing):
     """Returns the keys of unsettled writes (`replication/unsettled.py`): at first those that were stored."""
     server_refusals: int = 0
     """Writes that the server of a plain cache has refused: there, the server decides, not the node."""
+    eviction_refusals: int = 0
+    """How often a storage server has not let the node choose keys to evict."""
+    members_failure: str = ""
+    """Why the file of the members could not be read or written; "" once it has been written."""
     other_data: str = ""
     """Describes data that another engine has left in the node's directory."""
     was_flushed: bool = False

@@ -161,3 +161,17 @@ def test_members_outlive_the_process_without_a_snapshot(tmp_path: Path) -> None:
     path.write_bytes(path.read_bytes()[:-1])
     store, events = again(tmp_path)
     assert (store.members, events) == (b"", ["members.file_failed"])
+    assert "checksum" in store.members_failure
+
+
+async def test_a_snapshot_writes_the_file_of_members_that_had_failed(tmp_path: Path) -> None:
+    made, _ = snapshotter(tmp_path)
+    made.store, _ = again(tmp_path)
+    (tmp_path / MEMBERS).mkdir()
+    made.store.keep_members(b"three nodes")
+    assert made.store.members_failure
+
+    (tmp_path / MEMBERS).rmdir()
+    await made.take()
+
+    assert (made.store.members_failure, (tmp_path / MEMBERS).read_bytes()[4:]) == ("", b"three nodes")

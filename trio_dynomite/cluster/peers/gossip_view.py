@@ -34,6 +34,11 @@ FRESH = 0.5
 class NoGossip:
     """For a roster whose node is not assembled yet."""
 
+    name_conflicts: int = 0
+    """How often two nodes were found to have one name."""
+    is_name_taken: bool = False
+    """Whether this node has stopped gossiping, because another has its name."""
+
     def is_alive(self, peer: Peer) -> bool:
         """Whether the peer has answered a datagram recently."""
         return False
@@ -62,6 +67,8 @@ class GossipView(NoGossip):
 
     roster: Roster
     gossip: Gossip
+    name_conflicts: int = 0
+    is_name_taken: bool = False
     _announced: dict[str, tuple[str, int]] = field(factory=dict)
     """New addresses that connected peers have announced."""
 
@@ -142,6 +149,8 @@ class GossipView(NoGossip):
             detail = {"at": event.detail} if event.detail else {}
             if event.kind is not EventKind.CHANGED:  # peers report their states themselves
                 self.roster.log(f"gossip.{event.kind.value}", member=member.name, **detail)
+            self.name_conflicts += event.kind is EventKind.CONFLICT
+            self.is_name_taken |= event.kind is EventKind.REFUSED
             peer = self.roster.peers.get(member.name)
             # Without an incarnation, it is no announcement, but what some node once knew.
             if peer is not None and member.status is Status.ALIVE and member.incarnation:

@@ -166,6 +166,7 @@ class ServerEviction:
         if sampled.refusal != self._refusal and sampled.refusal:
             self.engine.log("eviction.refused", reason=sampled.refusal)
         self._refusal = sampled.refusal
+        self.store.eviction_refusals += bool(sampled.refusal)
         offered = [one for one in sampled.candidates if self._may_go(one.key)]
         found = [one for one in offered if one.size]
         leftovers = [one.key for one in offered if not one.size]

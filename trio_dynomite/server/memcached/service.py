@@ -146,6 +146,7 @@ class Memcached:
     def _flushed(self, reply: bytes) -> None:
         """Handle the result of a delayed flush, which no client waits for."""
         if is_error(reply):
+            self.server.statistics.failed_flushes += 1
             self.server.engine.log("memcached.flush_failed", error=reply.decode("utf-8", "replace"))
 
     def version_of(self, nodes: str) -> int:

@@ -104,6 +104,9 @@ def incident_totals(server: Server) -> dict[str, int]:
     return {
         "writes_discarded": engine.roster.conflicts.count,
         "server_refuses": engine.store.server_refusals,
+        "eviction_refused": engine.store.eviction_refusals,
+        "name_conflicts": engine.roster.gossip_view.name_conflicts,
+        "flush_failed": statistics.failed_flushes,
         "clients_refused": statistics.rejected,
         "clients_cut_off": statistics.cut_off + statistics.too_much_input,
         "internal_errors": engine.counters.internal_errors,
@@ -133,6 +136,8 @@ def _of_node(server: Server) -> Iterator[Trouble]:
         yield Trouble("writes_in_doubt", reason=f"it needs {', '.join(awaited)} to keep or withdraw them")
     if roster.has_served and roster.members.may_lack_others:
         yield Trouble("members_unknown")
+    if roster.gossip_view.is_name_taken:
+        yield Trouble("name_taken")
     if roster.settings.accepts_loss:
         yield Trouble("loss_accepted")
     if (ratio := server.statistics.history.failed_ratio) > FAILING_RATIO:
@@ -148,6 +153,10 @@ def _of_storage(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("disk_full" if is_full else "storage_fails", reason=store.failure)
     elif store.capabilities.is_remote and engine.own.state is NodeState.INIT:
         yield Trouble("storage_fails", reason="it has not read its storage server yet")
+    if engine.disk.damage:
+        yield Trouble("disk_damaged", reason=engine.disk.damage)
+    if store.members_failure:
+        yield Trouble("members_unstored", reason=store.members_failure)
     if store.shortage is not None:
         yield Trouble("memory_full", reason=store.shortage)
     elif _is_out_of_memory(engine):

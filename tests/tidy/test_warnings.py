@@ -1,0 +1,98 @@
+"""An operator who reads only `status` misses nothing: each warning of a node has a problem, or a reason."""
+
+import ast
+
+from tests.tidy.source import modules
+from trio_dynomite.admin.advice import ADVICE
+from trio_dynomite.node.events import WARNINGS
+
+PROBLEMS = {
+    "backup_fails": ["backup.failed"],
+    "certificate_expires": ["a certificate has expired", "a certificate expires soon"],
+    "certificates_unused": ["new certificates are not used, the old ones stay"],
+    "clock_off": ["clock.off"],
+    "data_missing": ["data.missing"],
+    "digests_drifted": ["digest.drifted"],
+    "disk_damaged": ["disk.damaged"],
+    "disk_full": ["disk.full"],
+    "eviction_refused": ["eviction.refused"],
+    "flush_failed": ["memcached.flush_failed"],
+    "hints_lost": ["hints.damaged"],
+    "hints_unstored": ["hints.log_failed"],
+    "internal_errors": ["command.failed", "a connection was closed by a mistake in the node"],
+    "loss_accepted": ["data.given_up"],
+    "members_unknown": ["members.alone"],
+    "members_unstored": ["members.file_failed"],
+    "memory_full": ["memory.full"],
+    "name_conflicts": ["gossip.conflict"],
+    "name_taken": ["gossip.refused"],
+    "no_quorum": ["quorum.refused"],
+    "nodes_refuse": ["peer.refused", "peer.refuses", "peer.unproven"],
+    "reload_failed": ["configuration not read again: all stays as it is"],
+    "shard_port_closed": ["cluster clients are served at client_port: set shard_port"],
+    "share_refused": ["plan.refused"],
+    "snapshot_damaged": ["snapshot.refused"],
+    "snapshot_fails": ["snapshot.failed"],
+    "storage_fails": [
+        "storage server not connected",
+        "storage server crashed",
+        "storage server keeps crashing",
+        "storage server takes no connection",
+        "the storage server is lost; the node waits for it",
+    ],
+    "tokens_pending": ["tokens.pending"],
+    "tombstones_held": ["collection.held"],
+    "writes_discarded": ["write.discarded"],
+    "writes_in_doubt": ["doubt.waiting"],
+}
+"""For each kind of problem, the warnings that it stands for."""
+REASONS = {
+    "Any stranger can cause it. A member that it keeps out is down.": [
+        "admin.wrong_token",
+        "client.tls_failed",
+        "peer.protocol_error",
+    ],
+    "The process ends, and its exit code says so.": [
+        "snapshot.given_up",
+        "stop.unsent",
+        "stopped before it had finished",
+    ],
+    "Whoever asked gets the error, and neither clients nor data are affected.": [
+        "a request to the admin port failed",
+        "the admin port begins again after a mistake in the node",
+        "the configuration cannot be written",
+    ],
+    "It is a normal step of a change that needs a restart.": ["setting not changed"],
+}
+"""Why the other warnings are no problem of `status`."""
+
+
+def logged_directly() -> set[str]:
+    """Return the texts of the warnings and errors that the shell of a node logs."""
+    return {
+        text.value
+        for module in modules()
+        if module.part in ("node", "network", "admin")
+        for call in module.nodes()
+        if isinstance(call, ast.Call)
+        and ast.unparse(call.func) in ("log.warning", "log.error", "log.exception")
+        for text in ast.walk(call.args[0])
+        if isinstance(text, ast.Constant) and isinstance(text.value, str)
+    }
+
+
+def test_each_warning_has_a_problem_or_a_reason() -> None:
+    listed = [event for events in (*PROBLEMS.values(), *REASONS.values()) for event in events]
+    assert sorted(listed) == sorted(WARNINGS.keys() | logged_directly())
+
+
+def test_nodes_look_for_these_problems() -> None:
+    texts = {
+        node.value
+        for module in modules()
+        if module.name != "admin.advice"
+        for node in module.nodes()
+        if isinstance(node, ast.Constant)
+    }
+    kinds = texts | {f"{what}_fails" for what in ("snapshot", "backup") if what in texts}
+    assert PROBLEMS.keys() <= ADVICE.keys() & kinds

@@ -1,0 +1,53 @@
+"""Conditions that no client's error reveals become problems of `status`."""
+
+from unittest.mock import Mock
+
+import pytest
+
+from tests.unit.server.answers_subject import Subject, make_subject
+from tests.unit.server.memcached_subject import Alone
+from trio_dynomite.cluster.peers.gossip_view import GossipView
+from trio_dynomite.coordinator.remote.eviction import ServerEviction
+from trio_dynomite.membership.events import Event, EventKind
+from trio_dynomite.server.report.troubles import RECENT_S
+from trio_dynomite.storage.redis.evictions import sample_in
+
+
+def kinds(subject: Subject) -> list[str]:
+    return [one.kind for one in subject.server.troubles.look()]
+
+
+@pytest.mark.parametrize(
+    ("event", "kind"), [(EventKind.CONFLICT, "name_conflicts"), (EventKind.REFUSED, "name_taken")]
+)
+def test_two_nodes_with_one_name(event: EventKind, kind: str) -> None:
+    subject = make_subject(hosts=("127.0.0.1",))
+    roster = subject.engine.roster
+    roster.gossip_view = view = GossipView(roster, Mock())
+    view.hear([Event(event, Mock(), "10.0.0.9:7101")])
+    assert kinds(subject) == [kind]
+
+
+def test_a_delayed_flush_that_fails() -> None:
+    alone = Alone()
+    assert alone.say(b"flush_all 10\r\n") == b"OK\r\n"
+    alone.service._flushed(b"-NOREPLICAS a node is down\r\n")
+    assert kinds(alone.subject) == ["flush_failed"]
+    alone.later(RECENT_S + 1)
+    assert kinds(alone.subject) == []
+
+
+def test_a_server_that_does_not_let_the_node_evict(monkeypatch: pytest.MonkeyPatch) -> None:
+    subject = make_subject(hosts=("127.0.0.1",))
+    store = Mock(eviction_refusals=0)
+    monkeypatch.setattr(ServerEviction, "_sample", Mock())  # the next attempt
+    eviction = ServerEviction(subject.engine, store, Mock(excess=1, counted=2, target=1))
+    eviction._choose(sample_in(b"-NOPERM no permissions to run the 'eval_ro' command\r\n"))
+    subject.engine.store.eviction_refusals = store.eviction_refusals
+    assert kinds(subject) == ["eviction_refused"]
+
+
+def test_a_file_of_members_that_fails() -> None:
+    subject = make_subject(hosts=("127.0.0.1",))
+    subject.engine.store.members_failure = "Permission denied"
+    assert kinds(subject) == ["members_unstored"]
