@@ -33,7 +33,7 @@ def run(ks: StoreKeyspace, *args: bytes | int) -> bytes:
     try:
         return handler(ks, words) or b""
     except CommandError as refused:
-        return str(refused).encode()
+        return str(refused).encode(errors="surrogateescape")
 
 
 def step(ks: StoreKeyspace, rng: Random, number: int) -> None:
