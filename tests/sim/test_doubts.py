@@ -320,7 +320,7 @@ def test_a_withdrawal_from_a_replica_that_lags_loses_no_acknowledged_write() -> 
     network.heal()
     simulation.isolate([first, lagging])
     for _ in range(300):
-        if not any([doubt.is_asking for doubt in doubts.open.values()]):
+        if not any([doubt.is_asking for doubt in doubts.open]):
             simulation.run_for(0.01)
     simulation.run_for(0.1)
     network.cuts -= {pair for pair in network.cuts if first in pair}

@@ -9,7 +9,7 @@ import pytest
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from tests.sim.test_doubts import Cluster
-from trio_dynomite.coordinator.replication.doubts import Doubts
+from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.data.effect import PUT
 from trio_dynomite.protocol.calls import KeepWrites
 from trio_dynomite.testing.contents import parsed
@@ -123,7 +123,7 @@ def test_a_write_that_only_a_missing_replica_has_acknowledged_is_not_withdrawn(c
     cluster.heal()
     simulation.run_for(4.0)
     if third in simulation.nodes:  # no other replica is a majority with the primary in both rings
-        assert [doubt.waits_for for doubt in simulation.nodes[first].engine.doubts.each] == [[third]]
+        assert [doubt.waits_for for doubt in simulation.nodes[first].engine.doubts.open] == [[third]]
         simulation.restart(third)
         simulation.run_for(4.0)
     assert balances(cluster) in ([90, 60, 150], [100, 50, 150])
@@ -135,13 +135,16 @@ def test_a_transaction_is_not_kept_in_one_part_of_a_divided_route() -> None:
     cluster.lose(first, TRANSFER)
     divide_the_successors_rack(cluster)
 
-    def only_at_second(doubts: Doubts, *call: Any) -> None:
-        if doubts.roster.node.name == second:
-            doubts._on_offered(*call)
+    def only_at_second(verdicts: Verdicts, *call: Any) -> None:
+        if verdicts.roster.node.name == second:
+            verdicts._on_offered(*call)
             simulation.isolate([first, second])
 
     for engine in (simulation.nodes[second].engine, simulation.nodes["d"].engine):
-        engine.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, engine.doubts))
+        verdicts = Verdicts(
+            engine.roster, engine.table, engine.terms, engine.doubts, engine.unsettled.is_writing
+        )
+        engine.roster.broadcasts.listen_late(KeepWrites, partial(only_at_second, verdicts))
     simulation.network.heal()
     simulation.network.cut(first, third)
     simulation.network.cut(third, first)
@@ -166,7 +169,7 @@ def test_writes_at_dc_one_are_spared_in_both_parts_of_a_divided_route() -> None:
 
     lost = [part for key in (A, B) for part in (PUT, 0, key.encode(), 1, b"1", 0)]
     node.turn(lambda: node.engine.unreplicated(lost, 0))
-    assert [list(doubt.keys) for doubt in node.engine.doubts.each] == [[C.encode()]]
+    assert [list(doubt.keys) for doubt in node.engine.doubts.open] == [[C.encode()]]
 
 
 def test_a_replaced_primary_does_not_count_again_in_a_new_ring() -> None:

@@ -8,7 +8,7 @@ import pytest
 from tests.sim.planting import find
 from trio_dynomite.coordinator.replication.doubts import Doubts
 from trio_dynomite.coordinator.replication.terms import Terms
-from trio_dynomite.coordinator.replication.unconfirmed import Unconfirmed
+from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
 from trio_dynomite.data.record import STAMP, tombstone
 from trio_dynomite.storage.keyspace import StoreKeyspace
@@ -82,5 +82,5 @@ def test_a_planted_fault_is_found(
 
 
 def test_a_write_that_a_minority_keeps_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(Unconfirmed, "accepted", lambda self, route, primary, effects: None)
+    monkeypatch.setattr(UnconfirmedWrites, "accepted", lambda self, *frame: None)
     find("confirm nothing", "minority", 0)

@@ -16,7 +16,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.acceptor import Answer
-from trio_dynomite.cluster.peers.batch import nothing_done
+from trio_dynomite.cluster.peers.batch import nothing_done, unguarded_keys
 from trio_dynomite.cluster.peers.broadcast import Broadcasts, Common, Topic
 from trio_dynomite.cluster.peers.peer import Liveness, Peer
 from trio_dynomite.cluster.peers.replica import Replica
@@ -56,15 +56,16 @@ from trio_dynomite.coordinator.replication.quorum import Quorums
 from trio_dynomite.coordinator.replication.read_your_writes import ReadYourWrites
 from trio_dynomite.coordinator.replication.sending import Sender
 from trio_dynomite.coordinator.replication.terms import TERMS, Terms
-from trio_dynomite.coordinator.replication.unconfirmed import Unconfirmed
+from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
 from trio_dynomite.coordinator.replication.unsettled import Unsettled
+from trio_dynomite.coordinator.replication.verdicts import Verdicts
 from trio_dynomite.coordinator.replication.wait import Acknowledgements
 from trio_dynomite.coordinator.replication.written_keys import WrittenKeys
 from trio_dynomite.coordinator.requests.internal_commands import script_of, uses_of
 from trio_dynomite.coordinator.requests.request import over_limit
 from trio_dynomite.coordinator.routing.routes import VERIFIED, Route
 from trio_dynomite.coordinator.routing.table import RouteTable, make_routes
-from trio_dynomite.data.effect import last_clock, newest_clock
+from trio_dynomite.data.effect import FIELDS, last_clock, newest_clock
 from trio_dynomite.data.stamp import NODE_MASK, milliseconds
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol import replies
@@ -83,7 +84,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.requests.request import Caller, Request
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.data.uses import Uses
-    from trio_dynomite.protocol.messages import Gap, GroupEntry, RunEntry, Slots
+    from trio_dynomite.protocol.messages import Effects, Gap, GroupEntry, RunEntry, Slots
     from trio_dynomite.storage.store import Store
     from trio_dynomite.turn import Turn
 
@@ -115,7 +116,7 @@ class Engine:
     log: Callable[..., None] = field(init=False)
     terms: Terms = field(init=False)
     doubts: Doubts = field(init=False)
-    unconfirmed: Unconfirmed = field(init=False)
+    unconfirmed: UnconfirmedWrites = field(init=False)
     unsettled: Unsettled = field(init=False)
     sender: Sender = field(init=False)
     executor: Executor = field(init=False)
@@ -162,8 +163,9 @@ class Engine:
         self.counters = self.load.counters
         self.terms = Terms(roster)
         self.doubts = Doubts(roster, self.table, self.terms)
-        self.unconfirmed = Unconfirmed(roster, self.doubts)
+        self.unconfirmed = UnconfirmedWrites(roster, self.doubts)
         self.unsettled = Unsettled(roster, self.table, self.doubts, self.unconfirmed)
+        Verdicts(roster, self.table, self.terms, self.doubts, self.unsettled.is_writing).listen()
         self.sender = Sender(self.node, self.turn, self.table, self.deadlines, self.unsettled)
         self.executor = Executor(self.keyspace, self.sender.mark_dirty, self.counters, self.log)
         self.executor.keep_time = self.keep_time
@@ -730,14 +732,24 @@ class Engine:
             number = self.table.of_effects(effects).number
             self.read_your_writes.note((origin, number), last_clock(effects))
 
-    def accepted(self, peer: Peer, token: int, origin: int, effects: Flat) -> None:
+    def accepted(self, peer: Peer, token: int, sent: Effects) -> None:
         """A guarded frame of this primary is merged."""
-        routes = self._routes_of_frame(token, effects)
+        effects, guard = sent.effects, sent.guard
+        routes, clock = self._routes_of_frame(token, effects), newest_clock(effects)
         for route in routes:
-            self.terms.accepted(route, peer, token, newest_clock(effects))
-            if origin == peer.node.id:  # a borrower's effects are in the journal already
-                own = effects if len(routes) == 1 else self.table.by_route(effects)[route]
-                self.unconfirmed.accepted(route, peer, own)
+            self.terms.accepted(route, peer, token, clock)
+            if guard is not None:
+                self.terms.began(route, peer.node.id, guard.began)
+                if sent.origin == peer.node.id:  # a borrower's effects are in the journal already
+                    own = effects if len(routes) == 1 else self.table.by_route(effects)[route]
+                    self.unconfirmed.accepted(
+                        route, peer, own, clock, unguarded_keys(effects, guard.stretches)
+                    )
+
+    def accepted_unguarded(self, effects: Flat) -> None:
+        """Another frame of a primary is merged."""
+        if effects and (self.unconfirmed.open or self.doubts.open):
+            self.unconfirmed.spare(self.table.of_effects(effects), effects[2::FIELDS])
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """A peer has rejected a guarded frame, and has not merged it."""

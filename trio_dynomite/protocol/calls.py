@@ -508,8 +508,8 @@ class AskProgress(NodeCall):
 class Verdict(Fields):
     """Answers `AskVerdict`."""
 
-    is_overruled: bool
-    """Another primary has written since."""
+    overruled_by: tuple[int, ...]
+    """The ids of the primaries that have written since."""
     has_copied: bool
     """The node has copied that primary's records, so it has every write that was settled before."""
     has_data: bool
@@ -517,9 +517,12 @@ class Verdict(Fields):
     is_in_doubt: bool
     """The node has doubtful writes there, too."""
     has_writes: bool = False
-    """The node has accepted these writes from their author."""
-    has_majority: bool = True
-    """The node reaches a majority of the replicas."""
+    """The node has made or accepted these writes."""
+
+    @property
+    def is_overruled(self) -> bool:
+        """Whether another primary has written since."""
+        return bool(self.overruled_by)
 
 
 class AskVerdict(NodeCall):
@@ -548,10 +551,11 @@ class KeepWrites(NodeCall):
     spans: tuple[tuple[int, int], ...]
     since: int
     settled: int
-    """The clock of the caller's last write there that a majority has."""
+    """The caller has all writes there that were settled before this clock."""
     records: list[Any]
     effects: list[Any]
     """The writes to large collections, which are not among the records."""
+    until: int = 0
     author: int = 0
 
 

@@ -116,6 +116,7 @@ class Kind(enum.IntEnum):
     ANSWERS = 22
     DELTAS = 23
     BUSY = 24
+    GUARD = 25
 
 
 def _as_received(value: object) -> msgspec.Raw:

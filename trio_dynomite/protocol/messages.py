@@ -223,6 +223,16 @@ class Goodbye(Message):
 # Replication
 
 
+class Guard(Message):
+    """Precedes a guarded frame with four racks or more (`replication/unconfirmed.py`)."""
+
+    kind = Kind.GUARD
+    began: int
+    """The clock at which the sender began to write in this run."""
+    stretches: list[int]
+    """As in `Batch.guarded`."""
+
+
 class Effects(Fields):
     """Effects to merge. One encoded body serves all replicas, so they are sent with `frames.effects_head`."""
 
@@ -231,6 +241,8 @@ class Effects(Fields):
     token: int
     relay: bool
     """The receiver is the gateway of its datacenter, and also sends them to the other racks."""
+    guard: Guard | None = None
+    """The frame before, if it was one."""
 
 
 class Ack(Message):
@@ -476,7 +488,7 @@ def _by_kind(*forms: type[Message]) -> Mapping[int, type[Message]]:
     return {int(form.kind): form for form in forms}
 
 
-_REQUESTS = _by_kind(Hello, AskMembers, Ping, Digest, Fetch, Deltas, SyncSlots, Groups, Run, Goodbye)
+_REQUESTS = _by_kind(Hello, AskMembers, Ping, Digest, Fetch, Deltas, SyncSlots, Groups, Run, Guard, Goodbye)
 _ANSWERS = _by_kind(
     Welcome, MemberList, Refuse, Pong, Busy, Report, Gap, Digests, Records, Slots, Answers, Results, Goodbye
 )

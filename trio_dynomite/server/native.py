@@ -245,7 +245,7 @@ class NativeServer:
         engine = self.server.engine
         assert engine.read_repair is not None
         for keys in self.core.sampled:
-            for route in dict.fromkeys(map(engine.table.of_key, keys)):
+            for route in engine.table.of_keys(keys):
                 engine.read_repair.compare(route, [key for key in keys if engine.table.of_key(key) is route])
         self.core.sampled.clear()
 

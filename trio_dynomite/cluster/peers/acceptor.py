@@ -49,6 +49,7 @@ from trio_dynomite.protocol.messages import (
     Goodbye,
     GroupEntry,
     Groups,
+    Guard,
     Hello,
     MemberList,
     Ping,
@@ -117,6 +118,8 @@ class Acceptor:
     _frames: int = 0
     """Number of received EFFECTS and RELAY frames."""
     _acked: int = 0
+    _guard: Guard | None = None
+    """Of the next frame with effects."""
     _gaps: Gaps = field(init=False)
     _joint: JointFrames = field(init=False)
     _rejected: list[int] = field(factory=list)
@@ -282,7 +285,11 @@ class Acceptor:
         shorten(page)
         self._write(page)
 
+    def _on_guard(self, guard: Guard) -> None:
+        self._guard = guard
+
     def _on_effects(self, sent: Effects) -> None:
+        sent.guard, self._guard = self._guard, None
         is_joint = GUARDED | JOINT <= sent.token < NOT_AGREED
         if not is_joint and not self._joint.held:
             self._merge(sent)
@@ -332,7 +339,8 @@ class Acceptor:
         is_guarded = GUARDED <= token < NOT_AGREED
         if is_guarded:
             token &= JOINT - 1
-        if token != roster.own.view_number and not self._counts(token, sent):
+        counts = token == roster.own.view_number or self._counts(token, sent)
+        if not counts:
             self._rejected.append(self._frames)
             if is_guarded:
                 self._drop()
@@ -340,7 +348,9 @@ class Acceptor:
         gaps = roster.replica.merge_effects(origin, effects)
         roster.coordinator.merged(origin, effects, token, relay=sent.relay)
         if is_guarded:
-            roster.coordinator.accepted(self.peer, token, origin, effects)
+            roster.coordinator.accepted(self.peer, token, sent)
+        elif counts and token:
+            roster.coordinator.accepted_unguarded(effects)
         self._gaps.merged(effects)
         if gaps:
             self._ask(self._gaps.found(gaps, self._frames, has_deltas=self.peer.takes_deltas))
@@ -512,6 +522,7 @@ class Acceptor:
 
 _HANDLERS: dict[type[Fields], Callable[[Acceptor, Any], None]] = {
     Effects: Acceptor._on_effects,
+    Guard: Acceptor._on_guard,
     Groups: Acceptor._on_groups,
     Run: Acceptor._on_run,
     Digest: Acceptor._on_digest,

@@ -6,12 +6,12 @@ counts for all of them, and each waiting request costs only a list entry.
 While the replicas are busy with a batch, the next one grows.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Protocol
 
 from attrs import define, field
 
-from trio_dynomite.data.effect import Flat
+from trio_dynomite.data.effect import FIELDS, Flat
 from trio_dynomite.protocol.replies import error
 
 
@@ -101,6 +101,17 @@ class Batch:
     def _fail(self, failed: list[tuple[int, Waiter, bytes]]) -> None:
         for need, waiter, _ in failed:
             waiter.done(outcome_unknown(need + 1, self.acks + 1))
+
+
+def guarded_keys(effects: Flat, guarded: list[int]) -> Iterator[bytes]:
+    """Iterate over the keys in the stretches of `Batch.guarded`."""
+    for start, end in zip(guarded[::2], guarded[1::2], strict=True):
+        yield from effects[start + 2 : end : FIELDS]
+
+
+def unguarded_keys(effects: Flat, guarded: list[int]) -> Iterator[bytes]:
+    """Iterate over the keys between these stretches: those that were written at `DC_ONE`."""
+    return guarded_keys(effects, [0, *guarded, len(effects)])
 
 
 def outcome_unknown(required: int, received: int) -> bytes:

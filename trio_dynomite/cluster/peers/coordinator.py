@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from trio_dynomite.data.effect import Flat
     from trio_dynomite.data.uses import Uses
     from trio_dynomite.model import NodeState
-    from trio_dynomite.protocol.messages import Gap, GroupEntry, RunEntry, Slots
+    from trio_dynomite.protocol.messages import Effects, Gap, GroupEntry, RunEntry, Slots
 
 
 class Coordinator(Protocol):
@@ -74,8 +74,11 @@ class Coordinator(Protocol):
     def merged(self, origin: int, effects: Flat, token: int, *, relay: bool) -> None:
         """The effects of a frame are merged. `relay`: other racks of this datacenter need them, too."""
 
-    def accepted(self, peer: Peer, token: int, origin: int, effects: Flat) -> None:
+    def accepted(self, peer: Peer, token: int, sent: Effects) -> None:
         """A guarded frame of this primary is merged."""
+
+    def accepted_unguarded(self, effects: Flat) -> None:
+        """Another frame of a primary is merged."""
 
     def dropped(self, peer: Peer, effects: Flat) -> None:
         """A peer has rejected a guarded frame, and has not merged it."""

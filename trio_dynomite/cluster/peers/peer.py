@@ -71,6 +71,8 @@ class Peer(Contact):
     """The lease is valid: it cannot have declared this node down and accepted another primary."""
     agreed: frozenset[int] = frozenset()
     """The numbers of the routes for which it also takes this node for the primary."""
+    is_read_in_part: bool = False
+    """Whether the last sync with it has left out keys that are in doubt there."""
     is_delivering: bool = False
     """Hints are being delivered to it."""
     hints_sent_bytes: int = 0
@@ -219,6 +221,10 @@ class Peer(Contact):
 
     def agrees(self, number: int) -> bool:
         """Whether it accepts this node as primary of route `number`, and this node has all of its data."""
+        return self.synced and self.grants_lease and number in self.agreed and not self.is_read_in_part
+
+    def accepts(self, number: int) -> bool:
+        """Like `agrees`, but it may have kept its doubtful writes to itself."""
         return self.synced and self.grants_lease and number in self.agreed
 
     @property

@@ -472,7 +472,7 @@ class Syncs:
         """Note that this node has all data of a peer, and which primaries that accepts."""
         roster = self.roster
         peer.synced, peer.token = True, ended.token or 0
-        peer.was_learned = True
+        peer.was_learned, peer.is_read_in_part = True, bool(ended.withheld)
         roster.holdings.note_read(peer.name, ended.withheld)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")

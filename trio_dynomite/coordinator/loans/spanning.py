@@ -26,7 +26,7 @@ from trio_dynomite.cluster.peers.batch import is_unknown, nothing_done
 from trio_dynomite.commands.row import Gather, Row, Spread
 from trio_dynomite.coordinator.loans.borrower import NOT_BORROWED
 from trio_dynomite.coordinator.multi_key import atomic
-from trio_dynomite.coordinator.replication.doubts import RACKS
+from trio_dynomite.coordinator.replication.doubt import RACKS
 from trio_dynomite.coordinator.requests import primary_reads
 from trio_dynomite.coordinator.requests.announcements import of_script, refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import (

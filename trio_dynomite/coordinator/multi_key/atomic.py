@@ -69,7 +69,7 @@ def routes_of(router: Router, keys: list[bytes]) -> list[Route]:
     one."""
     if not keys:
         return router.table.routes if len(router.table.routes) == 1 else []
-    return list(dict.fromkeys(map(router.table.of_key, keys)))
+    return router.table.of_keys(keys)
 
 
 def may_touch(router: Router, row: Row, args: list[bytes]) -> str | None:

@@ -154,7 +154,9 @@ class Sender:
         for peer in peers:
             if peer.is_open:
                 assert peer.link is not None
-                peer.link.send_effects(body, batch, origin, effects, token=self._token_for(route, peer))
+                peer.link.send_effects(
+                    body, batch, origin, effects, token=self._token_for(route, peer, batch)
+                )
             else:
                 peer.hints.append(origin, effects)
         for peer in gateways:
@@ -162,10 +164,12 @@ class Sender:
             relayed = Batch(on_done=self._hint_if_lost(route, peer, effects))
             peer.link.send_effects(body, relayed, origin, effects, relay=True)
 
-    def _token_for(self, route: Route, peer: Peer) -> int:
+    def _token_for(self, route: Route, peer: Peer, batch: Batch) -> int:
         """Return the number of the view in which `peer` accepted this node as the primary of `route`."""
         if peer.node.datacenter != self.node.datacenter:
             return 0
+        if batch.guarded and peer.is_read_in_part:  # it would take them for a minority's writes at DC_ONE
+            return NOT_AGREED
         return peer.token if route.number in peer.agreed else NOT_AGREED
 
     def _hint_if_lost(self, route: Route, gateway: Peer, effects: Flat) -> Callable[[bool], None]:

@@ -4,6 +4,9 @@ For each part of the ring and each primary of this datacenter, it has two clocks
 write, and that up to which it has copied the primary's records. Both are stored with the data. The first also
 goes to every peer that connects, so a replica that has lost its data knows it again.
 
+With four racks or more, it also knows when the primary began to write in its last run: a primary that has
+lost its data has no doubt about its earlier writes, but a replica may have (`unconfirmed.py`).
+
 The parts are spans, so the clocks stay true when the ring changes.
 
 A replica syncs once more with a primary that begins to write.
@@ -24,6 +27,7 @@ from trio_dynomite.topology.spans import Spans, are_covered, common, union
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.replication.doubt import Doubt
     from trio_dynomite.coordinator.routing.routes import Route
 
 TERMS = b"terms"
@@ -32,7 +36,8 @@ _STORED_EVERY = 100 << COUNTER_BITS
 """A clock is stored again after 100 ms: no other primary has a whole term in less."""
 
 Clocks = dict[Spans, dict[int, int]]
-"""A clock for each primary's node id. Spans of different rings overlap."""
+"""A clock for each primary's node id. Spans of different rings overlap. Under the negative id is the clock
+at which that primary began to write in its last run."""
 
 
 @define(eq=False)
@@ -44,6 +49,12 @@ class Terms:
     """Whether they must be stored."""
     _written: Clocks = field(factory=dict)
     _copied: Clocks = field(factory=dict)
+    _began: int = 0
+    """A clock just before the first guarded write of this run; 0 until then."""
+    _withdrawn: int = 0
+    """The clock of the last write that this node has made and withdrawn."""
+    _received: dict[Route, tuple[int, int]] = field(factory=dict)
+    """With four racks or more: the author and the clock of the last guarded frame or offer."""
     _followed: dict[Route, tuple[Peer, int, int]] = field(factory=dict)
     """The primary whose frame was accepted last, with this node's and its own view number."""
     _to_copy: dict[Route, Peer] = field(factory=dict)
@@ -55,6 +66,42 @@ class Terms:
         if self._followed.get(route) != (term := (primary, token, primary.token)):
             self._followed[route], self._to_copy[route] = term, primary
             self.roster.turn.soon(self.tick)
+
+    def writing(self, route: Route, clock: int) -> int:
+        """Note a guarded write of this node. Return the clock at which it began to write in this run."""
+        self._began = min(self._began or clock, clock - 1)
+        self.began(route, self.roster.node.id, self._began)
+        return self._began
+
+    def began(self, route: Route, primary: int, clock: int) -> None:
+        """Note when a primary that writes now began to write in this run."""
+        self._raise(self._written, route.spans, -primary, clock)
+
+    def has_restarted(self, spans: Spans, primary: int, since: int) -> bool:
+        """Whether a primary has written within `spans` in a run that began after this clock."""
+        return -primary in self._later(spans, since)
+
+    def received(self, route: Route, author: int, clock: int) -> None:
+        """Note that this node has the writes of an author up to this clock."""
+        self._received[route] = author, clock
+
+    def withdrew(self, doubt: Doubt) -> None:
+        """Note that this node lacks the writes of a doubt now."""
+        if not doubt.is_copy:
+            self._withdrawn = max(self._withdrawn, doubt.until)
+        for route in doubt.routes:
+            self._received.pop(route, None)
+
+    def has_own_writes(self, since: int) -> bool:
+        """Whether this node still has all guarded writes that it has made after this clock."""
+        return 0 < self._began <= since and self._withdrawn <= since
+
+    def has_writes(self, route: Route, author: int, since: int, until: int) -> bool:
+        """Whether this node has an author's writes between these clocks, unless they are overruled."""
+        if author == self.roster.node.id and self.has_own_writes(since):
+            return True
+        its, clock = self._received.get(route, (0, 0))
+        return its == author and clock >= until
 
     def settled(self, route: Route, clock: int) -> None:
         """Note that a majority has a write of this node, which has read a majority before."""
@@ -87,14 +134,25 @@ class Terms:
         """Return the last clock at which this node had settled writes on all of these spans, in any ring."""
         return self._copied_until(spans, self.roster.node.id.__eq__)
 
+    def copied_on(self, spans: Spans) -> int:
+        """Return a clock before which this node has all settled writes on these spans, of any primary.
+
+        The author of a write that was kept late counts as primary for a lease, and may lack others."""
+        if not self._is_complete(spans):
+            return 0
+        return max(self.settled_on(spans), self._copied_until(spans, bool) - self.lease)
+
     def overruling(self, spans: Spans, author: int, since: int) -> set[int]:
         """Return the primaries, except `author`, that have written within `spans` after this clock."""
+        return {primary for primary in self._later(spans, since) if 0 < primary != author}
+
+    def _later(self, spans: Spans, since: int) -> set[int]:
         return {
             primary
             for part, known in self._written.items()
             if common(part, spans)
             for primary, clock in known.items()
-            if primary != author and clock > since
+            if clock > since
         }
 
     def has_copied(self, spans: Spans, author: int, until: int) -> bool:
@@ -150,6 +208,7 @@ class Terms:
     def ring_changed(self) -> None:
         """Forget the routes that have ended, and the clocks that later ones have replaced."""
         self._followed = {route: term for route, term in self._followed.items() if not route.is_retired}
+        self._received = {route: last for route, last in self._received.items() if not route.is_retired}
         self._written, self._copied = _latest(self._written), _latest(self._copied)
 
     # Copying
@@ -176,13 +235,14 @@ class Terms:
 
         def done(complete: bool) -> None:
             self._copying.discard(route)
-            if not sync.slots_left:
+            if not (sync.slots_left or sync.withheld):
                 for spans, clock in written:
                     self._raise(self._copied, spans, primary, clock)
                 self.has_changed = True
             else:
                 self._to_copy.setdefault(route, peer)
-            self.roster.turn.soon(self.tick)
+            if not sync.withheld:
+                self.roster.turn.soon(self.tick)
 
         sync = Sync(self.roster, peer, peer.link, self.roster.replica.slots_of(route.placement), done)
         self._copying.add(route)

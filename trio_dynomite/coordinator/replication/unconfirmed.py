@@ -3,25 +3,26 @@
 With three racks, a frame that one replica has accepted is on a majority. With more, a new primary may never
 have seen it, and an old `SET` would wipe later increments. So the replica asks the primary to **confirm** its
 frames: with the next tick, or as soon as somebody wants these records. If the primary is gone, or does not
-confirm them, they are in doubt here, too (`doubts.py`).
+confirm them, they are in doubt here, too (`doubts.py`), except for keys that were also written at `DC_ONE`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.coordinator.replication.doubts import RACKS, Doubt, Doubts
-from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, newest_clock, selected
+from trio_dynomite.coordinator.replication.doubt import Doubt
+from trio_dynomite.data.effect import FIELDS, FLUSH, Flat, selected
 from trio_dynomite.protocol.calls import Confirm
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.replication.doubts import Doubts
     from trio_dynomite.coordinator.routing.routes import Route
 
 _KEYS_MAX = 64
@@ -38,19 +39,20 @@ class Frames:
     """As in `Doubt`."""
     until: int = 0
     keys: dict[bytes, None] = field(factory=dict)
+    spared: set[bytes] = field(factory=set)
+    """Keys with writes at `DC_ONE`, in these frames or after them."""
     effects: list[Flat] = field(factory=list)
     waiting: list[Waiter] = field(factory=list)
     is_asked: bool = False
 
-    def doubt(self, route: Route) -> Doubt:
-        """Make the doubt of these frames."""
-        doubt = Doubt.on(route, self.keys, self.since, self.until)
-        doubt.author, doubt.effects = self.primary.node.id, self.effects
-        return doubt
+    @property
+    def is_due(self) -> bool:
+        """Whether the question must not wait for the tick."""
+        return bool(self.waiting) or len(self.keys) > _KEYS_MAX
 
 
 @define(eq=False)
-class Unconfirmed:
+class UnconfirmedWrites:
     """The unconfirmed writes of one replica."""
 
     roster: Roster
@@ -60,11 +62,11 @@ class Unconfirmed:
     has_changed: bool = False
     """Whether there are keys that were not stored yet."""
 
-    def accepted(self, route: Route, primary: Peer, effects: Flat) -> None:
-        """Note a guarded frame with writes of its primary."""
-        if len(route.local_names) <= RACKS:
-            return
-        clock, each = newest_clock(effects), self.open.setdefault(route, [])
+    def accepted(
+        self, route: Route, primary: Peer, effects: Flat, clock: int, spared: Iterable[bytes]
+    ) -> None:
+        """Note a guarded frame with writes of its primary, up to this clock."""
+        each = self.open.setdefault(route, [])
         if not each or each[-1].is_asked or each[-1].primary is not primary:
             each.append(Frames(primary, clock - 1))
         frames = each[-1]
@@ -72,11 +74,18 @@ class Unconfirmed:
         if b"" in (keys := effects[2::FIELDS]):
             keys = selected(effects, lambda one: one[0] != FLUSH)[2::FIELDS]
         frames.keys |= dict.fromkeys(keys)
+        frames.spared.update(spared)
         frames.effects.append(effects)
         route.has_unconfirmed = self.has_changed = True
-        self.doubts.last_accepted[route] = primary.node.id, clock
-        if len(frames.keys) > _KEYS_MAX or route.primary is not primary:
-            self._ask(route)
+        self.doubts.terms.received(route, primary.node.id, clock)
+        self._ask_if_due(route)
+
+    def spare(self, route: Route, keys: list[bytes]) -> None:
+        """Never withdraw these keys: the primary has written them at `DC_ONE`."""
+        if each := self.open.get(route):
+            each[-1].spared.update([key for key in keys if any([key in frames.keys for frames in each])])
+            self.has_changed = True
+        self.doubts.spare([doubt for doubt in self.doubts.on([route]) if doubt.is_copy], keys)
 
     def of_keys(self, keys: Collection[bytes]) -> list[Route]:
         """Return the routes on which some of these keys have unconfirmed writes."""
@@ -93,8 +102,16 @@ class Unconfirmed:
 
     def as_doubts(self) -> Iterator[Doubt]:
         """Iterate over what would be in doubt after a crash."""
-        for route, each in self.open.items():
-            yield from [frames.doubt(route) for frames in each]
+        for route in self.open:
+            yield from self._doubts_of(route)
+
+    def _doubts_of(self, route: Route) -> Iterator[Doubt]:
+        spared = {key for frames in self.open[route] for key in frames.spared}
+        for frames in self.open[route]:
+            if keys := [key for key in frames.keys if key not in spared] if spared else frames.keys:
+                doubt = Doubt.on(route, keys, frames.since, frames.until, frames.primary.node.id)
+                doubt.effects = frames.effects
+                yield doubt
 
     def ask(self) -> None:
         """Ask the primaries to confirm their frames."""
@@ -105,6 +122,11 @@ class Unconfirmed:
         """Doubt the frames of routes that have ended: only a doubt can stop the primary of a new route."""
         for route in [route for route in self.open if route.is_retired]:
             self._doubt(route)
+
+    def _ask_if_due(self, route: Route) -> None:
+        last = self.open[route][-1]
+        if last.is_due or route.primary is not last.primary:
+            self._ask(route)
 
     def _ask(self, route: Route) -> None:
         frames = self.open[route][0]
@@ -126,15 +148,15 @@ class Unconfirmed:
         each.remove(frames)
         if not each:
             self._close(route)
-        elif each[-1].waiting or len(each[-1].keys) > _KEYS_MAX or route.primary is not frames.primary:
-            self._ask(route)
+        else:
+            self._ask_if_due(route)
         for waiter in frames.waiting:
             waiter.done(b"")
 
     def _doubt(self, route: Route) -> None:
         each = self.open[route]
-        for frames in each:
-            self.doubts.add(frames.doubt(route))
+        for doubt in self._doubts_of(route):
+            self.doubts.add(doubt)
         self._close(route)
         for frames in each:
             for waiter in frames.waiting:

@@ -14,22 +14,20 @@ With one or two racks, no primary can reach a quorum without this node, and noth
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
-from trio_dynomite.cluster.peers.batch import Batch
+from trio_dynomite.cluster.peers.batch import Batch, guarded_keys, unguarded_keys
 from trio_dynomite.cluster.peers.frame_queue import keys_of
 from trio_dynomite.cluster.peers.packed import encode_effects
-from trio_dynomite.coordinator.replication.doubts import Doubt, Doubts
-from trio_dynomite.coordinator.replication.unconfirmed import Unconfirmed
+from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
 from trio_dynomite.protocol.calls import Confirm
 from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
-from trio_dynomite.protocol.messages import Gap, Slots
-from trio_dynomite.topology.spans import common
+from trio_dynomite.protocol.messages import Gap, Guard, Slots
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.acceptor import Acceptor
@@ -37,6 +35,8 @@ if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.link import Link
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.replication.doubts import Doubts
+    from trio_dynomite.coordinator.replication.unconfirmed import UnconfirmedWrites
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.coordinator.routing.table import RouteTable
 
@@ -56,6 +56,8 @@ class Pending:
     """As in `Doubt`."""
     spread: Callable[[Pending], None]
     """Sends it to the replicas that are not in `sent`."""
+    guard: bytes = b""
+    """With four racks or more, the `Guard` that precedes its frame."""
     sent: dict[Peer, tuple[Link, int]] = field(factory=dict)
     """The replicas that it was sent to, with the link and token."""
     spared: tuple[bytes, ...] = ()
@@ -94,7 +96,7 @@ class Unsettled:
     roster: Roster
     table: RouteTable
     doubts: Doubts
-    unconfirmed: Unconfirmed
+    unconfirmed: UnconfirmedWrites
     has_changed: bool = False
     """Whether there are guarded writes that were not stored yet."""
     _pending: dict[Route, deque[Pending]] = field(factory=dict)
@@ -108,7 +110,6 @@ class Unsettled:
         able = self.roster.store.capabilities
         if able.can_list and able.has_stamps:  # caches cannot copy a primary's records
             self.roster.own.abilities |= int(Ability.GUARDS)
-        self.doubts.is_writing = lambda route: bool(self._guarded(route))
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
 
     def guard(self, batch: Batch, first: int) -> None:
@@ -124,10 +125,13 @@ class Unsettled:
         queue = self._pending.get(route)
         if queue is None and not (batch.guarded and route.is_guarded):
             if route.is_in_doubt:
-                self.doubts.spare(route, batch.effects[2::FIELDS])
+                self.doubts.spare(self.doubts.on([route]), batch.effects[2::FIELDS])
             return False
         body = encode_effects(batch.origin or self.roster.node.id, batch.effects)
         pending = Pending(self, route, batch, batch.effects, body, self._since(route), spread)
+        if len(route.local_names) > RACKS:
+            began = self.doubts.terms.writing(route, newest_clock(batch.effects))
+            pending.guard = Guard(began, batch.guarded).encoded()
         self._pending.setdefault(route, deque()).append(pending)
         if not route.is_in_doubt:
             for peer in route.copies:
@@ -151,6 +155,8 @@ class Unsettled:
                 pending.sent[peer] = way
                 token = peer.token | GUARDED | (JOINT if pending.batch.is_joint else 0)
                 batch = pending.batch if pending is new else Batch()
+                if pending.guard:
+                    peer.link.pipe.write(pending.guard)
                 peer.link.send_effects(pending.body, batch, self.roster.node.id, pending.effects, token=token)
 
     def settled(self, last: Pending) -> None:
@@ -181,8 +187,8 @@ class Unsettled:
             pending.batch.expire()
 
     def _on_confirm(self, acceptor: Acceptor, call: Confirm, answer: Reply) -> None:
-        routes = [route for route in self.table.routes if common(route.spans, call.spans)]
-        if self.doubts.withdrawn_until > call.since or any([route.is_in_doubt for route in routes]):
+        routes = self.table.of_spans(call.spans)
+        if not self.doubts.terms.has_own_writes(call.since) or self.doubts.on(routes):
             answer(None)
         else:
             self._hold(routes, [], partial(answer, True), partial(answer, None))
@@ -196,7 +202,7 @@ class Unsettled:
             if queue := self._pending.get(route):
                 queue[-1].spared += tuple(group[2::FIELDS])
             if route.is_in_doubt:
-                self.doubts.spare(route, group[2::FIELDS])
+                self.doubts.spare(self.doubts.on([route]), group[2::FIELDS])
 
     def hint(self, effects: Flat) -> None:
         """Keep hints for all replicas that the keys of these effects have now."""
@@ -212,6 +218,10 @@ class Unsettled:
 
     # Records
 
+    def is_writing(self, route: Route) -> bool:
+        """Whether a route has guarded writes on their way."""
+        return bool(self._guarded(route))
+
     def _guarded(self, route: Route) -> list[Batch]:
         """Return the batches after which all writes of a route so far are settled."""
         if unsent := [one for one in (route.batch, route.direct) if one.guarded and route.is_guarded]:
@@ -222,21 +232,23 @@ class Unsettled:
     def hold_keys(self, keys: Sequence[bytes], send: Act, again: Act) -> None:
         """Call `send` when the present records of these keys may leave, or `again` if they must be read
         anew."""
-        if any([not doubt.keys.keys().isdisjoint(keys) for doubt in self.doubts.open.values()]):
+        if any([not doubt.keys.keys().isdisjoint(keys) for doubt in self.doubts.open]):
             self.doubts.when_ended(again)
         else:
-            routes = dict.fromkeys(map(self.table.of_key, keys))
-            self._hold(routes, self.unconfirmed.of_keys(keys), send, again)
+            self._hold(self.table.of_keys(keys), self.unconfirmed.of_keys(keys), send, again)
 
     def hold_page(self, peer: Peer, page: Slots, send: Act, again: Act) -> None:
         """Like `hold_keys`, for a page of a sync.
 
         A replica of this datacenter may become primary by it, so it waits for the end of a doubt. That may
-        take long, so other datacenters go without the doubtful keys, and the page names their slots."""
+        take long, so other datacenters and a minority go without the doubtful keys, and the page names their
+        slots."""
         routes = self._shared(peer)
-        if doubts := [self.doubts.open[route] for route in routes if route.is_in_doubt]:
-            if peer.node.datacenter == self.roster.node.datacenter:
-                self.doubts.hold_page(peer, doubts, partial(self._hold_all, routes, send, again), again)
+        if doubts := self.doubts.on(routes):
+            if peer.node.datacenter == self.roster.node.datacenter and not self.doubts.may_be_left_out(
+                doubts
+            ):
+                self.doubts.when_ended(again)
                 return
             keys = {key for doubt in doubts for key in doubt.keys}
             page.effects = selected(page.effects, lambda one: one[2] not in keys)
@@ -277,7 +289,7 @@ class Unsettled:
         """Send a replica the records that it asks for, route by route, so that they keep their place among
         that route's frames."""
         of_key = self.table.of_key
-        for route in dict.fromkeys(map(of_key, keys_of(gap))):
+        for route in self.table.of_keys(keys_of(gap)):
             keys = [key for key in gap.keys if of_key(key) is route]
             self._fill(
                 link, route, Gap(keys, tuple([lack for lack in gap.lacks if of_key(lack.key) is route]))
@@ -342,7 +354,7 @@ class Unsettled:
         return bool(self._pending or self.unconfirmed.open)
 
     def _packed(self) -> bytes:
-        doubts = [*self.doubts.each, *self.unconfirmed.as_doubts()]
+        doubts = [*self.doubts.open, *self.unconfirmed.as_doubts()]
         for route in dict.fromkeys([*self._pending, *self.table.routes]):
             queue = self._pending.get(route, deque())
             unsent = [one for one in (route.batch, route.direct) if one.guarded or (queue and one.effects)]
@@ -354,7 +366,7 @@ class Unsettled:
 
 
 def _agrees(peer: Peer, route: Route) -> bool:
-    return peer.is_open and route.number in peer.agreed and peer in route.copies
+    return peer.is_open and route.number in peer.agreed and peer in route.copies and not peer.is_read_in_part
 
 
 def _doubtful(sent: Sequence[Pending], unsent: Sequence[Batch] = ()) -> list[bytes]:
@@ -362,12 +374,6 @@ def _doubtful(sent: Sequence[Pending], unsent: Sequence[Batch] = ()) -> list[byt
     guarded: dict[bytes, None] = {}
     spared = {key for one in sent for key in one.spared}
     for effects, batch in [(one.effects, one.batch) for one in sent] + [(one.effects, one) for one in unsent]:
-        guarded |= dict.fromkeys(_keys(effects, batch.guarded))
-        spared.update(_keys(effects, [0, *batch.guarded, len(effects)]))
+        guarded |= dict.fromkeys(guarded_keys(effects, batch.guarded))
+        spared.update(unguarded_keys(effects, batch.guarded))
     return [key for key in guarded if key not in spared]
-
-
-def _keys(effects: Flat, bounds: list[int]) -> Iterator[bytes]:
-    """Iterate over the keys in some stretches of effects, given by the start and end of each."""
-    for start, end in zip(bounds[::2], bounds[1::2], strict=True):
-        yield from effects[start + 2 : end : FIELDS]

@@ -211,13 +211,14 @@ class Route:
         records. Then no other node can have writes acknowledged, and no acknowledged write is unknown here.
         After a change of the ring, the same holds for the former replicas."""
         reachable = [peer for peer in self.copies if peer.counts_for_quorums]
-        agreeing = sum([peer.agrees(self.number) for peer in reachable])
+        has_majority = len(reachable) >= self.others_needed  # with fewer, it can only write at DC_ONE
+        agreeing = sum([(peer.agrees if has_majority else peer.accepts)(self.number) for peer in reachable])
         enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
         if self.formers and self.is_ready:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
-        if (self.is_in_doubt or self.has_unconfirmed) and len(reachable) >= self.others_needed:
-            self.is_ready = False  # with fewer, it can only write at DC_ONE
+        if (self.is_in_doubt or self.has_unconfirmed) and has_majority:
+            self.is_ready = False
         if self.is_ready and not before:
             self.term, self.has_acted, self.ready_clock = self.term + 1, True, self.clock.last >> NODE_BITS
             self.sent = Batch()  # this node may have writes that no other replica has

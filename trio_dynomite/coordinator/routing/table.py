@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from binascii import crc_hqx
 from bisect import bisect_left
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 
 from attrs import define, field
 
@@ -16,6 +16,7 @@ from trio_dynomite.model import Node
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.topology.partitioner import BRACE
+from trio_dynomite.topology.spans import Spans, common
 from trio_dynomite.topology.view import Placement, View
 
 
@@ -45,6 +46,14 @@ class RouteTable:
     def of_slot(self, slot: int) -> Route:
         """Return the route of a slot's first position."""
         return self.of_position(slot * (self.view.partitioner.ring_size // SLOTS))
+
+    def of_keys(self, keys: Iterable[bytes]) -> list[Route]:
+        """Return the routes of these keys, each once."""
+        return list(dict.fromkeys(map(self.of_key, keys)))
+
+    def of_spans(self, spans: Spans) -> list[Route]:
+        """Return the routes that have positions within these spans."""
+        return [route for route in self.routes if common(route.spans, spans)]
 
     def of_effects(self, effects: Flat) -> Route:
         """Return the route of the first effect."""

@@ -134,7 +134,7 @@ class PassthroughEngine(Engine):
         refusal = self._refusal(row, args)
         if refusal is not None:
             return refusal
-        routes = list(dict.fromkeys(map(self.table.of_key, row.keys(args))))
+        routes = self.table.of_keys(row.keys(args))
         if not routes:
             return _NO_KEYS
         if len(routes) == 1 or self._are_here(row, routes, caller):

@@ -274,9 +274,12 @@ class TransactingStorm(Storm):
 
     def _write_unheard(self, victim: str) -> None:
         """Cut off a node, and let every client send it a request."""
-        self.simulation.isolate(self._side_of(victim))
+        self._write_unheard_by(self._side_of(victim))
+
+    def _write_unheard_by(self, side: list[str]) -> None:
+        self.simulation.isolate(side)
         for shared in self.workload.shared:
-            shared.act(victim)
+            shared.act(side[0])
 
     def _side_of(self, victim: str) -> list[str]:
         """The nodes that are cut off together."""
@@ -347,3 +350,30 @@ class MinorityStorm(TransactingStorm):
     def _side_of(self, victim: str) -> list[str]:
         others = self._neighbours(victim)
         return [victim, *self.rng.sample(others, (len(others) - 1) // 2)]
+
+    def _faults(self) -> list[Callable[[str], None]]:
+        return [*super()._faults(), self._restart_apart, self._return_unevenly]
+
+    def _restart_apart(self, victim: str) -> None:
+        """Restart a primary among the majority, while the replicas with its last writes are still away."""
+        side = self._side_of(victim)
+        self._note(f"isolate {side}, and restart {victim} without the others")
+        self._write_unheard_by(side)
+        self.simulation.run_for(self.rng.choice((0.05, 1.5)))
+        self.simulation.crash(victim, power=True)
+        self.simulation.run_for(self.rng.choice((0.1, 1.5)))
+        self.simulation.network.heal()
+        self.simulation.isolate(side[1:])
+        self.simulation.restart(victim)
+        self.simulation.run_for(4.0)
+
+    def _return_unevenly(self, victim: str) -> None:
+        """Let a primary come back to some replicas sooner than to the others."""
+        self._isolate(victim)
+        self.simulation.network.heal()
+        others = self._neighbours(victim)
+        for other in self.rng.sample(others, len(others) // 2):
+            self._note(f"cut {victim} and {other}")
+            self.simulation.network.cut(victim, other)
+            self.simulation.network.cut(other, victim)
+        self.simulation.run_for(self.rng.uniform(0.1, 1.5))

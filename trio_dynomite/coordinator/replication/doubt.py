@@ -1,0 +1,97 @@
+"""A doubt: writes that no majority is known to have. `doubts.py` ends it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any
+
+from attrs import define, field
+
+from trio_dynomite.data.effect import Flat
+from trio_dynomite.topology.spans import Spans, union
+
+if TYPE_CHECKING:
+    from trio_dynomite.coordinator.routing.routes import Route
+
+RACKS = 3
+"""Up to this many, a primary and one other replica are a majority. With more, transactions use loans."""
+
+
+@define(eq=False)
+class Doubt:
+    """Doubtful writes that are kept or withdrawn together."""
+
+    keys: dict[bytes, None]
+    spans: Spans
+    """Those of the route on which they were made."""
+    witnesses: frozenset[str]
+    """The names of that route's replicas in this datacenter."""
+    since: int
+    """A clock at which this node was certainly the primary, before the writes."""
+    until: int
+    """The clock of the last write."""
+    is_overruled: bool = False
+    """Whether a part was withdrawn already, so that the rest cannot be kept."""
+    author: int = 0
+    """The id of the primary that made the writes, if this node has them as a replica."""
+    effects: list[Flat] | None = None
+    """The writes, in order; None after a restart, or if a replica has a gap."""
+    routes: list[Route] = field(factory=list)
+    """The routes that the keys have now."""
+    waits_for: list[str] = field(factory=list)
+    """The replicas without which it cannot end, after some attempts."""
+    attempts: int = 0
+    harmless_attempts: int = 0
+    """Those after which a copy could have been kept."""
+    is_asking: bool = False
+    is_in_minority: bool = False
+    """Whether this node reached no majority at the last tick."""
+    next_s: float = 0.0
+
+    @classmethod
+    def on(cls, route: Route, keys: Iterable[bytes], since: int, until: int, author: int = 0) -> Doubt:
+        """Make the doubt of writes on this route."""
+        return cls(
+            dict.fromkeys(keys), route.spans, frozenset(route.local_names), since, until, author=author
+        )
+
+    @classmethod
+    def read(cls, packed: list[Any]) -> Doubt:
+        """Decode what `packed` has returned."""
+        keys, spans, witnesses, *rest = packed
+        return cls(dict.fromkeys(keys), union(map(tuple, spans)), frozenset(witnesses), *rest)
+
+    def packed(self) -> list[Any]:
+        """Encode what must survive a restart."""
+        return [
+            list(self.keys),
+            self.spans,
+            sorted(self.witnesses),
+            self.since,
+            self.until,
+            self.is_overruled,
+            self.author,
+        ]
+
+    def followed_by(self, later: Doubt) -> Doubt:
+        """Return one doubt for both, which have one author."""
+        return Doubt(
+            self.keys | later.keys,
+            union(self.spans + later.spans),
+            self.witnesses | later.witnesses,
+            min(self.since, later.since),
+            max(self.until, later.until),
+            self.is_overruled or later.is_overruled,
+            self.author,
+            None if self.effects is None or later.effects is None else self.effects + later.effects,
+        )
+
+    @property
+    def is_copy(self) -> bool:
+        """Whether the writes are those of another primary, or of this node before it lost its data."""
+        return bool(self.author)
+
+    @property
+    def groups(self) -> set[frozenset[str]]:
+        """The former and the present sets of replicas. To keep the writes, each needs a majority."""
+        return {self.witnesses, *[frozenset(route.local_names) for route in self.routes]}
