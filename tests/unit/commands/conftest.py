@@ -7,6 +7,7 @@ import pytest
 from tests.keyspace import Events, Run, listen, memory_keyspace
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.errors import CommandError
+from trio_dynomite.protocol.replies import bytes_of
 from trio_dynomite.storage.keyspace import StoreKeyspace
 
 
@@ -33,6 +34,6 @@ def run(ks: StoreKeyspace) -> Run:
             assert handler is not None
             return handler(ks, args)
         except CommandError as refusal:
-            return b"-" + str(refusal).encode()
+            return b"-" + bytes_of(str(refusal))
 
     return run
