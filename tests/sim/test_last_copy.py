@@ -1,10 +1,12 @@
 """CLUSTER FORGET drops the last copy of a range only if it is forced."""
 
+from functools import partial
+
 import pytest
 
 from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.config.nodes import NodeSettings
-from trio_dynomite.model import Level
+from trio_dynomite.model import Level, NodeState
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.simulation import Simulation
 
@@ -101,3 +103,37 @@ def test_majority_that_may_have_the_only_copies_of_writes_is_forgotten_only_by_f
     simulation.run_for(1.0)
     assert forget(simulation, b"b") == OK
     assert simulation.ask("a", Level.DC_QUORUM, b"GET", b"k") == b"$1\r\nv\r\n"
+
+
+@pytest.mark.parametrize("racks", ["x", "xyz"])
+@pytest.mark.parametrize("fate", ["runs", "is stopped", "is cut off", "sees a crash"])
+@pytest.mark.parametrize("replica", ["a", "b"])
+def test_datacenter_is_forgotten_if_its_heir_saw_it_drain(racks: str, fate: str, replica: str) -> None:
+    simulation = nobody_yet()
+    heirs = [a_node("a", "one", (10,)), a_node("b", "one", (40,))]
+    for node in [*heirs, *[a_node(name, name, (10,), "old") for name in racks]]:
+        simulation.add(node, seeds=["a"])
+    simulation.give_disks()
+    for one in simulation.nodes.values():
+        one.start()
+    wait_serving(simulation)
+    simulation.run_for(1.0)
+    if fate == "is stopped":
+        stop(simulation, replica)
+    elif fate == "is cut off":
+        simulation.isolate([replica])
+        simulation.run_for(3.0)
+    assert simulation.ask("x", Level.DC_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
+    for name in racks[fate == "sees a crash" :]:
+        simulation.nodes[name].turn(partial(simulation.nodes[name].engine.set_state, NodeState.STANDBY))
+    simulation.run_for(0.5)
+    stop(simulation, *racks)
+    simulation.network.heal()
+    if fate == "is stopped":
+        simulation.restart(replica)
+    simulation.run_for(5.0)
+
+    replies = [forget(simulation, name.encode()) for name in racks]
+
+    expected = OK if fate == "runs" else "may have acknowledged writes"
+    assert all(expected in reply for reply in replies), replies

@@ -632,25 +632,6 @@ class Members:
         is_down = peer is None or peer.liveness is Liveness.DOWN
         return None if is_down else f"{name} is not known to be down: stop it first"
 
-    def why_last_writes(self, name: str) -> str:
-        """Why quorum writes may be lost with a member that is down; "" if running replicas have them.
-
-        Others that are down do not count: they may be removed at the same time. A datacenter without a
-        running replica is left to the others, which never promise to have its last writes."""
-        roster = self.roster
-        if name not in roster.peers or not roster.store.capabilities.can_list:
-            return ""
-        counting = [peer for peer in roster.peers.values() if peer.counts_for_quorums]
-        sure = {peer.name for peer in counting if not peer.state.is_warming}
-        sure |= set() if roster.own.no_quorum else {roster.node.name}
-        for part in roster.own.view.ranges:
-            names = set(part.placement.in_datacenter(roster.peers[name].node.datacenter))
-            unsure = names - sure
-            if name in names and unsure != names and 2 * len(unsure) > len(names):
-                awaited = " or ".join(sorted(unsure))
-                return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
-        return ""
-
     def forget(self, name: str) -> None:
         """Remove a member that is down from the ring for good."""
         if self.why_keep(name) is None:

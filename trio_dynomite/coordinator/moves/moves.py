@@ -15,6 +15,7 @@ from attrs import define, field
 from msgspec.structs import replace
 
 from trio_dynomite.cluster.peers.peer import Liveness
+from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.coordinator.moves.learning import GATHER_S, Learning
 from trio_dynomite.coordinator.moves.pending import IS_DRAINED, Pending
 from trio_dynomite.coordinator.moves.proposals import Proposal, Proposals, why_no_majority
@@ -229,7 +230,9 @@ class Moves:
     def _why_not_without(self, down: set[str], following: Plan) -> str:
         """Why a step must not take slots from nodes that are down: their successors may lack writes."""
         losers = [one.name for one in following.shares if one.name in down and one.former != one.tokens]
-        return next(filter(None, map(self.roster.members.why_last_writes, losers)), "")
+        if not self.roster.store.capabilities.can_list:  # nothing is copied anyway
+            return ""
+        return next(filter(None, [why_needed(self.roster, self.table, name) for name in losers]), "")
 
     def _propose(self, plan: Plan, following: Plan) -> None:
         def done(has_won: bool) -> None:

@@ -68,18 +68,6 @@ class RouteTable:
             groups.setdefault(self.of_effects(effect), []).extend(effect)
         return groups
 
-    def has_last_copy(self, name: str, running: set[str]) -> bool:
-        """Whether none of the members that are `running` has a complete copy of some range of node `name`.
-
-        One that is down does not count: it may be forgotten at the same time, here or on another node."""
-        for route in self.routes:
-            complete = set(route.placement.all) - route.unsynced
-            complete.update([peer.name for peer in route.everywhere() if route.knows(peer)])
-            complete.update([former for each in route.formers for former in each.placement.all])
-            if name in complete and complete.isdisjoint(running) and not route.serves:
-                return True
-        return False
-
     def routes_of(self, slots: range) -> Iterator[tuple[Route, range]]:
         """Iterate over the routes of some slots, each with its part of them."""
         size = self.view.partitioner.ring_size // SLOTS

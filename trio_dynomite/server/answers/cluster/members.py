@@ -6,12 +6,12 @@ from typing import TYPE_CHECKING
 
 from trio_dynomite.commands.numeric import parse_int64
 from trio_dynomite.commands.refusals import quoted
+from trio_dynomite.coordinator.moves.last_copy import why_needed
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import OK
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.members import Members
-    from trio_dynomite.coordinator.engine import Engine
     from trio_dynomite.membership.member import Member
     from trio_dynomite.server.session import Session
 
@@ -43,23 +43,10 @@ def forget(session: Session, args: list[bytes]) -> bytes:
     if reason is not None:
         raise CommandError(f"ERR {reason}")
     engine = session.server.engine
-    if not is_forced and engine.table.has_last_copy(member.name, _running_with_data(engine)):
-        raise CommandError(
-            f"ERR {member.name} has the last copy of some keys, or their other replicas do not serve: start"
-            " these, or start it and add a rack that copies them, or add FORCE to risk losing them"
-        )
-    if not is_forced and (reason := members.why_last_writes(member.name)):
+    if not is_forced and (reason := why_needed(engine.roster, engine.table, member.name)):
         raise CommandError(f"ERR {reason}, or add FORCE to risk losing them")
     engine.turn.soon(lambda: members.forget(member.name))
     return OK
-
-
-def _running_with_data(engine: Engine) -> set[str]:
-    """Of a node that lacks some of its data, the routes know which only while they change."""
-    peers = [peer for peer in engine.roster.peers.values() if peer.is_up]
-    is_changing = engine.table.is_changing
-    names = {peer.name for peer in peers if peer.has_all_data or (is_changing and peer.is_serving)}
-    return names | {engine.node.name} if engine.own.has_all_data else names
 
 
 def _open_members(session: Session) -> Members:

@@ -1,0 +1,74 @@
+"""Whether keys or quorum writes may be lost with a member that is down.
+
+Other members that are down count as no copies: they may be removed at the same time, here or on another node.
+"""
+
+from __future__ import annotations
+
+from typing import TYPE_CHECKING
+
+from trio_dynomite.model import NodeState
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.coordinator.routing.routes import Route
+    from trio_dynomite.coordinator.routing.table import RouteTable
+
+
+def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
+    """Why the member `name` must not lose its ranges; "" if running nodes have all that it has."""
+    if name not in roster.peers:
+        return ""
+    running = _running_with_data(roster, table)
+    if any([_has_last_copy(route, name, running) for route in table.routes]):
+        return (
+            f"{name} has the last copy of some keys, or their other replicas do not serve: start these, or"
+            " start it and add a rack that copies them"
+        )
+    sure_ms = _sure_since_ms(roster)
+    for route in table.routes if roster.store.capabilities.can_list else ():
+        if awaited := " or ".join(sorted(_last_writers(roster, route, name, sure_ms))):
+            return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
+    return ""
+
+
+def _running_with_data(roster: Roster, table: RouteTable) -> set[str]:
+    """Of a node that lacks some of its data, the routes know which only while they change."""
+    peers, is_changing = [peer for peer in roster.peers.values() if peer.is_up], table.is_changing
+    names = {peer.name for peer in peers if peer.has_all_data or (is_changing and peer.is_serving)}
+    return names | {roster.node.name} if roster.own.has_all_data else names
+
+
+def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
+    complete = set(route.placement.all) - route.unsynced
+    complete.update([peer.name for peer in route.everywhere() if route.knows(peer)])
+    complete.update([former for each in route.formers for former in each.placement.all])
+    return name in complete and complete.isdisjoint(running) and not route.serves
+
+
+def _sure_since_ms(roster: Roster) -> dict[str, int]:
+    """The running nodes that have all writes they have acknowledged, and since when they run like this."""
+    counting = [peer for peer in roster.peers.values() if peer.counts_for_quorums]
+    sure = {peer.name: peer.changed_ms for peer in counting if not peer.state.is_warming}
+    return sure if roster.own.no_quorum else sure | {roster.node.name: roster.own.state_ms}
+
+
+def _last_writers(roster: Roster, route: Route, name: str, sure_ms: dict[str, int]) -> set[str]:
+    """The replicas of the datacenter of `name` that may have the only copies of quorum writes.
+
+    A quorum does not wait for other datacenters. These have its writes only if all its replicas were
+    drained while a replica there ran."""
+    names = set(route.placement.in_datacenter(roster.peers[name].node.datacenter))
+    unsure = names - sure_ms.keys()
+    if name not in names or 2 * len(unsure) <= len(names):
+        return set()
+    if unsure != names or roster.node.name in names:
+        return unsure
+    since_ms = [sure_ms[other] for other in route.placement.all if other in sure_ms]
+    return {
+        peer.name
+        for peer in map(roster.peers.__getitem__, names)
+        if peer.state is not NodeState.STANDBY
+        or peer.is_unread
+        or not any([ms <= peer.changed_ms for ms in since_ms])
+    }
