@@ -74,6 +74,21 @@ def test_rewritten_then_removed_user_ends_with_rolling_restart(
     assert [node.command("ACL", "USERS") for node in cluster] == [[b"default"]] * 2
 
 
+def test_rewrite_does_not_hide_an_edit_of_users_from_the_reload(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster({"dc1": [1]}, start=False)
+    path = config_file(cluster, "[[access.users]]", 'name = "gone"', 'rules = "on"', "")
+    cluster.start()
+    node = cluster["node1"]
+    path.write_text(path.read_text(encoding="utf-8").replace("gone", "new"), encoding="utf-8")
+    node.command("ACL", "SETUSER", "other")
+
+    assert str(node.command("CONFIG", "REWRITE")).endswith("send SIGHUP first")
+    node.send_signal(1)
+    wait_logged(node, "configuration read again")
+    assert node.command("CONFIG", "REWRITE") == b"OK"
+    assert node.command("ACL", "USERS") == [b"default", b"new", b"other"]
+
+
 def test_reload_reads_the_rewritten_file_as_unchanged(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     node.command("CONFIG", "SET", "timeout", 600)

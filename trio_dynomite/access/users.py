@@ -58,7 +58,7 @@ class Users:
     """The user of sessions that must log in first. It has the default user's name, as in Valkey."""
     log: AccessLog = field(factory=AccessLog)
     most: int = 10_000
-    """The maximum number of users. Those of other nodes are accepted beyond it."""
+    """The maximum number of users. Those of the file and of other nodes are accepted beyond it."""
     _known: dict[bytes, User] = field(factory=dict)
     _changes: dict[bytes, Change] = field(factory=dict)
     _in_file: dict[bytes, Definition] = field(factory=dict)
@@ -82,17 +82,24 @@ class Users:
             self._take_over(name, definition)
 
     def reconfigure(self, users: Configured, since: int) -> list[User]:
-        """Apply what has changed in the file, and return these users. Raises CommandError without changing
-        anything."""
+        """Apply what has changed in the file, and return these users."""
         before, now = self._in_file, _defined(users)
-        if len(now.keys() | self._known.keys() - before.keys()) > max(self.most, len(self._known)):
-            raise CommandError(f"ERR there would be more than {self.most} users: limits.users")
         self._in_file, changed = now, []
         for name in before | now:
             if before.get(name) != now.get(name) and self._unread.pop(name, None) != self._base(name):
                 self._changes[name] = Change(since, now.get(name), is_in_file=True)
                 changed += self._take_over(name, now.get(name))
         return changed
+
+    def are_news(self, users: Configured) -> bool:
+        """Whether the file has a change of users that no node has read or written."""
+        now = _defined(users)
+        return any(
+            now.get(name) != self._in_file.get(name)
+            and _digest(now.get(name)) != self._base(name)
+            and now.get(name) != (self._known[name].definition if name in self._known else None)
+            for name in self._in_file | now
+        )
 
     def saved(self, users: Configured, since: int) -> None:
         """Note that CONFIG REWRITE has written these users into the file."""

@@ -88,7 +88,7 @@ ADVICE: Mapping[str, Advice] = MappingProxyType(
         "reload_failed": Advice(
             WARNING,
             "{name} has refused its changed configuration",
-            "{reason} The old settings and passwords stay, and the node would not start again.",
+            "{reason}",
             f"{_LOG} Correct the file, and send SIGHUP again.",
         ),
         "name_conflicts": Advice(

@@ -5,7 +5,7 @@ from __future__ import annotations
 import fcntl
 import os
 import tempfile
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
@@ -49,24 +49,26 @@ class ConfigFile:
             for key, value in table.items()
         }
 
-    def change(self, edits: Sequence[AnyEdit]) -> Settings:
+    def change(self, edits: Sequence[AnyEdit], why_not: Callable[[Settings], str] = lambda _: "") -> Settings:
         """Apply exactly these edits to the file. Returns the new settings.
 
         The file is replaced atomically and keeps its mode and owner. Raises ConfigError if it cannot be
-        changed or would be invalid afterwards."""
+        changed, if `why_not` objects to its present settings, or if it would be invalid afterwards."""
         path = self.path.resolve()  # a link itself stays
         try:
             with _alone(path.parent):
-                return self._change(path, edits)
+                return self._change(path, edits, why_not)
         except OSError as error:
             raise self._refused(
                 f"cannot be written: {error.strerror or error}; the node needs to write in {path.parent}"
             ) from None
 
-    def _change(self, path: Path, edits: Sequence[AnyEdit]) -> Settings:
+    def _change(self, path: Path, edits: Sequence[AnyEdit], why_not: Callable[[Settings], str]) -> Settings:
         from trio_dynomite.config.rewriting import rewritten  # slow to import, and rarely needed
 
         before, data = self.load(), path.read_bytes()
+        if reason := why_not(before):
+            raise self._refused(reason)
         encoding = encoding_of(data)
         try:
             new = rewritten(data.decode(encoding), edits)

@@ -12,7 +12,7 @@ from attrs import define, evolve, field
 from trio_dynomite import descriptors
 from trio_dynomite.config import Settings
 from trio_dynomite.config.changes import Change
-from trio_dynomite.config.edits import AnyEdit
+from trio_dynomite.config.edits import ACCESS, AnyEdit
 from trio_dynomite.config.file import ConfigFile
 from trio_dynomite.errors import ConfigError
 from trio_dynomite.logs import get_logger
@@ -20,10 +20,14 @@ from trio_dynomite.node.process import NodeProcess
 from trio_dynomite.protocol.replies import OK, error, simple
 from trio_dynomite.server.answers.config import rewrite
 from trio_dynomite.server.answers.config.parameters import parameters
-from trio_dynomite.server.answers.config.reload import put_in_force
+from trio_dynomite.server.answers.config.reload import PARAMETERS, put_in_force
 from trio_dynomite.wording import quoted_value
 
 log = get_logger()
+_UNREADABLE = (
+    "it has a mistake, or cannot be read: the old settings and passwords stay, and the node would not"
+    " start again"
+)
 
 
 @define(eq=False)
@@ -41,7 +45,7 @@ class Reload:
     node: NodeProcess | None = None
     """The node's latest run."""
     _failure: str = field(default="", init=False)
-    """Why the file was refused the last time."""
+    """Why the file, or a part of it, was refused the last time."""
     _has_begun: trio.Event = field(factory=trio.Event, init=False)
     """Set by the next run."""
     _at_start: Mapping[str, bytes] = field(factory=dict, init=False)
@@ -69,7 +73,7 @@ class Reload:
             settings = await trio.to_thread.run_sync(self._read, abandon_on_cancel=True)
         except ConfigError as mistake:
             log.error("configuration not read again: all stays as it is", reason=str(mistake))
-            self._failure = "it has a mistake, or cannot be read"  # the details may quote a secret
+            self._failure = _UNREADABLE  # the details may quote a secret
             return
         self._failure = ""
         while self.node is not None and self.node.hub.is_closed:
@@ -82,6 +86,9 @@ class Reload:
                 self.node.certificates.wake.set()
             server = self.node.server
             self.node.hub.turn(lambda: outcomes.extend(put_in_force(server, before, settings)))
+        if refused := [change.setting for change, why in outcomes if why and change.setting in PARAMETERS]:
+            self.settings = _with(settings, before, refused)  # so that the next SIGHUP tries again
+            self._failure = f"the old value stays for {', '.join(refused)}"
         log.info("configuration read again", changes=len(outcomes))
         for change, why in outcomes:
             shown = {} if change.is_secret else {"before": _shown(change.before), "now": _shown(change.now)}
@@ -117,8 +124,16 @@ class Reload:
         done: Callable[[bytes], None],
     ) -> None:
         names = list(dict.fromkeys(edit.setting for edit in edits))
+
+        def why_not(found: Settings) -> str:
+            """Afterwards, the file's users count as read. So an edit of them would never take effect."""
+            if not any([name.startswith(ACCESS) for name in names]):
+                return ""
+            are_news = trio.from_thread.run_sync(node.server.users.are_news, found.access.definitions)
+            return "its users or requirepass were edited: send SIGHUP first" if are_news else ""
+
         try:
-            now = await trio.to_thread.run_sync(file.change, edits, abandon_on_cancel=True)
+            now = await trio.to_thread.run_sync(file.change, edits, why_not, abandon_on_cancel=True)
         except ConfigError as mistake:
             reply = _refusal("; ".join(map(str, mistake.problems)))
         except Exception:  # a mistake of ours, which must not end the node

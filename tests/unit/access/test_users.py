@@ -139,6 +139,27 @@ def test_names_have_no_spaces(name: bytes) -> None:
         Users().change(name, [], 1)
 
 
+def test_user_limit_does_not_hold_up_a_changed_file() -> None:
+    users = Users(most=2)
+    users.change(b"ann", [b"on"], 1)
+    users.reconfigure([(b"bob", [b"on"]), (b"default", [b"on", b">secret"])], 2)
+    assert users.find(b"bob") is not None
+    assert not users.is_open
+
+
+def test_file_is_news_unless_a_node_has_read_or_written_it() -> None:
+    old, new = [(b"ann", [b"on", b">old"])], [(b"ann", [b"on", b">new"])]
+    users, others = Users(), Users()
+    users.configure(old)
+    others.configure(old)
+    users.serve_from(0)
+    assert [users.are_news(file) for file in (old, new, [])] == [False, True, True]
+    others.reconfigure(new, 1)
+    users.merge(others.changes())
+    users.change(b"ann", [b"off"], 2)
+    assert [users.are_news(file) for file in (old, new, [])] == [False, False, True]
+
+
 def test_user_limit_refuses_local_users_but_not_replicated_ones() -> None:
     users, others = Users(most=2), Users()
     users.change(b"ann", [b"on"], 1)

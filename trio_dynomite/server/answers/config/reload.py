@@ -13,7 +13,6 @@ from attrs import evolve, frozen
 
 from trio_dynomite.config import units
 from trio_dynomite.config.changes import Change, changes
-from trio_dynomite.errors import CommandError
 from trio_dynomite.server.answers.config.parameters import prepare
 from trio_dynomite.server.permission import after_change
 
@@ -58,10 +57,10 @@ PARAMETERS: Mapping[str, Parameter] = {
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
     outcomes = []
-    access = _change_access(server, before.access, now.access)
+    _change_access(server, before.access, now.access)
     for change in changes(before, now):
         if change.setting in _ACCESS:
-            why = access
+            why = ""
         elif change.setting in _ADMIN:
             _, _, name = change.setting.partition(".")
             admin = evolve(server.settings.admin, **{name: change.now})
@@ -83,14 +82,8 @@ def _set_parameter(server: Server, change: Change) -> str:
     return ""
 
 
-def _change_access(server: Server, before: Access, now: Access) -> str:
-    """Apply the file's users if they have changed, and return why that failed, or ""."""
-    if before.definitions == now.definitions:
-        return ""
-    try:
-        changed = server.users.reconfigure(now.definitions, server.engine.keyspace.clock.next())
-    except CommandError as why:
-        return str(why)
-    after_change(server, changed)
-    server.share_users(lambda: None)
-    return ""
+def _change_access(server: Server, before: Access, now: Access) -> None:
+    """Apply the file's users if they have changed."""
+    if before.definitions != now.definitions:
+        after_change(server, server.users.reconfigure(now.definitions, server.engine.keyspace.clock.next()))
+        server.share_users(lambda: None)
