@@ -91,6 +91,25 @@ def test_a_read_that_a_write_has_overtaken_is_dropped(has_core: bool, words: str
     assert replies == [expected]
 
 
+def test_a_key_that_is_named_twice_is_not_fetched_once_it_is_here(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """The fetch would not notice a write to the record in memory."""
+    simulation = a_cluster([1], has_core)
+    simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"old")
+    store = store_of(simulation)
+    store._book.forget()
+    monkeypatch.setattr(slow_disk.SlowDisk, "peek", lambda disk, name: (True, store.disk.database.get(name)))
+    assert not store.when_here([b"k", b"cold", b"k"], lambda: None)
+    store.commit()
+
+    simulation.ask(HOME, Level.DC_ONE, b"SET", b"k", b"new")
+    store._book.cache.clear()
+    simulation.run_for(2 * READ_S)
+
+    assert simulation.ask(HOME, Level.DC_ONE, b"GET", b"k") == b"$3\r\nnew\r\n"
+
+
 @pytest.fixture
 def waited_for(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
     """The keys of bodies that a turn has read before a thread did."""

@@ -90,6 +90,7 @@ class Fetcher:
         if missing and (self._served or self.headers.pending):
             served, pending = set(self._served), self.headers.pending
             missing = [name for name in missing if name not in served and name not in pending]
+        missing = [*dict.fromkeys(missing)]  # or a name could be both filled in and wanted
         if values := self._look(waiter, missing):
             self._fill(missing[: len(values)], values)
         return not waiter.batches
