@@ -4,7 +4,7 @@
 
 `strings` and `collections` have ten times as much data as RocksDB's cache, and need `kvrocks` on the PATH.
 The operating system may cache the files. `quorum` has three racks at DC_QUORUM, beside a redis-server with an
-append-only file. `slow` delays each read of a table by 1 ms, and needs a C compiler.
+append-only file. `slow` and `ranges` delay each read of a table by 1 ms, and need a C compiler.
 """
 
 import argparse
@@ -16,7 +16,9 @@ import tempfile
 import threading
 import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from itertools import product
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from itertools import chain, product
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -36,7 +38,7 @@ from trio_dynomite.testing.local import LocalCluster
 
 Draw = Callable[[Random], Words]
 _CACHE_MIB, _STRINGS, _HASHES, _BOARDS, _HOT_KEYS = 16, 320_000, 32_000, 1000, 20_000
-_IN_FLIGHT = 16
+_IN_FLIGHT, _RANGED, _CURSOR_BITS = 16, 1000, 44
 _NOISE = Random(1).randbytes(1 << 19).hex()
 _SLOW_READS = """
 #define _GNU_SOURCE
@@ -211,27 +213,93 @@ def slow(options: argparse.Namespace) -> None:
         "ZSCORE": lambda rng: ("ZSCORE", "board", str(rng.randrange(count // 4))),
         "LPOP": lambda rng: ("LPOP", "queue"),
     }
+    with _slow_node(options.scale, chain(_large(count // 4), _strings(count))) as (node, _):
+        for (name, draw), seed in product(draws.items(), range(options.rounds)):
+            load = _load(draw, Site([node.port]), 1, 10_000, seed)
+            before_s = cpu_s(node.pid)
+            with _pinging(node.port) as waits:
+                rate = load.run((), 10_000).rps
+            cpu_us, wait_ms = (cpu_s(node.pid) - before_s) * 100, statistics.median(waits) * 1000
+            print(f"  {name:8} {rate:.0f} a second, {cpu_us:.0f} µs each; a PING waits {wait_ms:.1f} ms")
+
+
+def _ranged(count: int) -> Iterator[Words]:
+    rng = Random(2)
+    for number, first in product(range(count), range(0, _RANGED, 20)):
+        places = [str(at) for at in range(first + 1, first + 21)]
+        yield ("HSET", f"h{number}", *[word for at in places for word in (at, _value(rng))])
+        yield ("ZADD", f"z{number}", *[word for at in places for word in (at, _value(rng))])
+        yield from [("XADD", f"x{number}", at, "field", _value(rng)) for at in places]
+
+
+def ranges(options: argparse.Namespace) -> None:
+    """Clients read ranges of keys and of elements, from the slow disk and then from the system's cache."""
+    count = int(_STRINGS * options.scale) // (4 * _RANGED)
+    script = "return redis.call('HGET', KEYS[1], ARGV[1])"
+
+    def of(letter: str, rng: Random) -> str:
+        return f"{letter}{rng.randrange(count)}"
+
+    draws: dict[str, tuple[Draw, int, int]] = {  # with the number of clients, and of requests for each
+        "SCAN": (lambda rng: ("SCAN", str(rng.getrandbits(_CURSOR_BITS)), "COUNT", "1000"), 1, 50),
+        "KEYS": (lambda rng: ("KEYS", "none*"), 1, 1),
+        "HGETALL": (lambda rng: ("HGETALL", of("h", rng)), 4, 20),
+        "HSCAN": (lambda rng: ("HSCAN", of("h", rng), str(rng.getrandbits(48))), 20, 50),
+        "ZRANGE": (
+            lambda rng: (
+                "ZRANGEBYSCORE",
+                of("z", rng),
+                str(rng.randrange(_RANGED)),
+                "inf",
+                "LIMIT",
+                "0",
+                "10",
+            ),
+            20,
+            50,
+        ),
+        "XRANGE": (
+            lambda rng: ("XRANGE", of("x", rng), str(rng.randrange(_RANGED)), "+", "COUNT", "10"),
+            20,
+            50,
+        ),
+        "EVAL": (lambda rng: ("EVAL", script, "1", of("h", rng), str(rng.randrange(_RANGED))), 20, 50),
+    }
+    data = chain(_ranged(count), _strings(int(_STRINGS * options.scale)))
+    with _slow_node(options.scale, data) as (node, switch):
+
+        def send(draw: Draw, requests: int, seed: int) -> None:
+            with Client(node.port, timeout_s=600) as client:
+                for rng in [Random(seed)] * requests:
+                    client.call(*draw(rng))
+
+        for disk in ("slow", "cached"):
+            for name, (draw, clients, requests) in draws.items():
+                began_s, before_s = time.perf_counter(), cpu_s(node.pid)
+                with _pinging(node.port) as waits, ThreadPoolExecutor(clients) as pool:
+                    list(pool.map(partial(send, draw, requests), range(clients)))
+                each_ms = 1000 / (clients * requests)
+                print(
+                    f"  {disk:6} {name:8} {(time.perf_counter() - began_s) * each_ms:8.2f} ms, "
+                    f"CPU {(cpu_s(node.pid) - before_s) * each_ms:7.2f} ms; "
+                    f"a PING waits {statistics.median(waits) * 1000:.1f} ms, at most {max(waits) * 1000:.0f}"
+                )
+            switch.unlink(missing_ok=True)
+
+
+@contextlib.contextmanager
+def _slow_node(scale: float, data: Iterable[Words]) -> Iterator[tuple[Any, Path]]:
+    """A node with data, and the file that makes its disk slow while it exists."""
     with tempfile.TemporaryDirectory() as folder:
         library, switch = Path(folder, "slow.so"), Path(folder, "slow")
         compiler = ["cc", "-shared", "-fPIC", "-o", str(library), "-x", "c", "-", "-ldl"]
         subprocess.run(compiler, input=_SLOW_READS, text=True, check=True)
-        with (
-            patch.dict(os.environ, LD_PRELOAD=str(library), SLOW_WHILE=str(switch)),
-            _node(options.scale) as node,
-        ):
-            site = Site([node.port])
-            site.fill(_large(count // 4))
-            site.fill(_strings(count))
+        with patch.dict(os.environ, LD_PRELOAD=str(library), SLOW_WHILE=str(switch)), _node(scale) as node:
+            Site([node.port]).fill(data)
             wait_quiet(node.pid)
             switch.touch()
-            for (name, draw), seed in product(draws.items(), range(options.rounds)):
-                load = _load(draw, site, 1, 10_000, seed)
-                before_s = cpu_s(node.pid)
-                with _pinging(node.port) as waits:
-                    rate = load.run((), 10_000).rps
-                cpu_us, wait_ms = (cpu_s(node.pid) - before_s) * 100, statistics.median(waits) * 1000
-                print(f"  {name:8} {rate:.0f} a second, {cpu_us:.0f} µs each; a PING waits {wait_ms:.1f} ms")
-            switch.unlink()
+            yield node, switch
+            switch.unlink(missing_ok=True)
 
 
 @contextlib.contextmanager
@@ -256,7 +324,7 @@ def _pinging(port: int) -> Iterator[list[float]]:
         thread.join()
 
 
-LOADS = {load.__name__: load for load in (strings, collections, quorum, slow)}
+LOADS = {load.__name__: load for load in (strings, collections, quorum, slow, ranges)}
 
 
 def main() -> None:

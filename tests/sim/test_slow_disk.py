@@ -1,5 +1,6 @@
 """A node on RocksDB serves others while a client waits for the disk, with the native core and without."""
 
+from collections.abc import Iterable, Iterator
 from math import inf
 from typing import Any
 from unittest.mock import Mock
@@ -15,8 +16,9 @@ from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import ENGINES, Level
 from trio_dynomite.protocol.messages import Gap
 from trio_dynomite.storage.rocksdb import sequence
-from trio_dynomite.storage.rocksdb.disk import Area, Disk
+from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Batch, Fetcher
+from trio_dynomite.storage.rocksdb.records import RECORDS
 from trio_dynomite.storage.rocksdb.shelf import BODIES
 from trio_dynomite.storage.rocksdb.store import RocksStore
 from trio_dynomite.storage.verify import Verifier
@@ -399,3 +401,122 @@ def test_writes_go_on_at_the_rate_that_rocksdb_allows(
         assert replies == []
         simulation.run_for(0.27)
         assert replies == [expected]
+
+
+@pytest.fixture
+def unread(monkeypatch: pytest.MonkeyPatch) -> list[bytes]:
+    """The keys that a walk has found before they were read ahead. Every step of that waits."""
+    found: list[bytes] = []
+    cached: set[tuple[Disk, bytes]] = set()
+    read_ahead, pairs = Disk.read_ahead, Disk.pairs
+
+    def note_ahead(disk: Disk, ranges: Iterable[Range], room: int) -> Iterator[None]:
+        ranges = list(ranges)
+        yield from read_ahead(disk, ranges, room)
+        for lower, upper, limit, reverse in ranges:
+            cached.update([(disk, key) for key, _ in pairs(disk, lower, upper, limit, reverse=reverse)])
+
+    def note_walk(disk: Disk, *range_: Any, **options: Any) -> Any:
+        walked = pairs(disk, *range_, **options)
+        found.extend([key for key, _ in walked if key[:1] in (BODIES, RECORDS) and (disk, key) not in cached])
+        return walked
+
+    monkeypatch.setattr(slow_disk, "_WAITS", 1)
+    monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
+    monkeypatch.setattr(Disk, "read_ahead", note_ahead)
+    monkeypatch.setattr(Disk, "pairs", note_walk)
+    return found
+
+
+@pytest.mark.parametrize("words", ["KEYS k*", "SCAN 0 COUNT 1000", "RANDOMKEY", "FLUSHDB"])
+def test_a_listing_reads_ahead_while_others_are_served(
+    has_core: bool, unread: list[bytes], words: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(slow_disk, "_TURN_S", 0.005)
+    monkeypatch.setattr("trio_dynomite.coordinator.all_keys.survey._LISTED_A_TURN", 1)
+    simulation, keys = a_cluster([1], has_core), {b"k%d" % number for number in range(100)}
+    sent(simulation, *[f"SET {key.decode()} v" for key in keys], "SELECT 1", "SET other v")
+    simulation.run_for(1)
+
+    listed, other = sent(simulation, words), sent(simulation, "GET k1")
+    simulation.run_for(0.004)
+    assert (listed, other) == ([], [b"v"])
+
+    simulation.run_for(10)
+    (reply,) = listed
+    if isinstance(reply, list):
+        assert set(reply[1] if words.startswith("SCAN") else reply) == keys
+    else:
+        assert reply in {*keys, b"OK"}
+    assert unread == []
+
+
+@pytest.mark.parametrize("work", ["repair", "sync"])
+def test_replicas_read_ahead_what_they_compare_and_copy(
+    has_core: bool, unread: list[bytes], work: str
+) -> None:
+    simulation, keys = a_cluster([1, 1], has_core), [b"{%d}%d" % divmod(number, 4) for number in range(100)]
+    fill_large(simulation, *[f"SET {key.decode()} v" for key in keys])
+    simulation.run_for(2)
+    here, there = (node.engine for node in simulation.nodes.values())
+    lost, peer = [*keys[::3], b"{t}h"], here.roster.peers[there.node.name]
+    slots = sorted({here.store.slot_of(key) for key in lost})
+    for key in lost:
+        here.store.forget(here.store.slot_of(key), key)
+    unread.clear()
+
+    if work == "repair":
+        here.repair.hurry(peer)
+    else:
+        here.roster.syncs.copy_again(peer, slots)
+    simulation.run_for(10)
+
+    assert (here.store.slot_digests(slots), unread) == (there.store.slot_digests(slots), [])
+
+
+def test_tombstones_are_found_by_reading_ahead(has_core: bool, unread: list[bytes]) -> None:
+    simulation = Simulation(layout([1, 1], repair=Repair(interval=1, tombstone_grace=1)), seed=1)
+    for node in simulation.nodes.values():
+        node.has_core = has_core
+    simulation.give_slow_disks()
+    simulation.start()
+    writes = [words for number in range(20) for words in (f"SET k{number} v", f"DEL k{number}")]
+    sent(simulation, *writes, level=Level.DC_QUORUM)
+    simulation.run_for(1)
+    stores = [store_of(simulation, name) for name in simulation.nodes]
+    assert [sum(store.dead) for store in stores] == [20, 20]
+
+    simulation.run_for(30)
+
+    assert ([sum(store.dead) for store in stores], unread) == ([0, 0], [])
+
+
+@pytest.mark.parametrize("damaged", [0, 1], ids=["asking", "answering"])
+@pytest.mark.parametrize("work", ["repair", "sync"])
+def test_a_comparison_that_meets_damage_after_its_wait_ends(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch, work: str, damaged: int
+) -> None:
+    monkeypatch.setattr(slow_disk, "_WAITS", 1)
+    monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
+    simulation = a_cluster([1, 1], has_core)
+    sent(simulation, *[f"SET {{t}}{number} v" for number in range(5)], level=Level.DC_QUORUM)
+    simulation.run_for(1)
+    here, there = (node.engine for node in simulation.nodes.values())
+    slot, peer = here.store.slot_of(b"{t}"), here.roster.peers[there.node.name]
+    here.store.forget(slot, b"{t}0")
+    disk, failures = store_of(simulation, [*simulation.nodes][damaged]).disk, []
+
+    def fail_once(*range_: Any, **options: Any) -> Any:
+        monkeypatch.delattr(disk, "pairs")
+        failures.append(range_)
+        raise UnreadableError("Corruption")
+
+    disk.pairs = fail_once  # type: ignore[method-assign]
+    for _ in range(2):
+        if work == "repair":
+            here.repair.hurry(peer)
+        else:
+            here.roster.syncs.copy_again(peer, [slot])
+        simulation.run_for(5)
+
+    assert (len(failures), b"{t}0" in here.store.records[slot]) == (1, True)

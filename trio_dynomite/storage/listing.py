@@ -75,6 +75,16 @@ class Listing(Dates):
         """Return the slots that have records."""
         return [slot for slot in slots if len(self.records[slot])]
 
+    def leading(self, slots: Iterable[int], records_max: int) -> list[int]:
+        """Return the first of some slots, up to the one with which they have more than so many records."""
+        found = []
+        for slot in slots:
+            found.append(slot)
+            records_max -= len(self.records[slot])
+            if records_max < 0:
+                break
+        return found
+
     def walk(self, slot: int) -> Iterable[tuple[bytes, Record]]:
         """Return a slot's records, for a caller that writes none meanwhile. Few of them are in memory at a
         time, if they are on disk."""

@@ -235,12 +235,13 @@ class Store(Listing):
         """Check whether storage accepts writes again. Called a few times a second."""
 
     @contextmanager
-    def beside_damage(self) -> Iterator[None]:
-        """Give up a step of background work that needs a damaged record, and report that."""
+    def beside_damage(self, give_up: Callable[[], None] = lambda: None) -> Iterator[None]:
+        """Leave a step of background work that needs a damaged record. Report that, and call `give_up`."""
         try:
             yield
         except UnreadableError as error:
             self.on_unreadable(error)
+            give_up()
 
     def figures(self) -> dict[str, object]:
         """Return the engine's fields for INFO."""
@@ -284,7 +285,7 @@ class Store(Listing):
         return True
 
     def when_open(self, slots: Sequence[int], then: Callable[[], None], *, is_full: bool = True) -> bool:
-        """Like `is_open`. If not yet, `then` is called when they can be read."""
+        """Like `is_open`, but reads a disk ahead. If not yet, `then` is called when they can be read."""
         return True
 
     def when_collectable(self, slots: Sequence[int], cutoff: int, then: Callable[[], None]) -> bool:

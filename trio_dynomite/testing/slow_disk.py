@@ -30,7 +30,8 @@ _FOLDER = "/dev/shm" if os.access("/dev/shm", os.W_OK) else None
 _TUNING = Tuning(cache=4 << 20, write_buffer=1 << 20, write_buffers=2, packed_size=120)
 _CACHES = (0, 2000, 20_000)
 _READS_S = (0.0001, 0.001, 0.001, 0.005, 0.03)
-_AT_HAND, _FAILS, _CONGESTS = 0.2, 0.01, 0.01
+_AT_HAND, _FAILS, _CONGESTS, _WAITS = 0.2, 0.01, 0.01, 0.2
+_TURN_S = 0.001
 
 
 class Owner(Protocol):
@@ -59,6 +60,7 @@ class SlowDisk(SimDisk):
     def open_store(self, make: Callable[[Partitioner], object], partitioner: Partitioner) -> RocksStore:
         """Open what the previous run has committed."""
         if self._rocks is not None:
+            self._rocks.fetcher.ranges.stop()
             self._rocks.disk.database.close()
         self._store = self._rocks = store = open_store(
             self._path,
@@ -93,3 +95,21 @@ class SlowDisk(SimDisk):
                 go_on()
 
         self.timeline.after(took_s, lambda: turn(arrive))
+
+    def has_waited(self) -> bool:
+        """As in `Pace`."""
+        return self.rng.random() < _WAITS
+
+    def resume(self) -> None:
+        """As in `Pace`."""
+        store, turn = self._rocks, self.node.run_turn()
+        assert store is not None
+
+        def read_on() -> None:
+            for go_on in store.fetcher.ranges.go_on(self):
+                go_on()
+
+        self.timeline.after(_TURN_S, lambda: turn(read_on))
+
+    def end_turn(self) -> None:
+        """As in `Reader`."""

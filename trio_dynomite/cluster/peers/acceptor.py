@@ -20,7 +20,7 @@ from trio_dynomite.cluster.peers.parts import Parts
 from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked, shorten
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.data.uses import Uses
-from trio_dynomite.errors import ProtocolError, UnreadableError
+from trio_dynomite.errors import ProtocolError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.protocol.frames import (
     FRAME_MAX,
@@ -246,26 +246,27 @@ class Acceptor:
         self._parts = parts_asked(self.roster.store, asked, self._parts)
         self._make_page(asked, self._parts)
 
-    def _make_page_late(self, asked: SyncSlots, parts: Parts) -> None:
-        try:
-            self._make_page(asked, parts)
-        except UnreadableError as error:
-            self.roster.store.on_unreadable(error)
-            self.pipe.close("a slot cannot be read from the disk")
+    def _read_late(self, step: Callable[[], None]) -> None:
+        with self.roster.store.beside_damage(lambda: self.pipe.close("a slot cannot be read from the disk")):
+            step()
 
     def _make_page(self, asked: SyncSlots, parts: Parts | None) -> None:
         peer = self.peer
         assert peer is not None
         if parts is not None and not parts.sort():
-            self.roster.turn.soon(partial(self._make_page_late, asked, parts))
+            self.roster.turn.soon(partial(self._read_late, lambda: self._make_page(asked, parts)))
             return
         making = SyncPage(
             self.roster.store, self.roster.own, asked, peer.takes_deltas, peer.compares_parts, parts
         )
         if parts is not None and asked.known[0].differing == [parts.count - 1]:
             self._parts = None
-        if self.roster.store.when_open(making.to_open(), lambda: self._send_slots(asked, making.answer())):
+
+        def send() -> None:
             self._send_slots(asked, making.answer())
+
+        if self.roster.store.when_open(making.to_open(), partial(self._read_late, send)):
+            send()
 
     def _send_slots(self, asked: SyncSlots, page: Slots) -> None:
         if self.is_closed:

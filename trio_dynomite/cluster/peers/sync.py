@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -110,25 +111,27 @@ class Sync:
             else:
                 self.roster.turn.soon(self._next)
         elif self._named:
-            named = self._named[: store.slots_at_once(self._named_a_page)]
-            if store.when_open([one.slot for one in named], lambda: self._ask_for_keys(named), is_full=False):
-                self._ask_for_keys(named)
+            named = [one.slot for one in self._named[: store.slots_at_once(self._named_a_page)]]
+            slots = store.leading(takewhile(lambda slot: slot not in self._huge, named), SYNC_PAGE_KEYS)
+            self._when_open(slots, lambda: self._ask_for_keys(slots), is_full=False)
         elif self._at and self._at >= len(self.slots):
             self.peer.silent_pages = 0
             self.on_done(self.roster.own.view_number == self._own_view)
         else:
             self._ask(self.slots[self._at : self._at + self.slots_a_page])
 
-    def _ask_for_keys(self, named: list[NamedSlot]) -> None:
-        store, known, size = self.roster.store, [], 0
-        for one in named:
-            if one.slot in self._huge:
-                break
-            known.append(known_keys(store, one))
-            size += len(store.records[one.slot])
-            if size > SYNC_PAGE_KEYS:
-                break
-        self._ask([one.slot for one in named[: len(known)]], tuple(known))
+    def _when_open(self, slots: list[int], step: Callable[[], None], *, is_full: bool = True) -> None:
+        """Take a step when these slots can be read."""
+
+        def late() -> None:
+            with self.roster.store.beside_damage(self._fail):
+                step()
+
+        if self.roster.store.when_open(slots, late, is_full=is_full):
+            step()
+
+    def _ask_for_keys(self, slots: list[int]) -> None:
+        self._ask(slots, tuple([known_keys(self.roster.store, one) for one in self._named[: len(slots)]]))
 
     def _ask(self, slots: list[int], known: tuple[KnownKeys, ...] = ()) -> None:
         was_behind = self.peer.name in self.roster.runs.were_behind
@@ -155,8 +158,7 @@ class Sync:
             return
         store = self.roster.store
         higher = [one.slot for one in page.limits if unpack(one.cutoff) > store.cutoffs[one.slot]]
-        if store.when_open(higher, lambda: self._learn_limits(page)):
-            self._learn_limits(page)
+        self._when_open(higher, lambda: self._learn_limits(page))
 
     def _learn_part(self, page: Slots, slot: int) -> None:
         floor, cutoff = (

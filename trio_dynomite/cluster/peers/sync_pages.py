@@ -23,7 +23,7 @@ from trio_dynomite.data.record import Record, digest
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.protocol.frames import PAGE_BYTES
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, SlotLimits, Slots, SyncSlots
-from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
+from trio_dynomite.storage.contract import hash_of
 from trio_dynomite.storage.sizes import LARGE_BYTES, is_divisible, weight_of_any
 
 if TYPE_CHECKING:
@@ -109,9 +109,12 @@ class SyncPage:
     """The last slot that needed no parts, its records, and their weight."""
 
     def to_open(self) -> list[int]:
-        """Return the first few slots whose records the answer needs."""
-        needed = (self.asked.slots[at] for at in self._differing() if self._needs_records(at))
-        return list(islice(needed, SLOTS_OPEN))
+        """Return the first slots whose records the answer needs, about as many as fill a page."""
+        store, asked = self.store, self.asked
+        needed = (asked.slots[at] for at in self._differing() if self._needs_records(at))
+        is_copy = not asked.known and not (self.may_name and any(asked.digests))
+        records_max = SYNC_PAGE_EFFECTS if is_copy else SYNC_PAGE_KEYS
+        return store.leading(islice(needed, store.slots_at_once(len(asked.slots))), records_max)
 
     def answer(self) -> Slots:
         """Return how the first slots differ, and this node's view of the primaries."""

@@ -34,6 +34,7 @@ from trio_dynomite.protocol.calls import (
     ComparePart,
     Repair,
     SlotDifference,
+    SlotKeys,
 )
 from trio_dynomite.protocol.frames import PAGE_BYTES, Ability
 from trio_dynomite.storage.contract import hash_of
@@ -272,14 +273,19 @@ class AntiEntropy:
     ) -> None:
         """Compare keys. First read the slots that a late member hands over: it would drop what is older than
         their cutoffs, and so would this node if that came as hints."""
-        peer, compare = acceptor.peer, partial(self._compare_keys, acceptor, call, answer, of_part)
+        peer, store = acceptor.peer, self.roster.store
+        page = call.slots[: store.slots_at_once(len(call.slots))]
+
+        def compare() -> None:
+            if store.when_open([one.slot for one in page], compare):
+                with store.beside_damage(lambda: answer(None)):
+                    self._compare_keys(acceptor, call, page, answer, of_part)
 
         def copied(is_complete: bool) -> None:
             if is_complete:
-                with self.roster.store.beside_damage():
-                    compare()
-                    return
-            answer(None)
+                compare()
+            else:
+                answer(None)
 
         is_first = not (isinstance(call, ComparePart) and call.part)
         if peer is not None and is_first and (slots := self._collected_without(peer, call)):
@@ -294,19 +300,18 @@ class AntiEntropy:
         return list(slots.difference(self.roster.replica.slots_shared_with(peer))) if slots else []
 
     def _compare_keys(
-        self, acceptor: Acceptor, call: CompareKeys, answer: Callable[[Any], None], of_part: Sums | None
+        self,
+        acceptor: Acceptor,
+        call: CompareKeys,
+        page: list[SlotKeys],
+        answer: Callable[[Any], None],
+        of_part: Sums | None,
     ) -> None:
-        """Return, for each slot, the records that differ, and the hashes of the keys that the peer should
-        send.
+        """Return, for each open slot, the records that differ, and the hashes of the keys that the peer
+        should send.
 
         The node with the lower cutoff raises it first. The answer is None while this node collects
         tombstones or builds a collection, or has not yet read the peer's records, or must read them again."""
-        page = call.slots[: self.roster.store.slots_at_once(len(call.slots))]
-        slots = [one.slot for one in page]
-        if not self.roster.store.when_open(
-            slots, partial(self._compare_keys, acceptor, call, answer, of_part)
-        ):
-            return
         answers: list[SlotDifference] = []
         room = PAGE_BYTES
         store, replica = self.roster.store, self.roster.replica
@@ -320,7 +325,7 @@ class AntiEntropy:
             answer(None)
             return
         if any([self.tombstones.was_left_out(one.slot, unpack(one.cutoff)) for one in page]):
-            self.roster.syncs.copy_again(acceptor.peer, slots)
+            self.roster.syncs.copy_again(acceptor.peer, [one.slot for one in page])
             answer(None)
             return
         replica.merge_floors([(one.slot, unpack(one.floor)) for one in page])

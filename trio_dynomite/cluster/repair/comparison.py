@@ -9,6 +9,8 @@ from __future__ import annotations
 
 import struct
 from collections.abc import Callable, Iterable, Sequence
+from functools import partial
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -19,7 +21,6 @@ from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.data.digests import digests_of, joint
 from trio_dynomite.data.effect import FIELDS
 from trio_dynomite.data.stamp import pack, unpack
-from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.calls import (
     AskMixedSlotDigests,
     AskSlotDigests,
@@ -170,11 +171,8 @@ class Comparison:
 
     def _read(self, step: Callable[[], None]) -> None:
         """Take a step that reads records. A damaged one ends the comparison."""
-        try:
+        with self.whole.roster.store.beside_damage(self._end):
             step()
-        except UnreadableError as error:
-            self.whole.roster.store.on_unreadable(error)
-            self._end()
 
     def _end(self) -> None:
         self.is_over = True
@@ -221,9 +219,10 @@ class Comparison:
         if self._parts is not None:
             self._send_part(self._parts)
             return
-        slots = self.left[-roster.store.slots_at_once(_SLOTS_A_PAGE) :]
+        last = reversed(self.left[-roster.store.slots_at_once(_SLOTS_A_PAGE) :])
+        slots = roster.store.leading(takewhile(lambda slot: slot not in self.huge, last), _KEYS_A_PAGE)
         self._is_waiting = True
-        if roster.store.when_open(slots, lambda: self._send_keys(slots), is_full=False):
+        if roster.store.when_open(slots, lambda: self._read(lambda: self._send_keys(slots)), is_full=False):
             self._send_keys(slots)
 
     def _send_part(self, parts: Parts) -> None:
@@ -244,15 +243,10 @@ class Comparison:
     def _send_keys(self, slots: list[int]) -> None:
         if self.is_over:
             return
-        store, page, size = self.whole.roster.store, [], 0
+        store = self.whole.roster.store
         form = CompareMixedKeys if self.peer.mixes_digests else CompareKeys
-        for slot in reversed(slots):
-            if slot in self.huge:
-                break
-            page.append(self._slot_keys(slot, store.digests(slot), is_mixed=form.is_mixed))
-            size += len(page[-1].digests) // 2
-            if size > _KEYS_A_PAGE:
-                break
+        page = [self._slot_keys(slot, store.digests(slot), is_mixed=form.is_mixed) for slot in slots]
+        size = sum([len(one.digests) // 2 for one in page])
         self._pace(size * (_COSTLY_KEY_BYTES if store.capabilities.is_on_disk else _KEY_BYTES))
         self._ask(form(page), self._keys)
 
@@ -270,8 +264,9 @@ class Comparison:
         if not roster.store.when_here(keys, lambda: self._keys(answer)):
             return
         roster.store.pin(keys)
-        if roster.store.when_open([part.slot for part in answer], lambda: self._learn(answer, keys)):
-            self._learn(answer, keys)
+        learn = partial(self._read, lambda: self._learn(answer, keys))
+        if roster.store.when_open([part.slot for part in answer], learn):
+            learn()
 
     def _learn(self, answer: list[SlotDifference], keys: list[bytes]) -> None:
         """Merge the answer: all records that it is about are in memory."""

@@ -72,11 +72,12 @@ def list_keys(surveyor: Surveyor, row: Row, args: list[bytes], database: int, re
     if row.name == "dbsize":
         return integer(survey.count_keys(surveyor, CountKeys(first, last, Level.DC_ONE, database)))
     if row.name == "randomkey":
-        chosen = survey.random_key(surveyor, RandomKey(first, last, Level.DC_ONE, database))
+        any_key = RandomKey(first, last, Level.DC_ONE, database)
+        chosen = survey.random_key(surveyor, any_key, survey.slots_to_list(surveyor, any_key))
         return bulk(chosen[0]) if chosen else NULL[resp]
     if row.name == "keys":
         asked = ListKeys(first, last, Level.DC_ONE, pattern_argument(args[1]), database)
-        return bulk_array(survey.list_keys(surveyor, asked))
+        return bulk_array(survey.list_keys(surveyor, asked, survey.slots_to_list(surveyor, asked)))
     place = keyspace_commands.place_of(args[1])
     pattern, count, kind = keyspace_commands.scan_options(args[2:])
     page = surveyor.scanner(Scan(first, last, Level.DC_ONE, place, count, pattern, kind, database)).page()

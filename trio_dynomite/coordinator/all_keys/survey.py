@@ -37,6 +37,7 @@ if TYPE_CHECKING:
     from trio_dynomite.turn import Turn
 
 _NO_LIST = error("ERR a node's storage cannot list the keys of one database: use FLUSHALL to delete all keys")
+_LISTED_A_TURN = 1000
 
 Answer = Callable[[Any], None]
 
@@ -83,13 +84,22 @@ def _perform(surveyor: Surveyor, survey: Survey, answer: Answer) -> None:
         _empty(surveyor, first, last, survey.level, survey.database, answer)
     elif isinstance(survey, Scan):
         _scan(surveyor, surveyor.scanner(survey), answer)
-    elif isinstance(survey, CountKeys) and _counts_ahead(surveyor, _slots(surveyor, first, last)):
+    elif isinstance(survey, ListKeys | RandomKey):
+        _Search(surveyor, survey, slots_to_list(surveyor, survey), answer).go_on()
+    elif isinstance(survey, CountKeys):
+        _count(surveyor, survey, answer)
+
+
+def _count(surveyor: Surveyor, survey: CountKeys, answer: Answer) -> None:
+    store, slots = surveyor.store, _slots(surveyor, survey.first, survey.last)
+    untallied = filter(store.uncounted, slots) if store.is_numbered else ()
+    read = sorted({*store.filled(_edges(surveyor, slots)), *untallied})
+    if _counts_ahead(surveyor, slots):
         surveyor.turn.soon(lambda: _perform(surveyor, survey, answer))
-    elif surveyor.store.when_open(
-        _to_look_at(surveyor, survey), lambda: _perform(surveyor, survey, answer), is_full=False
-    ):
+    elif store.when_open(read, lambda: _perform(surveyor, survey, answer), is_full=False):
+        found: int | bytes
         try:
-            found = _LOOKS[type(survey)](surveyor, survey)
+            found = count_keys(surveyor, survey)
         except UnreadableError as why:
             found = _unreadable(surveyor, why)
         answer(found)
@@ -149,14 +159,6 @@ def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) ->
     return surveyor.lender.when_back(route, slots, again)
 
 
-def _to_look_at(surveyor: Surveyor, survey: Survey) -> list[int]:
-    """Return the slots whose keys are read."""
-    slots = _slots(surveyor, survey.first, survey.last)
-    if isinstance(survey, CountKeys) and not surveyor.store.is_numbered:
-        return surveyor.store.filled(_edges(surveyor, slots))
-    return surveyor.store.filled(slots)
-
-
 def _edges(surveyor: Surveyor, slots: range) -> list[int]:
     """Return those slots of a stretch that may also have keys of other stretches."""
     return [] if surveyor.table.view.partitioner.ring_size == SLOTS else sorted({slots[0], slots[-1]})
@@ -189,13 +191,21 @@ def _live_names(
     return (name for name in names if store.kind_at(slot, name, now_ms))
 
 
-def list_keys(surveyor: Surveyor, survey: ListKeys) -> list[bytes]:
-    """Return the keys of a stretch that match. Its slots must be open."""
-    first, last = survey.first, survey.last
+def slots_to_list(surveyor: Surveyor, survey: ListKeys | RandomKey) -> list[int]:
+    """Return the slots of a stretch that have records, in the order in which they are read."""
+    slots, rng = (
+        surveyor.store.filled(_slots(surveyor, survey.first, survey.last)),
+        surveyor.router.keyspace.rng,
+    )
+    return slots if isinstance(survey, ListKeys) else sorted(slots, key=lambda slot: rng.random())
+
+
+def list_keys(surveyor: Surveyor, survey: ListKeys, slots: list[int]) -> list[bytes]:
+    """Return the keys that match in some open slots of a stretch."""
     return [
         key_of(name)
-        for slot in surveyor.store.filled(_slots(surveyor, first, last))
-        for name in _live_names(surveyor, slot, first, last, survey.database, survey.pattern)
+        for slot in slots
+        for name in _live_names(surveyor, slot, survey.first, survey.last, survey.database, survey.pattern)
     ]
 
 
@@ -209,12 +219,12 @@ def count_keys(surveyor: Surveyor, survey: CountKeys) -> int:
     return count + (store.count_in(database, whole, surveyor.turn.present_ms) if whole else 0)
 
 
-def random_key(surveyor: Surveyor, survey: RandomKey) -> list[bytes]:
-    """Return a random key of the stretch in a list, or an empty list."""
+def random_key(surveyor: Surveyor, survey: RandomKey, slots: list[int]) -> list[bytes]:
+    """Return a random key from the first of some open slots that has any, in a list; or an empty list."""
     first, last, store = survey.first, survey.last, surveyor.store
     rng, position = surveyor.router.keyspace.rng, surveyor.table.view.partitioner.position
-    for slot in sorted(_slots(surveyor, first, last), key=lambda slot: rng.random()):
-        names = store.names_in(survey.database, slot) if len(store.records[slot]) else []
+    for slot in slots:
+        names = store.names_in(survey.database, slot)
         while names:
             at = rng.randrange(len(names))
             names[at], names[-1] = names[-1], names[at]
@@ -263,11 +273,41 @@ def _empty(surveyor: Surveyor, first: int, last: int, level: Level, database: in
         Emptying(surveyor, store.filled(_slots(surveyor, first, last)), names, level, answer).go_on()
 
 
-_LOOKS: dict[type[Survey], Callable[..., Any]] = {
-    ListKeys: list_keys,
-    CountKeys: count_keys,
-    RandomKey: random_key,
-}
+@define(eq=False)
+class _Search:
+    """Looks for the keys that match, or for a random one, in some slots in each turn."""
+
+    surveyor: Surveyor
+    survey: ListKeys | RandomKey
+    slots: list[int]
+    answer: Answer
+    _found: list[bytes] = field(factory=list)
+    _has_begun: bool = False
+
+    def go_on(self) -> None:
+        """Read the next slots."""
+        surveyor, survey = self.surveyor, self.survey
+        if not _is_one_stretch(surveyor, survey.first, survey.last):
+            self.answer(None)
+            return
+        is_random = isinstance(survey, RandomKey)
+        # As a rule, the first slot has a random key.
+        some = surveyor.store.leading(self.slots, 0 if is_random and not self._has_begun else _LISTED_A_TURN)
+        if not surveyor.store.when_open(some, self.go_on, is_full=False):
+            return
+        try:
+            if isinstance(survey, ListKeys):
+                self._found += list_keys(surveyor, survey, some)
+            else:
+                self._found = random_key(surveyor, survey, some)
+        except UnreadableError as why:
+            self.answer(_unreadable(surveyor, why))
+            return
+        self.slots, self._has_begun = self.slots[len(some) :], True
+        if self.slots and not (is_random and self._found):
+            surveyor.turn.soon(self.go_on)
+        else:
+            self.answer(self._found)
 
 
 _A_TURN = 500
@@ -294,7 +334,7 @@ class Emptying:
         """Delete the next keys."""
         store = self.surveyor.store
         while self.slots and len(self._found) < _A_TURN:
-            opened = self.slots[: store.slots_at_once(len(self.slots))]
+            opened = store.leading(self.slots[: store.slots_at_once(len(self.slots))], _LISTED_A_TURN)
             if not store.when_open(opened, self.go_on, is_full=False):
                 return
             for slot in opened:

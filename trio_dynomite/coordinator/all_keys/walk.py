@@ -1,6 +1,6 @@
 """Walk over the ring once, for commands on all keys.
 
-The ring is cut into stretches. Each has one route, and is short enough for one turn. A replica that may
+The ring is cut into stretches. Each has one route, and is short enough for one answer. A replica that may
 answer reads surveys the stretch (`survey.py`); a flush goes to its primary. Commands that need every stretch
 divide them among several walks, which run at the same time.
 """

@@ -2,6 +2,6 @@
 
 Read in this order: `disk.py` (writing), `../codec.py` (bytes), `shelf.py` and its containers (`cells.py`,
 `order.py`, `sequence.py`, `entries.py`), `bodies.py` (large bodies), `packing.py` (small ones),
-`cache.py` and `fetching.py` (records in memory), `records.py` (one value for each key), `journal.py` and
-`summaries.py` (digests and counts), `store.py`.
+`cache.py`, `fetching.py` and `ranges.py` (what is in memory), `records.py` (one value for each key),
+`journal.py` and `summaries.py` (digests and counts), `store.py`.
 """

@@ -5,22 +5,23 @@ collected there, and `commit` writes all of them as one batch. So a killed proce
 end, never half a record. After a power loss, only what was synced is certain (`syncing.py`); syncing here
 would block the node.
 
-Traps of rocksdict 0.3.29: an iterator keeps the database locked after `close`, so none outlives a call here;
-`set_iterate_lower_bound` sets the upper bound; each `delete_range` makes the next read sort all of them
-again, so it is used for large ranges only; `items` ends at a damaged block as if nothing followed.
+Traps of rocksdict 0.3.29: an iterator keeps the database locked after `close`, so only that of `read_ahead`
+outlives a call; `set_iterate_lower_bound` sets the upper bound; each `delete_range` makes the next read sort
+all of them again, so it is used for large ranges only; `items` ends at a damaged block as if nothing
+followed.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from itertools import islice
 from math import inf
-from typing import Any
+from typing import Any, NamedTuple
 
 from rocksdict import ReadOptions, WriteBatch
 from sortedcontainers import SortedList
 
 from trio_dynomite.errors import NoRoomError, UnreadableError
-from trio_dynomite.storage.rocksdb.opening import Opened, Tuning, open_database
+from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES, Opened, Tuning, open_database
 
 Pair = tuple[bytes, bytes]
 
@@ -29,12 +30,36 @@ _UNKNOWN = b"?"
 _FEW = 64
 """With at most this many pending keys, a walk checks all of them."""
 _CHUNK_MAX, _CHUNK_BYTES = 2048, 4 << 20
+_ENTRY_BYTES, _READ_MAX = 512, 256 << 10
+"""If a walk misses RocksDB's cache, it reads so many bytes of the file for each key that it expects, up to a
+limit. A slow disk takes hardly longer for that than for one block."""
+_AT_HAND_MAX, _AT_HAND_BYTES = 8192, 1024
+"""A turn keeps about so many of the short values that it passes. Reading one again would need the table's
+filter, which a walk does not bring into the cache."""
 _RANGE_FROM = 1024
 """From this many keys on, a range is deleted as a range."""
 _HOLLOW_FROM = 50_000
 """From this many keys on, the disk space of a deleted body is freed immediately."""
 _BODY_PREFIX_BYTES = 1 + 2 + 6 + 1
 """Bytes before the container's letter in the keys of a body (`shelf.py`)."""
+
+
+class Range(NamedTuple):
+    """Up to `limit` keys from one end of lower <= key < upper."""
+
+    lower: bytes
+    upper: bytes
+    limit: int
+    reverse: bool = False
+
+
+def _options(upper: bytes, limit: int) -> ReadOptions:
+    """Return the options for reading so many keys. The caller must keep `upper` while it iterates."""
+    options = ReadOptions()
+    options.set_iterate_upper_bound(upper)
+    if limit * _ENTRY_BYTES > BLOCK_BYTES:
+        options.set_readahead_size(min(limit * _ENTRY_BYTES, _READ_MAX))
+    return options
 
 
 class Disk:
@@ -50,7 +75,7 @@ class Disk:
         self.hollow: list[tuple[bytes, bytes]] = []
         """Large deleted ranges, whose disk space is freed by compacting them (`tidying.py`)."""
         self.users = 0
-        """Threads that use the database: it must not be closed."""
+        """Threads and iterators that use the database: it must not be closed."""
         self.is_paused = False
         """Whether writers should wait for a backup, whose thread sets this."""
         self.error: str | None = None
@@ -66,7 +91,7 @@ class Disk:
         self.gone: list[bytes] = []
         """Keys to delete with the next commit."""
         self.at_hand: dict[bytes, bytes | None] = {}
-        """Some committed values that are about to be used (`fetching.py`)."""
+        """Some committed values that this turn has fetched or passed, and is about to use."""
 
     def area(self, prefix: bytes) -> "Area":
         """Return the area with this prefix. While it has pending changes, there is only one."""
@@ -134,16 +159,12 @@ class Disk:
         self.gone.clear()
 
     def _committed(self, lower: bytes, upper: bytes) -> Iterator[Pair]:
-        options = ReadOptions()
-        options.set_iterate_upper_bound(upper)
-        pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=options)
+        pairs: Iterator[Pair] = self.database.items(from_key=lower, read_opt=_options(upper, _CHUNK_MAX))
         return pairs
 
     def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
         """Return up to `limit` committed pairs from one end of a range. Raises UnreadableError."""
-        options = ReadOptions()
-        options.set_iterate_upper_bound(upper)
-        cursor, pairs = self.database.iter(options), list[Pair]()
+        cursor, pairs = self.database.iter(_options(upper, limit)), list[Pair]()
         try:
             if reverse:
                 cursor.seek_to_last()
@@ -162,7 +183,28 @@ class Disk:
             raise UnreadableError(str(why)) from None
         finally:
             del cursor  # or an exception would keep it
+        if len(self.at_hand) < _AT_HAND_MAX:
+            self.at_hand.update([pair for pair in pairs if len(pair[1]) < _AT_HAND_BYTES])
         return pairs
+
+    def read_ahead(self, ranges: Iterable[Range], room: int) -> Generator[None, None, None]:
+        """Bring up to `room` bytes of ranges into RocksDB's cache. Yield wherever it may have waited."""
+        with self.held() as database, suppress(Exception):  # their user reads again, and gets the error
+            for lower, upper, limit, reverse in ranges:
+                pairs, pause_at = (
+                    database.items(reverse, None if reverse else lower, _options(upper, limit)),
+                    room,
+                )
+                for key, value in islice(pairs, limit):
+                    room -= len(key) + len(value)
+                    if room <= 0 or key < lower:
+                        break
+                    if room < pause_at:
+                        pause_at = room - BLOCK_BYTES
+                        yield
+                if room <= 0:
+                    return
+                yield
 
     def stall_s(self) -> float:
         """Return for how long the next commit may have to wait for RocksDB's flushes or compactions.
@@ -305,7 +347,10 @@ class Area:
         lower, upper = max(lower, self.prefix), self.upper if upper is None else min(upper, self.upper)
         limit = min(first, _CHUNK_MAX)
         while pairs := self._chunk(lower, upper, limit, reverse):
+            is_last = len(pairs) < limit and not self.pending
             yield from pairs
+            if is_last:
+                return
             if reverse:
                 upper = pairs[-1][0]
             else:

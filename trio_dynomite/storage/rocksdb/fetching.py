@@ -11,7 +11,7 @@ A thread reads the names of its batch one after the other. So batches are large 
 the files in memory, and shrink to single names on a slow disk.
 """
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import Protocol
@@ -19,7 +19,8 @@ from typing import Protocol
 from attrs import define, field
 
 from trio_dynomite.storage.rocksdb.cache import Cache
-from trio_dynomite.storage.rocksdb.disk import Area, Disk
+from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
+from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
 
 _BATCH_MAX = 256
 _BATCH_S = 0.002
@@ -45,7 +46,7 @@ class Batch:
     waiters: list[_Waiter] = field(factory=list)
 
 
-class Reader(Protocol):
+class Reader(Pace, Protocol):
     """Reads from the database without holding up a turn."""
 
     def peek(self, name: bytes) -> tuple[bool, bytes | None]:
@@ -53,6 +54,9 @@ class Reader(Protocol):
 
     def read(self, batch: Batch) -> None:
         """Read a batch, and call `Fetcher.arrived` in a later turn."""
+
+    def end_turn(self) -> None:
+        """Forget how long this turn has waited."""
 
 
 @define(eq=False)
@@ -67,11 +71,21 @@ class Fetcher:
     reader: Reader | None = None
     """None: all records are read when they are used."""
     fetched: int = 0
+    ranges: Ranges = field(init=False)
     _batch_size: int = 1
     _unsent: list[Batch] = field(factory=list)
     _served: Collection[bytes] = ()
     """The names of the waiter that is being called. It waits no more, even if they have left the cache."""
     _has_asked_again: bool = False
+
+    def __attrs_post_init__(self) -> None:
+        self.ranges = Ranges(self.disk)
+
+    def when_read(self, ranges: Iterable[Range], then: Callable[[], None]) -> bool:
+        """As in `Ranges`."""
+        if self.reader is None or self.disk.error is not None:
+            return True
+        return self.ranges.when_read(ranges, then, self.reader)
 
     def when_here(
         self, names: list[bytes], then: Callable[[], None], entries: Callable[[], list[bytes]]
@@ -140,6 +154,8 @@ class Fetcher:
     def send(self) -> None:
         """Begin to read what the turn has asked for."""
         self.disk.at_hand.clear()
+        if self.reader is not None:
+            self.reader.end_turn()
         if self._unsent:
             assert self.reader is not None
             unsent, self._unsent = self._unsent, []

@@ -1,4 +1,4 @@
-"""The threads that read batches of records (`fetching.py`).
+"""The threads that read batches of records (`fetching.py`), and the pace of ranges (`ranges.py`).
 
 They are not Trio's: the hub stays in its loop for milliseconds, and would hear of a result only then. A
 socket in the hub's set wakes it instead. Of rocksdict's reads, only that of a list lets other threads run.
@@ -11,7 +11,7 @@ import socket
 import threading
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from queue import SimpleQueue
 
@@ -24,6 +24,8 @@ THREADS_MAX = 64
 """As many reads at a time keep an SSD busy."""
 _WAITS_MAX = 3
 """A batch that has slept so often has waited for the disk, and not only for Python's lock."""
+_TURN_S = 0.0005
+"""A turn may read for so long even if it waits, so that a fast disk gets several reads in it."""
 
 
 def _waits() -> int:
@@ -46,6 +48,9 @@ class Reading:
     _under_way: int = 0
     _is_rung: bool = False
     _is_closed: bool = False
+    _is_resumed: bool = False
+    _began: tuple[float, int] | None = None
+    """The time and `_waits` when this turn first asked whether it has waited."""
 
     async def run(self, watch: Callable[[Reading], None], forget: Callable[[Reading], None]) -> None:
         """Read until cancelled. `watch` adds the socket to the hub's set, and `forget` removes it."""
@@ -59,6 +64,7 @@ class Reading:
             finally:
                 forget(self)
                 self.fetcher.send()
+                self.fetcher.ranges.stop()
                 self.fetcher.reader, self._is_closed = None, True
                 for _ in self._threads:
                     self._asked.put(None)
@@ -95,22 +101,49 @@ class Reading:
             # A thread also loses time to other threads and processes, which smaller batches would not help.
             has_waited = _waits() - waits >= min(len(batch.names), _WAITS_MAX)
             self._read.append((batch, values, time.perf_counter() - began_s if has_waited else 0.0))
-            if not self._is_rung:
-                self._is_rung = True
-                self._bell[1].send(b"!")
+            self._ring()
+
+    def _ring(self) -> None:
+        if not self._is_rung:
+            self._is_rung = True
+            self._bell[1].send(b"!")
+
+    def has_waited(self) -> bool:
+        """As in `Pace`."""
+        if self._began is None:
+            self._began = time.perf_counter(), _waits()
+            return False
+        return time.perf_counter() - self._began[0] > _TURN_S and _waits() > self._began[1]
+
+    def resume(self) -> None:
+        """As in `Pace`."""
+        self._is_resumed = True
+        self._ring()
+
+    def end_turn(self) -> None:
+        """As in `Reader`."""
+        self._began = None
 
     def on_ready(self, event: int) -> None:
-        """Pass on what was read."""
+        """Pass on what was read, and read on in ranges."""
         with suppress(BlockingIOError):
             self._bell[0].recv(THREADS_MAX)
         self._is_rung = False
         for _ in range(len(self._read)):
             self._under_way -= 1
-            for go_on in self.fetcher.arrived(*self._read.popleft()):
-                try:
-                    go_on()
-                except Exception as error:
-                    self.on_error(error)
+            self._call(self.fetcher.arrived(*self._read.popleft()))
+        if self._is_resumed and self.has_waited():
+            self._ring()
+        elif self._is_resumed:
+            self._is_resumed = False
+            self._call(self.fetcher.ranges.go_on(self))
+
+    def _call(self, waiting: Iterable[Callable[[], None]]) -> None:
+        for go_on in waiting:
+            try:
+                go_on()
+            except Exception as error:
+                self.on_error(error)
 
     def close(self, reason: str = "") -> None:
         """Do nothing: `run` owns the socket."""

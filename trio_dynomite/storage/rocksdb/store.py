@@ -16,7 +16,7 @@ A start reads the journal, the tallies, the floors and the cutoffs, whatever the
 survives the end of the process in every case. `syncing.py` describes which writes survive a loss of power.
 """
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from math import inf
 from typing import ClassVar
@@ -30,13 +30,13 @@ from trio_dynomite.data.uses import Uses
 from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
-from trio_dynomite.storage.contract import SLOTS
+from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
 from trio_dynomite.storage.rocksdb.bodies import entries_of
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
-from trio_dynomite.storage.rocksdb.disk import Area, Disk
+from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Fetcher
 from trio_dynomite.storage.rocksdb.figures import Syncs, figures
 from trio_dynomite.storage.rocksdb.journal import Journal
@@ -46,6 +46,7 @@ from trio_dynomite.storage.rocksdb.records import CACHE_BYTES, HEADS, Book, Slot
 from trio_dynomite.storage.rocksdb.shelf import bodies_of
 from trio_dynomite.storage.rocksdb.upgrade import upgrade_first, upgrade_second
 from trio_dynomite.storage.store import Store
+from trio_dynomite.storage.tombstones import has_garbage
 from trio_dynomite.storage.watched import Recounting
 from trio_dynomite.wording import quoted_text, reason_of
 
@@ -57,6 +58,8 @@ _STALL_MAX_S = 0.01
 """For so long, RocksDB may delay a turn."""
 _REOPENING_TAKES = 80 << 20
 """Bytes that reopening a database needs, since it writes its log into tables."""
+_OPENED_MAX = 4 * KEYS_A_STEP
+"""A slot with more records is not read ahead, since no step uses all of it."""
 _FULL = "No space left"
 
 
@@ -84,6 +87,8 @@ class RocksStore(Store):
     """The last commit after which congestion was checked."""
     _refused_at: int = -1
     """The last commit before the newest failure that was reported."""
+    _opened: Sequence[int] = ()
+    """The slots of the waiter that is being called. It waits no more."""
     records: list[Slot] = field(init=False)
     _book: Book = field(init=False)
     _calendar: DiskExpiryIndex = field(init=False)
@@ -146,6 +151,37 @@ class RocksStore(Store):
         if not large:
             return []
         return [entry for key, use in uses if key in large for entry in entries_of(large[key], use)]
+
+    def when_open(self, slots: Sequence[int], then: Callable[[], None], *, is_full: bool = True) -> bool:
+        """As in `Store`. `is_full` includes the first elements of large bodies."""
+
+        def opened() -> None:
+            self._opened = slots
+            try:
+                then()
+            finally:
+                self._opened = ()
+
+        if slots == self._opened or not (filled := self.filled(slots)):
+            return True
+        return self.fetcher.when_read(self._ranges(filled, is_full=is_full), opened)
+
+    def _ranges(self, slots: list[int], *, is_full: bool) -> Iterator[Range]:
+        """Iterate over the ranges with the keys of these slots: one for all that are next to each other."""
+        records, runs = self.records, list[list[int]]()
+        for slot in sorted([slot for slot in slots if records[slot].size <= _OPENED_MAX]):
+            if runs and not any(records[runs[-1][1] : slot]):
+                runs[-1][1] = slot + 1
+            else:
+                runs.append([slot, slot + 1])
+        for first, end in runs:
+            yield Range(HEADS[first], HEADS[end], sum(map(len, records[first:end])))
+        for first, end in runs if is_full and self._book.next_number > 1 else ():
+            yield Range(bodies_of(first), bodies_of(end), KEYS_A_STEP)
+
+    def when_collectable(self, slots: Sequence[int], cutoff: int, then: Callable[[], None]) -> bool:
+        """As in `Store`. Only slots with tombstones are read."""
+        return self.when_open([slot for slot in slots if has_garbage(self, slot)], then)
 
     def _raise_floors(self, first: int, last: int, stamp: int) -> None:
         for slot in range(first, last + 1):
@@ -368,6 +404,7 @@ class RocksStore(Store):
 
     def close(self) -> None:
         """Write everything and close the database."""
+        self.fetcher.ranges.stop()
         self._journal.close()
         self._commit()
         self.disk.close()

@@ -74,7 +74,8 @@ class Census:
                     break
                 slots.append(slot)
                 room -= store.uncounted(slot)
-            if slots and not store.when_open(slots, self._go_on, is_full=False):
+            read = list(filter(store.uncounted, slots))
+            if read and not store.when_open(read, self._go_on, is_full=False):
                 break
             with store.beside_damage():
                 more = store.tally(slots, self.engine.turn.now_ms)

@@ -1,0 +1,71 @@
+"""Read ranges of keys ahead, a little in each turn, so that their user finds them in RocksDB's cache.
+
+A thread cannot do that: rocksdict's iterators keep Python's lock while they wait for the disk. So a turn
+reads until it has waited, and leaves the rest to later turns, in which other clients are served too. What is
+in memory already is passed without delay. The values are dropped, so writes meanwhile cannot outdate them.
+"""
+
+from collections import deque
+from collections.abc import Callable, Generator, Iterable
+from typing import Protocol
+
+from attrs import define, field
+
+from trio_dynomite.storage.rocksdb.disk import Disk, Range
+
+_SHARE = 4
+"""One user's ranges take at most this part of RocksDB's cache, or they would displace each other."""
+
+Steps = Generator[None, None, None]
+
+
+class Pace(Protocol):
+    """Divides reading among turns."""
+
+    def has_waited(self) -> bool:
+        """Whether this turn has waited for the disk long enough, since it first asked."""
+
+    def resume(self) -> None:
+        """Call `Ranges.go_on` in a later turn."""
+
+
+@define(eq=False)
+class Ranges:
+    """The users of ranges that wait for their turn."""
+
+    disk: Disk
+    _queue: deque[tuple[Steps, Callable[[], None]]] = field(factory=deque)
+
+    def when_read(self, ranges: Iterable[Range], then: Callable[[], None], pace: Pace) -> bool:
+        """Whether these ranges were read, and the turn may use them. If not, `then` is called later."""
+        steps = self.disk.read_ahead(ranges, self.disk.tuning.cache // _SHARE)
+        if not (self._queue or pace.has_waited()) and _is_done(steps, pace):
+            return True
+        if not self._queue:
+            pace.resume()
+        self._queue.append((steps, then))
+        return False
+
+    def go_on(self, pace: Pace) -> Iterable[Callable[[], None]]:
+        """Read on. Yield what must be called now; the time that it takes counts for this turn."""
+        queue = self._queue
+        for _ in range(len(queue)):
+            if _is_done(queue[0][0], pace):
+                yield queue[0][1]
+                queue.popleft()
+            else:
+                queue.rotate(-1)
+            if pace.has_waited():
+                break
+        if queue:
+            pace.resume()
+
+    def stop(self) -> None:
+        """Drop all users, because their iterators would keep the database open."""
+        while self._queue:
+            self._queue.pop()[0].close()
+
+
+def _is_done(steps: Steps, pace: Pace) -> bool:
+    """Take steps until the turn has waited. Return whether none is left."""
+    return not any(pace.has_waited() for _ in steps)
