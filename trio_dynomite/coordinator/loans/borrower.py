@@ -9,7 +9,8 @@ is returned when no request has used it for a moment.
 
 A request that lacks very many keys **collects** them a window at a time, and the first time, later requests
 pass it. That takes longer than a request may. So while its keys keep coming, the borrower says that it is
-busy, as during a long script, which extends the deadlines here and on the clients' nodes.
+busy, as during a long script, which extends the deadlines here and on the clients' nodes. It does the
+same while the trials of a script come further and further.
 """
 
 from __future__ import annotations
@@ -31,6 +32,7 @@ from trio_dynomite.coordinator.loans.copies import KEYS_MAX, SAMPLE, Copies, Dra
 from trio_dynomite.coordinator.loans.journal import Journal
 from trio_dynomite.coordinator.loans.ledger import Ledger
 from trio_dynomite.coordinator.loans.messages import WINDOW, level_on, may_write
+from trio_dynomite.coordinator.loans.search import Search, StandIns
 from trio_dynomite.coordinator.requests.internal_commands import BEHIND, COMPARE, inner_of, note_passed
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request, over_limit
 from trio_dynomite.coordinator.requests.router import ask
@@ -56,12 +58,19 @@ _TOO_MANY = error(
     f"ERR a script or transaction can borrow {KEYS_MAX} keys, and this one needs more; nothing was written."
     " Divide it into smaller ones"
 )
-_TOO_LONG = nothing_done("borrowing the keys takes too long; divide the script or transaction")
+_ADVICE = "pass the keys in KEYS, give them one hash tag, or divide the work"
+_TOO_LONG = nothing_done(f"borrowing the keys takes too long; {_ADVICE}")
+_KEEPS_FINDING = nothing_done(f"the script uses other undeclared keys each time that it runs; {_ADVICE}")
+_TRIALS_MANY = 10
+"""A request that ends after this many trials has not just waited for a lender."""
 _ROUNDS_MAX = 20
 """A request has at most so many times the timeouts of a request and a script: it may find keys forever."""
 _RECALL_S, _RECALL_CALLS = 0.1, 5
 """A recall waits this long for earlier requests, whose other keys may have no primary; or for the time of
 this many calls. A request may need three to get a key back, and must keep its others meanwhile."""
+_SEARCH_SHARE = 0.4
+"""For a script that was set back, a recall waits up to this share of the request timeout. A command may need
+two recalls, one after the other."""
 _AHEAD = 200
 """This many requests behind a trial are looked at."""
 _FORESEEN_MAX = 2
@@ -84,6 +93,8 @@ class Job(Request):
     origin_until_ms: float = inf
     """The deadline that its client has set, by that node's clock."""
     draw: Draw | None = None
+    search: Search | None = None
+    """Like `draw`, from its second trial on."""
     trials: int = 0
     foreseen: int = 0
     """Its trials behind those of earlier requests."""
@@ -150,6 +161,20 @@ class Job(Request):
         """Whether it borrows very many keys."""
         return bool(self.asked or self.missing)
 
+    def holds_on(self, keys: Iterable[bytes], since_s: float) -> bool:
+        """Whether it was set back, has had a trial since that time, and would lose one of these keys."""
+        search = self.search
+        is_finding = search is not None and search.is_set_back and search.tried_s > since_s
+        return is_finding and not self.keys.keys().isdisjoint(keys)
+
+    def stand_ins(self, ledger: Ledger) -> StandIns | None:
+        """Return those for its next run. Wrong guesses must not use up the keys that it may borrow."""
+        if self.search is None:
+            return None
+        return self.search.stand_ins(
+            partial(ledger.lacking, number=self.number), (KEYS_MAX - len(self.keys)) // 2
+        )
+
     def borrow(self, ledger: Ledger) -> list[bytes]:
         """Borrow the keys that it lacks, or begin to collect them. Return the first ones."""
         lacking = ledger.lacking(self.keys, self.number)
@@ -184,6 +209,8 @@ class Job(Request):
             self.done(_TOO_LONG)
         elif not self.is_unheard and (later_s := deadlines.extend_for_self(self, self._last_ms, turn)):
             self.deadline_s, self.is_extended = later_s, True
+        elif self.trials >= _TRIALS_MANY and self.search and self.search.is_set_back:
+            self.done(_KEEPS_FINDING)
         else:
             self.done(NOT_BORROWED)
 
@@ -346,7 +373,7 @@ class Borrower:
         queue, self._queue = deque(self._queue), []
         behind, names, collecting = set[bytes](), set[bytes](), list[Job]()
         done: list[tuple[Waiter, Level, Run]] = []
-        recall_s = max(_RECALL_S, min(_RECALL_CALLS * ledger.call_s, self.post.deadlines.patience_s / 2))
+        searching: list[Job] = []
         while queue:
             if not self._still_waits(one := queue.popleft()):
                 continue
@@ -356,10 +383,12 @@ class Borrower:
                 is_over = is_over or (one.is_collecting and self._collect(ledger, one))
                 if not is_over:
                     names.add(one.name)
+                    if one.search is not None:
+                        searching.append(one)
             else:
                 if one.only_changed:
                     one.keys, one.only_changed = dict.fromkeys(ledger.changed(one.keys)), False
-                is_due = behind.isdisjoint(one.keys) or self.router.turn.mono_s - one.since_s > recall_s
+                is_due = behind.isdisjoint(one.keys) or self._passes(ledger, one, searching)
                 is_over = is_due and ledger.give_back(one.keys, one.answer)
             if not is_over:
                 self._queue.append(one)
@@ -372,6 +401,18 @@ class Borrower:
             ledger.commit(partial(self._committed, done))
         self._window = WINDOW // (len(collecting) or 1) or 1
         ledger.call_lenders(self._numbers, Needed(behind, collecting) if collecting else behind)
+
+    def _passes(self, ledger: Ledger, recall: Recalled, searching: list[Job]) -> bool:
+        """Whether a recall has waited long enough for the earlier requests on its keys.
+
+        A script whose search depends on a hot key starts again after each recall. Once that has happened, it
+        keeps its keys for longer, while its trials go on."""
+        now_s, patience_s = self.router.turn.mono_s, self.post.deadlines.patience_s
+        recall_s = max(_RECALL_S, min(_RECALL_CALLS * ledger.call_s, patience_s / 2))
+        if (waited_s := now_s - recall.since_s) <= recall_s:
+            return False
+        is_held = any([job.holds_on(recall.keys, now_s - recall_s) for job in searching])
+        return not is_held or waited_s > _SEARCH_SHARE * patience_s
 
     def _collect(self, ledger: Ledger, job: Job) -> bool:
         """Borrow the next keys of a request that lacks very many. Return whether it is refused."""
@@ -413,14 +454,16 @@ class Borrower:
 
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
         eviction.lenders_are_full = is_full
-        is_small = known < SAMPLE.start
-        run = ledger.copies.run((row, args), job.resp, job.draw, are_lent, look_ahead, wants_sample=is_small)
+        is_small, stand_ins = known < SAMPLE.start, job.stand_ins(ledger)
+        run = ledger.copies.run(
+            (row, args), job.resp, job.draw, are_lent, look_ahead, wants_sample=is_small, stand_ins=stand_ins
+        )
         if run is None:
             run = self._run_at_earlier_time(ledger, job)
         eviction.lenders_are_full = None
         self._stay_alive(job)
         if run is None:
-            self._tried(job)
+            self._tried(job, stand_ins.depth if stand_ins else None)
             return not job.is_waiting
         if isinstance(run, bytes):
             job.done(run)
@@ -482,15 +525,21 @@ class Borrower:
             keys.update(job.keys)
             names.add(job.name)
 
-    def _tried(self, job: Job) -> None:
+    def _tried(self, job: Job, depth: int | None) -> None:
         """Count a trial. If a script finds other keys again, its time and chance become repeatable."""
         job.trials += 1
         self.load.counters.trials += 1
+        now_s = self.router.turn.mono_s
         if len(job.keys) > KEYS_MAX:
             job.done(_TOO_MANY)
         elif job.trials == 2:
             keyspace = self.router.keyspace
             job.draw = Draw(keyspace.scripts.next_time_us(keyspace.now_ms), keyspace.rng.randrange(1 << 31))
+            job.search = Search(now_s)
+        elif job.search is not None and depth is not None:
+            is_slow = now_s - job.since_s > self.post.deadlines.patience_s / 4  # most need no more time
+            if job.search.note(depth, now_s) and is_slow:
+                self.post.note_progress(job.since_s)
 
     def _committed(self, done: list[tuple[Waiter, Level, Run]], failure: bytes) -> None:
         for waiter, level, run in done:

@@ -5,6 +5,7 @@ script may use keys that it has not declared. Those that are not borrowed count 
 **trial**: it is undone, and has found the keys to borrow. Without their values it might never end, so it is
 stopped when it finds no more. It may also search until it finds a key that exists, such as the first job
 that was not deleted. So the first trial with very many keys is stopped at a **sample**, which is borrowed.
+A script that keeps finding keys gets stand-ins for them (`search.py`).
 """
 
 from __future__ import annotations
@@ -36,6 +37,7 @@ from trio_dynomite.storage.undo import Undo
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Batch
     from trio_dynomite.commands.row import Row
+    from trio_dynomite.coordinator.loans.search import StandIns
     from trio_dynomite.coordinator.routing.routes import Route
     from trio_dynomite.protocol.calls import Copy
 
@@ -124,16 +126,18 @@ class Noting(Executor):
     run: Run = field(factory=Run)
     overdue: set[bytes] = field(factory=set)
     """As in `Copies`."""
+    stand_ins: StandIns | None = None
 
     def execute(
         self, row: Row, args: list[bytes], resp: int, route: Route | None = None, batch: Batch | None = None
     ) -> bytes:
         """As for any executor."""
-        keyspace, keys = self.keyspace, row.keys(args)
+        keyspace, keys, used = self.keyspace, row.keys(args), len(self.run.keys)
         self.run.keys.update(dict.fromkeys(keys))
         if keyspace.wants_events:
             self.overdue.update([key for key in keys if is_overdue(keyspace.store, key, keyspace.now_ms)])
-        return Executor.execute(self, row, args, resp, route)
+        reply = Executor.execute(self, row, args, resp, route)
+        return self.stand_ins.reply(args, keys, used, reply) if self.stand_ins and keys else reply
 
     def note_found(self, keys: list[bytes]) -> None:
         """Note the keys that SORT's patterns lead to."""
@@ -291,6 +295,7 @@ class Copies:
         on_trial: Callable[[], None],
         *,
         wants_sample: bool = False,
+        stand_ins: StandIns | None = None,
     ) -> Run | bytes | None:
         """Run a request. If it has lacked keys, call `on_trial`, undo it and return None.
 
@@ -307,9 +312,11 @@ class Copies:
         undo.keep(row.keys(args))
         keyspace.reach = reach = Reach(set())
         with nullcontext() if draw is None else self._repeating(draw, run):
-            run.reply = self._execute(row, args, resp, Watch(run, are_lent, wants_sample).is_futile)
+            run.reply = self._execute(
+                row, args, resp, Watch(run, are_lent, wants_sample).is_futile, stand_ins
+            )
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
-        if not are_lent(run.keys):
+        if not are_lent(run.keys) or (stand_ins and stand_ins.depth is not None):
             on_trial()
             undo.roll_back()
             return None
@@ -360,13 +367,20 @@ class Copies:
         keyspace.hits = keyspace.misses = 0
         return run.keys, is_long
 
-    def _execute(self, row: Row, args: list[bytes], resp: int, is_futile: Callable[[float], bool]) -> bytes:
+    def _execute(
+        self,
+        row: Row,
+        args: list[bytes],
+        resp: int,
+        is_futile: Callable[[float], bool],
+        stand_ins: StandIns | None = None,
+    ) -> bytes:
         scripts = self._keyspace.scripts
-        scripts.is_futile = is_futile
+        scripts.is_futile, self._executor.stand_ins = is_futile, stand_ins
         try:
             return self._executor.execute(row, args, resp, self.route)
         finally:
-            scripts.is_futile = None
+            scripts.is_futile = self._executor.stand_ins = None
 
     def _report_expiries(self, run: Run) -> None:
         """Put the expiries of the keys that a request has overwritten before its events."""

@@ -1,0 +1,61 @@
+"""Scripts whose trials find one key after the other."""
+
+import pytest
+
+from tests.sim.spanning import QUORUM, Client, Cluster, started
+
+SUMS = {
+    "index": """for _, id in ipairs(redis.call('SMEMBERS', KEYS[1])) do
+        sum = sum + cjson.decode(redis.call('GET', 'job:' .. id)).n
+    end""",
+    "two kinds of values": """for id = 1, redis.call('SCARD', KEYS[1]) do
+        sum = sum + cjson.decode(redis.call('GET', 'job:' .. id)).n * redis.call('GET', 'job:' .. id .. ':n')
+    end""",
+    "until one is absent": "while redis.call('EXISTS', 'job:' .. sum + 1) == 1 do sum = sum + 1 end",
+}
+CHAIN = """local at = redis.call('GET', KEYS[1])
+for _ = 1, ARGV[1] do at = redis.call('GET', 'n' .. at) end
+return at"""
+
+
+def far_client(cluster: Cluster) -> Client:
+    return cluster.client(next(name for name in cluster.names if name != cluster.borrower), QUORUM)
+
+
+@pytest.mark.parametrize("name", SUMS)
+def test_script_that_uses_each_value_needs_few_trials(name: str) -> None:
+    cluster, ids = started([2, 2, 2]), [str(at) for at in range(1, 201)]
+    client = far_client(cluster)
+    for node in cluster.simulation.nodes.values():
+        node.front.scripts.clock = lambda: 0.0
+    client(["SADD", "ids", *ids], *[f'MSET job:{at} {{"n":1}} job:{at}:n 1' for at in ids])
+    script = f"local sum = 0 {SUMS[name]} return redis.call('INCRBY', 'total', sum)"
+
+    assert client.all(["EVAL", script, "1", "ids"], "GET total") == [200, b"200"]
+    assert cluster.count("trials") < 12
+    assert cluster.count("borrowed") < 1000
+
+
+def with_chain(delay_s: float) -> tuple[Cluster, Client]:
+    cluster = started()
+    client, network = far_client(cluster), cluster.simulation.network
+    client("SET $a 0", ["MSET", *[word for at in range(2000) for word in (f"n{at}", str(at + 1))]])
+    network.delay_min_s = network.delay_max_s = delay_s
+    return cluster, client
+
+
+def test_script_follows_a_chain_for_longer_than_a_request_may_take() -> None:
+    cluster, client = with_chain(0.02)
+    began_s, replies = cluster.simulation.timeline.now_s, client.send(["EVAL", CHAIN, "1", "$a", "70"])
+    cluster.run_until(lambda: replies, 10)
+    assert (replies, cluster.count("borrowed") < 100) == ([b"70"], True)
+    assert cluster.simulation.timeline.now_s > began_s + 4
+
+
+@pytest.mark.parametrize(("steps", "ends"), [(30, True), (90, False)])
+def test_chain_from_a_hot_key_starves_no_writer_and_ends_or_gives_advice(steps: int, ends: bool) -> None:
+    cluster, client = with_chain(0.003 if ends else 0.006)
+    replies, writer = client.send(["EVAL", CHAIN, "1", "$a", str(steps)]), cluster.client(level=QUORUM)
+    for start in range(100, 2000, 100):
+        assert replies or writer(f"SET $a {start}") == b"OK"
+    assert int(replies[0]) % 100 == steps if ends else "pass the keys in KEYS" in replies[0], replies
