@@ -11,6 +11,7 @@ from tests.sim.joining import a_node, nobody_yet, wait_serving
 from trio_dynomite.admin.draining import drain, hurry_repair, is_drained, left_behind, to_repair
 from trio_dynomite.cluster.peers.delivery import HINTS_A_FRAME
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
@@ -127,6 +128,22 @@ def test_an_unreachable_peer_is_left_behind_unless_it_has_ended(has_ended: bool)
     assert simulation.ask(here, Level.DC_ONE, b"SET", b"key", b"value") == b"+OK\r\n"
 
     assert drained(simulation, 5) == ([] if has_ended else [there])
+
+
+@pytest.mark.parametrize("racks", [[1, 1], [2]])
+@pytest.mark.parametrize("returns", [False, True])
+def test_a_peer_that_has_missed_a_change_of_functions_is_left_behind(racks: list[int], returns: bool) -> None:
+    simulation = with_keys(racks)
+    here, there = simulation.nodes
+    simulation.isolate([there])
+    replies: list[object] = []
+    Connection.open(simulation.nodes[here], Level.DC_ONE).send([[b"FUNCTION", b"FLUSH"]], [replies.append])
+    simulation.run_for(5)
+    assert replies == [b"OK"]
+    if returns:
+        simulation.network.heal()
+
+    assert drained(simulation, 20) == ([] if returns else [there])
 
 
 @pytest.mark.parametrize("has_ended", [False, True])

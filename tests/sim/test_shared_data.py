@@ -78,7 +78,24 @@ def test_change_of_functions_needs_the_level_of_writes(change: tuple[str, ...]) 
     simulation.run_for(1.0)
     assert str(load(simulation, "new")).startswith("NOREPLICAS DC_QUORUM needs 2 replicas")
     assert str(say(simulation, A, "FUNCTION", *change)).startswith("NOREPLICAS")
+    simulation.restart(B)
+    simulation.run_for(4.0)
     assert [library[1] for library in say(simulation, A, "FUNCTION", "LIST")] == [b"old"]
+
+
+@pytest.mark.parametrize("level", [Level.DC_ONE, Level.DC_QUORUM])
+@pytest.mark.parametrize("asked", ["FCALL old 0", "MULTI,FCALL old 0,EXEC", "FUNCTION LIST", "FUNCTION DUMP"])
+def test_use_of_functions_needs_the_level_of_reads(asked: str, level: Level) -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.start()
+    load(simulation, "old")
+    simulation.crash(B)
+    simulation.crash(C)
+    simulation.run_for(1.0)
+    requests, replies = [one.encode().split() for one in asked.split(",")], list[Any]()
+    Connection.open(simulation.nodes[A], level).send(requests, [replies.append] * len(requests))
+    simulation.run_for(0.1)
+    assert ("NOREPLICAS DC_QUORUM needs 2" in str(replies[-1])) is (level is Level.DC_QUORUM)
 
 
 def test_change_of_functions_that_no_peer_answers_has_an_unknown_outcome() -> None:

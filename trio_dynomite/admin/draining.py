@@ -112,9 +112,18 @@ def left_behind(engine: Engine, before_s: float = inf) -> list[str]:
 
 
 def _cut_off(engine: Engine) -> Iterator[Peer]:
-    """Yield the replicas of the routes on which all that may be running are unreachable and lack writes."""
-    for route in () if engine.roster.identity.is_durable else engine.table.routes:
-        peers = [peer for peer in route.everywhere() if peer.is_open or not _has_ended(peer)]
+    """Yield the replicas of the routes on which all that may be running are unreachable and lack writes.
+
+    Functions are on all nodes, so for them, all peers are the replicas."""
+    if engine.roster.identity.is_durable:
+        return
+    running = dict.fromkeys(
+        [one for one in engine.roster.peers.values() if one.is_open or not _has_ended(one)]
+    )
+    if all([peer.lacks_libraries for peer in running]):
+        yield from running
+    for route in engine.table.routes:
+        peers = [peer for peer in route.everywhere() if peer in running]
         behind = [peer for peer in peers if not peer.is_open and (peer.hints or peer.hints.is_incomplete)]
         if route.is_replica and behind == peers:
             yield from peers

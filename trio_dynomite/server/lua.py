@@ -38,6 +38,7 @@ from trio_dynomite.coordinator.multi_key.atomic import may_touch
 from trio_dynomite.coordinator.requests.internal_commands import AS, IN, LISTS, PROBE, RUNS_SCRIPTS
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.errors import CommandError
+from trio_dynomite.model import Level
 from trio_dynomite.native import lua_bridge
 from trio_dynomite.protocol.calls import Publish, PublishToShard
 from trio_dynomite.protocol.replies import OK, PONG, bulk, integer
@@ -51,6 +52,7 @@ if TYPE_CHECKING:
     from trio_dynomite.server.session import Session
 
 SCRIPTS = b"scripts"
+_CALLS = ("fcall", "fcall_ro")
 _NAMELESS = "NOPERM a user with limited permissions needs a name to run scripts"
 """Between nodes, the empty name stands for no limits."""
 
@@ -134,7 +136,8 @@ def _why_not_here(engine: Engine, row: Row, args: list[bytes]) -> str | None:
 
 def share(server: Server, change: Change, then: Callable[[], None]) -> None:
     """Apply a change of scripts or libraries, send it to all nodes, and call `then` when they have it."""
-    server.engine.common.send(SCRIPTS, _learn(server, change), then)
+    is_data = any([is_of_libraries(name) for name, _ in change])
+    server.engine.common.send(SCRIPTS, _learn(server, change), then, is_data=is_data)
 
 
 def _learn(server: Server, change: Change) -> Entries:
@@ -142,6 +145,21 @@ def _learn(server: Server, change: Change) -> Entries:
     stamp = server.engine.keyspace.clock.next()
     server.scripts.learn(change, stamp)
     return [[name, pack(stamp), value] for name, value in change]
+
+
+def why_outdated(session: Session) -> str | None:
+    """Return the error for a read of libraries while too few nodes are up to know their last change.
+
+    All nodes get libraries, so the replicas of any range are enough."""
+    if session.read_level is Level.DC_ONE:
+        return None
+    reasons = [route.read_shortfall[session.read_level] for route in session.server.engine.table.routes]
+    return f"NOREPLICAS {reasons[0]}" if all(reasons) else None
+
+
+def why_not_call(session: Session, row: Row, args: list[bytes]) -> str | None:
+    """Return `why_outdated` for an FCALL without keys. With keys, their route checks the level."""
+    return why_outdated(session) if row.name in _CALLS and not row.keys(args) else None
 
 
 def for_nodes(
@@ -153,6 +171,8 @@ def for_nodes(
     `shares`: all nodes get a new script from here, so that it arrives before an EVALSHA behind its EVAL."""
     if row.name not in RUNS_SCRIPTS:
         return named(row, args, database, session.server.databases.number_of)
+    if (refusal := why_not_call(session, row, args)) is not None:
+        raise CommandError(refusal)
     if shares and session.server.scripts.is_new(row.name, args):
         session.server.scripts.add(args)
     if database:
@@ -172,7 +192,7 @@ def _merge(server: Server, received: Entries) -> int:
     entries = {name: (unpack(stamp), value) for name, stamp, value in received}
     # Scripts are not passed on: a client that gets NOSCRIPT sends its script again.
     if news := {name: entries[name] for name in server.scripts.merge(entries) if is_of_libraries(name)}:
-        server.engine.common.pass_on(SCRIPTS, _packed(news))
+        server.engine.common.pass_on(SCRIPTS, _packed(news), is_data=True)
     return max([stamp for stamp, _ in entries.values()], default=0)
 
 

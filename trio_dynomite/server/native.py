@@ -46,7 +46,7 @@ from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.replies import FAILURES
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
-from trio_dynomite.server.lua import for_nodes
+from trio_dynomite.server.lua import for_nodes, why_not_call
 from trio_dynomite.server.modes import MONITORED, TIMED
 from trio_dynomite.server.paced import STREAM_BYTES, TURN_BYTES, Paced
 from trio_dynomite.storage.in_core import InCore
@@ -321,6 +321,8 @@ def _prepare(
                 return None  # it may have to go on to the borrower
             if server.scripts.is_new(row.name, args):
                 return None  # all nodes get it when it is submitted
+            if why_not_call(session, row, args):
+                return None
             is_free = session.user.is_all
             if not is_free and gate.denial(server.users, session.user, row, args, session.database):
                 return None

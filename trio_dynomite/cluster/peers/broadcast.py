@@ -132,9 +132,24 @@ class Common:
         self.broadcasts.listen(Share, self._heard)
         self.broadcasts.listen_late(AllShared, self._heard_all)
 
-    def send(self, topic: bytes, message: Entries, then: Callable[[], None] = lambda: None) -> None:
-        """Send a change to all peers that are up. `then` is called when all of them have it."""
-        self.broadcasts.send_all(Share(topic, message), lambda answers: then())
+    def send(
+        self,
+        topic: bytes,
+        message: Entries,
+        then: Callable[[], None] = lambda: None,
+        *,
+        is_data: bool = False,
+    ) -> None:
+        """Send a change to all peers that are up. `then` is called when all of them have it.
+
+        `is_data`: it is of libraries, so a node that stops must know who has missed it."""
+        self.broadcasts.send_all(Share(topic, message), lambda answers: self._sent(then, is_data=is_data))
+
+    def _sent(self, then: Callable[[], None] = lambda: None, *, is_data: bool) -> None:
+        """Note who has missed data. A peer that has not answered is not up, or gets everything anew."""
+        for peer in self.broadcasts.neighbours.peers.values():
+            peer.lacks_libraries |= is_data and not peer.is_up
+        then()
 
     def send_ahead(self, topic: bytes, message: Entries) -> None:
         """Like `send`, before the requests of this turn, which may need the change."""
@@ -142,19 +157,22 @@ class Common:
             if peer.is_up:
                 self.broadcasts.send(peer, Share(topic, message), is_ahead=True)
 
-    def pass_on(self, topic: bytes, news: Entries) -> None:
+    def pass_on(self, topic: bytes, news: Entries, *, is_data: bool = False) -> None:
         """Send what a peer has just changed here to the connected peers. The others get it with their link.
 
         Its author may not reach all of them, or may have died while it sent the change."""
         peers = [peer for peer in self.broadcasts.neighbours.awake if peer.is_open]
-        self.broadcasts.send_each(peers, Share(topic, news))
+        self.broadcasts.send_each(peers, Share(topic, news), lambda answers: self._sent(is_data=is_data))
 
     def peer_opened(self, peer: Peer) -> None:
         """Send everything to a peer that has connected."""
         send = self.broadcasts.send
         for name, topic in self.topics.items():
             send(peer, Share(name, topic.everything()))
-        send(peer, AllShared())
+        send(peer, AllShared(), partial(self._has_all, peer))
+
+    def _has_all(self, peer: Peer, answer: Any) -> None:
+        peer.lacks_libraries &= answer is LOST
 
     def _heard(self, shared: Share) -> int:
         topic = self.topics.get(shared.topic)

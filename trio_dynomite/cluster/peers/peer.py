@@ -63,6 +63,8 @@ class Peer(Contact):
     """It was a neighbour when its last link opened, and this node has completed no sync with it since."""
     has_sent_common: bool = False
     """This node has received the cluster-wide data (users, scripts) from it."""
+    lacks_libraries: bool = False
+    """It has missed a change of functions that this node has."""
     token: int = 0
     """Its view number at the last sync. It accepts this node's writes as primary while the number stays."""
     synced_view: int = 0

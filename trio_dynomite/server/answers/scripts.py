@@ -38,6 +38,8 @@ def function(session: Session, args: list[bytes]) -> bytes | None:
     engine, level = session.server.engine, session.write_level
     if session.share is not None and (reply := repeated(session.server.scripts, args)) is not None:
         return _confirmed(engine, level, reply)
+    if args[1].lower() in (b"list", b"dump") and (outdated := lua.why_outdated(session)) is not None:
+        return error(outdated)
     reply, change = function_command(session.server.scripts, args, session.resp)
     if not change:
         return reply
