@@ -57,9 +57,9 @@ cdef class Division:
     cdef int missing  # the number of parts that wait
     cdef int find(self, PyObject* route, int need) noexcept
     cdef int part(self, PyObject* route, int need) except -2
-    cdef int write(self, Client client, failure_of) except -1
+    cdef int write(self, Client client, failure_of, list errors) except -1
     cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1
-    cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of) except 0
+    cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of, list errors) except 0
 
 cdef class Bundle:
     cdef object core

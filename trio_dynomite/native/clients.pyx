@@ -99,8 +99,8 @@ cdef class Division:
             self.lists.append(PackedList())
         return at
 
-    cdef int write(self, Client client, failure_of) except -1:
-        """Write all replies in their order. Raises ValueError if a part has too few."""
+    cdef int write(self, Client client, failure_of, list errors) except -1:
+        """Write all replies in their order, and list the `errors`. Raises ValueError if a part has too few."""
         cdef Packed[PARTS_MAX] data
         cdef PackedList replies
         cdef const uint8_t* reply = NULL
@@ -111,11 +111,12 @@ cdef class Division:
             data[part] = Packed(replies.buffer.data, replies.buffer.data + replies.buffer.size)
         while at < self.order.size:
             if self.order.data[at] == SPLIT:
-                at = self._join(at + 1, data, &client.out, failure_of)
+                at = self._join(at + 1, data, &client.out, failure_of, errors)
                 continue
             if not read_bytes(&data[self.order.data[at]], &reply, &size):
                 raise ValueError(f"reply {at} of {self.order.size} is missing")
             if size and reply[0] == c"-":
+                errors.append(reply[:size])
                 self._note_error(self.order.data[at], reply, size)
             client.add_reply(reply, size)
             at += 1
@@ -128,7 +129,7 @@ cdef class Division:
             self.failure = reply[:size]
         return 0
 
-    cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of) except 0:
+    cdef size_t _join(self, size_t at, Packed* data, Buffer* out, failure_of, list errors) except 0:
         """Write the reply to a request that was split into pieces. Return where the order goes on.
 
         From `at` on, the order has: how to join, whether it writes, the number of pieces, the number of values
@@ -149,6 +150,7 @@ cdef class Division:
             if pieces[piece].at[0] == c"-":
                 replies = [pieces[key].at[:pieces[key].end - pieces[key].at] for key in range(count)]
                 failure = <bytes>failure_of(replies, order[1] != 0)
+                errors.append(failure)
                 if order[1] and failure.startswith(FAILURES):
                     self.failure = failure
                 add(out, <const char*>failure, len(failure))

@@ -729,7 +729,6 @@ cdef class Core:
                         start, data.at - start, portions[at].count
                     )
             elif replies and client.division is not None:
-                self.tallies.errors.append((replies, portions[at].count))
                 kept = PackedList()
                 kept.extend([replies] * portions[at].count)
                 client.division.lists[portions[at].part] = kept
@@ -739,7 +738,6 @@ cdef class Core:
         """Take the replies to one part of a client's requests."""
         cdef PackedList kept = PackedList()
         if client.division is not None:
-            self.tallies.errors.extend([(reply, 1) for reply in replies if reply.startswith(b"-")])
             kept.extend(replies)
             client.division.lists[part] = kept
             self._one_less(client)
@@ -756,7 +754,7 @@ cdef class Core:
         if not client.is_closed:
             if not client.out.size:
                 self.answered.append(client)
-            client.division.write(client, self.failure_of)
+            client.division.write(client, self.failure_of, self.tallies.errors)
             if client.division.failure is not None and client.item_max is None:
                 client.hand_over()
                 client.session.write_failed(client.division.kinds, client.division.failure)

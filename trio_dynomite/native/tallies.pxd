@@ -25,7 +25,7 @@ cdef class Tallies:
     cdef uint64_t received, sent  # bytes that Python has not seen
     cdef list active  # clients with requests
     cdef list slow  # the arguments for `Core.on_slow`
-    cdef list errors  # (reply, how often) of the errors for requests that had to wait
+    cdef list errors  # the errors for requests that had to wait
     cdef int64_t now_ns(self) except? -1
     cdef int count(self, Command command) except -1
     cdef int lap(self, Client client, const uint8_t* alone, size_t size) except -1

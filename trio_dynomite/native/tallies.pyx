@@ -120,8 +120,8 @@ cdef class Tallies:
         self.used = []
         return found
 
-    def take_errors(self) -> list[tuple[bytes, int]]:
-        """Return (reply, how often) of the errors for requests that had to wait."""
+    def take_errors(self) -> list[bytes]:
+        """Return the errors for requests that had to wait."""
         errors, self.errors = self.errors, []
         return errors
 

@@ -43,7 +43,6 @@ from trio_dynomite.data.databases import MARK
 from trio_dynomite.errors import CommandError
 from trio_dynomite.native import why_missing
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.replies import FAILURES
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server.core_commands import NAME_DATABASES, core_commands, is_on_keys
 from trio_dynomite.server.lua import for_nodes, why_not_call
@@ -287,9 +286,8 @@ class NativeServer:
             if name not in NAMES:  # memcached's requests are counted by command only
                 statistics.commands += count
                 statistics.native_commands += count
-        for reply, times in ran.take_errors():
-            if reply.startswith(FAILURES):
-                tallies.gave_failure(reply, times)
+        for reply in ran.take_errors():
+            tallies.answered(reply)
         for name, (calls, usec, spans) in ran.take_commands().items():
             tallies.of(shown_as(name)).add(calls, usec, spans)
             if name in NAMES:

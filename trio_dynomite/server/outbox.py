@@ -244,5 +244,7 @@ class Place:
             if reply.startswith(FAILURES):
                 self.failure = reply
                 self.session.unanswered.route = None  # now pushes on that route must wait, too
-                self.session.server.statistics.tallies.gave_failure(reply, len(promised) or self.requests)
+            if self.failure or (self.rows and b"\n-" in reply):
+                for result in elements(b"*\r\n" + reply):
+                    self.session.server.statistics.tallies.answered(result)
             self.session.touch()

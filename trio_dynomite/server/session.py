@@ -252,7 +252,7 @@ class Session(Paced):
         last: Row | None = None
         since = size_out = number = 0
         rest: list[list[bytes]] = []
-        timed_s, refused, started = server.statistics.tallies.timed_s, engine.counters.refused, perf_counter()
+        timed_s, started = server.statistics.tallies.timed_s, perf_counter()
         for number, args in enumerate(commands):
             row = row_of(args[0])
             if (
@@ -294,24 +294,26 @@ class Session(Paced):
             else:
                 out.append(reply)
             if len(reply) > _SHORT:
-                if last is not None and last.write:
-                    self._follow_write(last.write_kind, reply)
+                self._note_long_reply(reply, last)
                 if (size_out := size_out + len(reply)) > TURN_BYTES:
                     self._put_off(commands[number + 1 :])
                     break
             if self.is_closing:
                 break
         self._count_run(counts, last, number - since + (not rest), started, timed_s, commands[number])
-        self._send_replies(out, has_refusals=engine.counters.refused != refused)
+        self._send_replies(out)
         return rest
 
-    def _send_replies(self, out: list[bytes], *, has_refusals: bool) -> None:
+    def _note_long_reply(self, reply: bytes, quick: Row | None) -> None:
+        """Look for an error of the cluster in an immediate reply. `quick`: its command, if that is quick."""
+        self.server.statistics.tallies.answered(reply)
+        if quick is not None and quick.write:
+            self._follow_write(quick.write_kind, reply)
+
+    def _send_replies(self, out: list[bytes]) -> None:
         """Send the replies that were there immediately."""
         if out:
-            statistics = self.server.statistics
-            statistics.durations.answered += len(out)
-            if has_refusals:
-                statistics.tallies.look_for_failures(out)
+            self.server.statistics.durations.answered += len(out)
             self.pipe.write(out[0] if len(out) == 1 else b"".join(out))
         if self.is_closing:
             self.end()
@@ -449,6 +451,7 @@ class Session(Paced):
                 self._queue[-1].is_unheard = True
                 self._queue[-1].batch = None
                 return None
+            self.server.statistics.tallies.answered(reply)
             return b""
         return reply
 

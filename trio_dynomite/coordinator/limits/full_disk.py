@@ -179,7 +179,7 @@ class FullDisk:
         return self._misconfigured(f": {store.failure or 'it catches up'}")
 
     def _misconfigured(self, why: str) -> bytes:
-        self.counters.refused += 1  # sessions look for failures among their replies only then
+        self.counters.refused += 1
         return error(f"MISCONF {self.roster.node.name} cannot write{why}; nothing was done")
 
     def _too_large(self, row: Row, args: list[bytes], shortage: str) -> bytes | None:

@@ -141,6 +141,7 @@ def _read_or_write(session: MemcachedSession, place: Place, words: list[bytes], 
         if written is None:
             return
         place.reply = written
+        session.server.statistics.tallies.answered(written)
     session.touch()
 
 

@@ -94,7 +94,7 @@ class MemcachedSession(Paced):
         queue, engine, service = self._queue, self.server.engine, self.service
         counts: dict[bytes, int] = {}
         watch = self.server.modes and self.server.modes & (MONITORED | TIMED | LOOKING)
-        size, refused, started = 0, engine.counters.refused, perf_counter()
+        size, started = 0, perf_counter()
         for number, request in enumerate(commands):
             if (waits_for := self._must_wait_for(request)) is not None:
                 self._put_off(commands[number:], waits_for)
@@ -108,9 +108,7 @@ class MemcachedSession(Paced):
                     self._put_off(commands[number + 1 :])
                     break
                 continue
-            if engine.counters.refused != refused:
-                self.server.statistics.tallies.look_for_failures([reply])
-                refused = engine.counters.refused
+            self.server.statistics.tallies.answered(reply)
             reply = spoken(reply)
             if queue:
                 queue.append(Place(self, reply))
@@ -143,6 +141,7 @@ class MemcachedSession(Paced):
         """Run a request that wants no reply."""
         reply = self.apart(lambda: requests.ANSWERS[request.verb](self, request))
         if reply is not None:
+            self.server.statistics.tallies.answered(reply)
             return b""
         place = self._queue[-1]
         place.is_unheard = True

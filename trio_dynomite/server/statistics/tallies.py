@@ -8,7 +8,7 @@ server times each command on its own for a while, to find the slow one.
 from __future__ import annotations
 
 from collections import Counter, defaultdict
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Mapping
 from math import frexp, inf
 from typing import Protocol
 
@@ -16,6 +16,7 @@ from attrs import define, field
 
 from trio_dynomite.protocol.replies import FAILURES
 
+_FAILURES = tuple([word[1:].decode() for word in FAILURES])
 _ERRORS_MAX = 128
 """Different first words of errors that are counted; scripts may make up as many as they like."""
 
@@ -145,25 +146,23 @@ class Tallies:
     def failed(self, name: str, text: str) -> None:
         """Count a command that failed with the error `text`."""
         self.of(name).failed += 1
-        self.gave_error(text)
+        if not text.startswith(_FAILURES):  # these count when they are `answered`
+            self.gave_error(text)
 
-    def gave_error(self, text: str, count: int = 1) -> None:
+    def gave_error(self, text: str) -> None:
         """Count the error `text`."""
-        self.error_replies += count
+        self.error_replies += 1
         word = text.partition(" ")[0]
         if word in self.errors or len(self.errors) < _ERRORS_MAX:
-            self.errors[word] = self.errors.get(word, 0) + count
+            self.errors[word] = self.errors.get(word, 0) + 1
 
-    def gave_failure(self, reply: bytes, count: int = 1) -> None:
-        """Count requests that were answered with one of FAILURES."""
-        self.failures += count
-        self.gave_error(reply[1:].partition(b" ")[0].decode(), count)
+    def answered(self, reply: bytes) -> None:
+        """Count the final reply to a client's request, if it is one of FAILURES.
 
-    def look_for_failures(self, replies: Iterable[bytes]) -> None:
-        """Count those among some replies."""
-        for reply in replies:
-            if reply.startswith(FAILURES):
-                self.gave_failure(reply)
+        Whatever refuses a request, or a part of one, counts nothing itself."""
+        if reply.startswith(FAILURES):
+            self.failures += 1
+            self.gave_error(reply[1:].split(maxsplit=1)[0].decode("utf-8", "replace"))
 
     def forget_spans(self) -> None:
         """Drop the durations of calls."""
