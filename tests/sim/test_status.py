@@ -101,6 +101,29 @@ def test_full_memory_makes_keys_unwritable() -> None:
     assert 0 < metric(simulation, B, "writable_ratio") < 1
 
 
+def test_troubles_of_a_node_end_when_it_is_down() -> None:
+    simulation = started()
+    say(simulation, B, "CONFIG", "SET", "maxmemory", "1000")
+    simulation.ask(A, Level.DC_QUORUM, b"SET", b"k", b"v" * 2000)
+    seeing = observer(simulation, A)
+    trio.run(seeing.document, clock=trio.testing.MockClock(autojump_threshold=0))
+    simulation.run_for(0.1)
+    assert trio.run(seeing.document)["status"] == "critical"
+    simulation.crash(B)
+    simulation.run_for(3.0)
+    now = trio.run(seeing.document, clock=trio.testing.MockClock(autojump_threshold=0))
+    assert [problem["kind"] for problem in now["problems"]] == ["node_down"]
+
+
+def test_silent_datacenter_is_critical_in_the_metrics_too() -> None:
+    simulation = two_datacenters()
+    simulation.isolate([FAR])
+    simulation.run_for(10.0)
+    assert document(simulation)["status"] == "critical"
+    assert metric(simulation, A, 'problem{kind="keys_unavailable",severity="critical"}') == 1
+    assert metric(simulation, A, "writable_ratio") == 1
+
+
 def test_drained_node_is_a_warning() -> None:
     simulation = started()
     node = simulation.nodes[C]

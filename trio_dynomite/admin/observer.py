@@ -99,10 +99,13 @@ class Observer:
         from trio_dynomite.admin.metrics import text_of  # few nodes are asked, and it takes time to load
 
         self.turn(self.reports.look)
-        node = self.server.engine.node
-        # Each node tells of its own datacenter: whether clients of another are served is not seen from here.
-        own = [self._availability(node.datacenter).all()]
-        return text_of(self.server, self._seen({node.name: self.reports.heard[node.name].report}, own))
+        node, peers = self.server.engine.node, self.server.engine.roster.peers.values()
+        # Each node tells of its own datacenter, and of those in which no node may be left to tell.
+        telling = {node.datacenter} | {peer.node.datacenter for peer in peers if peer.is_up}
+        names = [node.datacenter, *[name for name in self._datacenters if name not in telling]]
+        datacenters = [self._availability(name).all() for name in names]
+        seen = self._seen({node.name: self.reports.heard[node.name].report}, datacenters)
+        return text_of(self.server, seen | {"datacenters": datacenters[:1]})
 
     def _owned_ratios(self) -> dict[str, float]:
         view = self.server.engine.table.view

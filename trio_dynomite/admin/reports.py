@@ -14,6 +14,7 @@ import trio
 from attrs import define, field, frozen
 
 from trio_dynomite.cluster.peers.link import LOST
+from trio_dynomite.cluster.peers.peer import Liveness
 from trio_dynomite.protocol.calls import AskReport
 from trio_dynomite.server.report.report import Report, read_report, report_of
 
@@ -72,9 +73,14 @@ class Reports:
 
     @property
     def fresh(self) -> Mapping[str, Report]:
-        """The reports that tell how things are now."""
-        since_s = self.server.engine.turn.mono_s - FRESH_S
-        return {name: heard.report for name, heard in self.heard.items() if heard.when_s >= since_s}
+        """The reports that tell how things are now. That of a node which is down does not."""
+        engine = self.server.engine
+        since_s, peers = engine.turn.mono_s - FRESH_S, engine.roster.peers
+        return {
+            name: heard.report
+            for name, heard in self.heard.items()
+            if heard.when_s >= since_s and not (name in peers and peers[name].liveness is Liveness.DOWN)
+        }
 
     def _send(self) -> None:
         """Send the requests that are due. Runs in a turn."""

@@ -13,7 +13,8 @@ Versions have no history. But the node that made one of the writes can tell in t
 A wiped node that served alone has built on none of the older versions. It and the peers that knew it can tell
 that, whoever wrote these.
 
-So the count is a sign of conflicts, not the number of lost elements.
+So the count is a sign of conflicts, not the number of lost elements. The third case is also met without a
+conflict, if another replica has carried the first write to the node that made the second.
 
 It can miss a conflict after a partition if a writer has restarted meanwhile, or if the key is written anew
 before the nodes have exchanged it. A node remembers only its last changed strings (`_PATCHED_MAX`). Without a
