@@ -12,6 +12,7 @@ from trio_dynomite.protocol.requests import Limits
 
 class Placer:
     input_max: int
+    fences: dict[Any, Any]
     def __init__(
         self,
         keyspace: Keyspace,
