@@ -35,6 +35,7 @@ class Replica(NamedTuple):
 class Peer:
     replica: Replica
     agreed = (ROUTE,)
+    is_read_in_part = False
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self.replica, name)
