@@ -8,11 +8,12 @@ import tomli
 
 from trio_dynomite.cli.migration import dynomite_yml, redis_conf
 from trio_dynomite.cli.migration.draft import Draft
-from trio_dynomite.cli.migration.redis_lines import Configuration, bytes_of, text_of
+from trio_dynomite.cli.migration.redis_lines import Configuration, text_of
 from trio_dynomite.config.load import settings_of
 from trio_dynomite.config.security import SECRET_LEAST
 from trio_dynomite.config.sources import Problem
 from trio_dynomite.errors import MigrationError
+from trio_dynomite.protocol.replies import bytes_of
 
 
 def converted(path: Path, host: str) -> Draft:

@@ -12,6 +12,7 @@ from attrs import define, field, frozen
 from trio_dynomite.config.text import encoding_of
 from trio_dynomite.errors import MigrationError, ProtocolError
 from trio_dynomite.protocol.inline import split_arguments
+from trio_dynomite.protocol.replies import bytes_of
 
 _DEPTH_MAX = 16
 
@@ -29,11 +30,6 @@ def text_of(path: Path) -> str:
     """The text of a file whose comments may be in any encoding. Raises OSError and UnicodeError."""
     data = path.read_bytes()
     return io.TextIOWrapper(io.BytesIO(data), encoding_of(data), "surrogateescape").read()
-
-
-def bytes_of(text: str) -> bytes:
-    """The bytes that a text was read from."""
-    return text.encode(errors="surrogateescape")
 
 
 def _split_at_spaces(line: bytes) -> list[bytes]:

@@ -9,9 +9,10 @@ from attrs import frozen
 from trio_dynomite.access.passwords import HASH_MARK, hashed
 from trio_dynomite.access.user import merged
 from trio_dynomite.cli.migration.draft import Draft, Setting
-from trio_dynomite.cli.migration.redis_lines import Line, bytes_of
+from trio_dynomite.cli.migration.redis_lines import Line
 from trio_dynomite.commands.table import named
 from trio_dynomite.errors import CommandError, MigrationError
+from trio_dynomite.protocol.replies import bytes_of
 
 NAMES = frozenset(["user", "requirepass", "rename-command", "enable-debug-command", "acl-pubsub-default"])
 """The settings that are converted here."""
