@@ -187,6 +187,29 @@ def test_three_replicas_decide_about_the_writes_of_two_lost_primaries(text: str)
     cluster.write(second, "INCR {t}a")
 
 
+@pytest.mark.parametrize("restarts", [False, True], ids=["stays down", "restarts empty"])
+def test_a_write_is_withdrawn_after_a_successor_that_wrote_only_for_a_moment(restarts: bool) -> None:
+    cluster = started([1] * 5)
+    simulation, (first, second, third, fourth, last) = cluster.simulation, cluster.names
+    simulation.isolate([first, last])
+    cluster.send(first, "SET {t}a 0")
+    simulation.run_for(0.02)
+    simulation.crash(first, power=True)
+    simulation.nodes[last].pause()
+    simulation.network.heal()
+    for name in (second, third, fourth):
+        simulation.reset_connections(first, name)
+    simulation.run_for(0.1)
+    cluster.write(third, "INCR {t}a")
+    simulation.run_for(2.0)
+    simulation.crash(second)
+    if restarts:
+        simulation.restart(second)
+    simulation.nodes[last].resume()
+    simulation.run_for(6.0)
+    assert cluster.ask(third, "INCR {t}a") == b":102\r\n"
+
+
 def test_a_majority_goes_on_with_the_unknown_writes_of_two_minorities() -> None:
     cluster = started([1] * 5)
     simulation, (first, second, third, fourth, fifth) = cluster.simulation, cluster.names

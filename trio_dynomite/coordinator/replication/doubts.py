@@ -284,7 +284,7 @@ class Doubts:
         silent = {peer.node.id for peer in self._judges(doubt) if peer not in verdicts}
         return any(
             [
-                silent.intersection(one.overruled_by) or (silent and one.has_copied)
+                silent.intersection(one.overruled_by) or (one.has_copied and (silent or one.has_data))
                 for one in verdicts.values()
             ]
         )

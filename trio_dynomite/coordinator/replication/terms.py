@@ -36,8 +36,7 @@ _STORED_EVERY = 100 << COUNTER_BITS
 """A clock is stored again after 100 ms: no other primary has a whole term in less."""
 
 Clocks = dict[Spans, dict[int, int]]
-"""A clock for each primary's node id. Spans of different rings overlap. Under the negative id is the clock
-at which that primary began to write in its last run."""
+"""A clock for each primary's node id. Spans of different rings overlap."""
 
 
 @define(eq=False)
@@ -48,7 +47,9 @@ class Terms:
     has_changed: bool = False
     """Whether they must be stored."""
     _written: Clocks = field(factory=dict)
+    """Under a negative id is the clock at which that primary began to write in its last run."""
     _copied: Clocks = field(factory=dict)
+    """Under a negative id is a clock at which it was certainly the primary, and no author of a late write."""
     _began: int = 0
     """A clock just before the first guarded write of this run; 0 until then."""
     _withdrawn: int = 0
@@ -57,12 +58,15 @@ class Terms:
     """With four racks or more: the author and the clock of the last guarded frame or offer."""
     _followed: dict[Route, tuple[Peer, int, int]] = field(factory=dict)
     """The primary whose frame was accepted last, with this node's and its own view number."""
+    _last_frame: dict[Route, int] = field(factory=dict)
+    """The clock of that frame."""
     _to_copy: dict[Route, Peer] = field(factory=dict)
     _copying: set[Route] = field(factory=set)
 
     def accepted(self, route: Route, primary: Peer, token: int, clock: int) -> None:
         """Note a guarded frame. After the first one of a term, copy the primary's records."""
         self._raise(self._written, route.spans, primary.node.id, clock)
+        self._last_frame[route] = clock
         if self._followed.get(route) != (term := (primary, token, primary.token)):
             self._followed[route], self._to_copy[route] = term, primary
             self.roster.turn.soon(self.tick)
@@ -140,7 +144,9 @@ class Terms:
         The author of a write that was kept late counts as primary for a lease, and may lack others."""
         if not self._is_complete(spans):
             return 0
-        return max(self.settled_on(spans), self._copied_until(spans, bool) - self.lease)
+        me = self.roster.node.id
+        certain = self._copied_until(spans, lambda primary: primary < 0 or primary == me)
+        return max(certain, self._copied_until(spans, bool) - self.lease)
 
     def overruling(self, spans: Spans, author: int, since: int) -> set[int]:
         """Return the primaries, except `author`, that have written within `spans` after this clock."""
@@ -157,7 +163,7 @@ class Terms:
 
     def has_copied(self, spans: Spans, author: int, until: int) -> bool:
         """Whether this node has copied other primaries' records of all these spans after this clock."""
-        return self._is_complete(spans) and self._copied_until(spans, author.__ne__) > until
+        return self._is_complete(spans) and self._copied_until(spans, lambda one: 0 < one != author) > until
 
     def _copied_until(self, spans: Spans, is_wanted: Callable[[int], bool]) -> int:
         copies = [
@@ -208,6 +214,7 @@ class Terms:
     def ring_changed(self) -> None:
         """Forget the routes that have ended, and the clocks that later ones have replaced."""
         self._followed = {route: term for route, term in self._followed.items() if not route.is_retired}
+        self._last_frame = {route: self._last_frame[route] for route in self._followed}
         self._received = {route: last for route, last in self._received.items() if not route.is_retired}
         self._written, self._copied = _latest(self._written), _latest(self._copied)
 
@@ -216,28 +223,32 @@ class Terms:
     def tick(self) -> None:
         """Begin the copies that are wanted.
 
-        A copy proves nothing while this node may lack writes that it has acknowledged itself."""
+        A copy proves nothing while one of the two nodes may lack writes that it has acknowledged."""
         for route, peer in list(self._to_copy.items()):
             is_free = route not in self._copying and peer.is_open and peer.has_same_ring
             if route.is_retired:
                 del self._to_copy[route]
-            elif is_free and self.roster.has_served and self.has_data(route.spans):
+            elif (
+                is_free and peer.counts_for_quorums and self.roster.has_served and self.has_data(route.spans)
+            ):
                 self._copy(route, self._to_copy.pop(route))
 
     def _copy(self, route: Route, peer: Peer) -> None:
         assert peer.link is not None
         primary = peer.node.id
         written = [
-            (spans, min(known[primary], self._now()))
+            (spans, primary, min(known[primary], self._now()))
             for part, known in self._written.items()
             if primary in known and (spans := common(part, route.spans))
         ]
+        if route in self._followed and self._followed[route][0] is peer:
+            written.append((route.spans, -primary, self._last_frame[route]))
 
         def done(complete: bool) -> None:
             self._copying.discard(route)
             if not (sync.slots_left or sync.withheld):
-                for spans, clock in written:
-                    self._raise(self._copied, spans, primary, clock)
+                for spans, whose, clock in written:
+                    self._raise(self._copied, spans, whose, clock)
                 self.has_changed = True
             else:
                 self._to_copy.setdefault(route, peer)
