@@ -451,6 +451,123 @@ def test_a_listing_reads_ahead_while_others_are_served(
     assert unread == []
 
 
+ON_RANGES: dict[str, Any] = {
+    "HGETALL {t}h": 400,
+    "HSCAN {t}h2 140000000000000 COUNT 5 NOVALUES": 2,
+    "SMEMBERS {t}s": 200,
+    "SSCAN {t}s2 0": 2,
+    "ZRANGE {t}z 0 2": 3,
+    "ZRANGE {t}z 100 101": 2,
+    "ZREVRANGE {t}z2 0 3": 4,
+    "ZRANGEBYSCORE {t}z3 (50 inf LIMIT 0 5": 5,
+    "XRANGE {t}x 20 + COUNT 70": 70,
+    "XREVRANGE {t}x2 150 - COUNT 6": 6,
+    "LRANGE {t}l 10 -10": 181,
+}
+"""With the lengths of their replies."""
+
+
+@pytest.mark.parametrize("racks", [[1], [1, 1, 1]], ids=["alone", "replicated"])
+@pytest.mark.parametrize("form", ["singly", "pipeline", "transaction"])
+def test_ranges_of_elements_are_read_ahead(
+    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch, racks: list[int], form: str
+) -> None:
+    for name, value in {"order._NEAR": 8, "order._BLOCK_MAX": 8, "sequence._AHEAD_MAX": 100}.items():
+        monkeypatch.setattr(f"trio_dynomite.storage.rocksdb.{name}", value)
+    simulation, pairs = a_cluster(racks, has_core), " ".join([f"{at} {at}" for at in range(200)])
+    streams = [f"XADD {{t}}{key} {at} f v" for key in ("x", "x2") for at in range(1, 200)]
+    fill_large(
+        simulation, f"HSET {{t}}h2 {pairs}", f"ZADD {{t}}z2 {pairs}", f"ZADD {{t}}z3 {pairs}", *streams
+    )
+    unread.clear()
+
+    requests = ["MULTI", *ON_RANGES, "EXEC"] if form == "transaction" else [*ON_RANGES]
+    replies: list[Any] = []
+    for some in [[one] for one in requests] if form == "singly" else [requests]:
+        answered = sent(simulation, *some)
+        simulation.run_for(1)
+        replies += answered
+
+    assert [*map(len, replies[-1] if form == "transaction" else replies)] == [*ON_RANGES.values()]
+    assert unread == []
+
+
+@pytest.mark.parametrize(
+    "words", ["ZRANGE {t}z 300 310", "ZCOUNT {t}z 50 (400", "ZRANGEBYSCORE {t}z 200 inf LIMIT 20 300"]
+)
+def test_a_sorted_set_with_blocks_is_read_ahead_in_part(
+    has_core: bool, unread: list[bytes], monkeypatch: pytest.MonkeyPatch, words: str
+) -> None:
+    monkeypatch.setattr("trio_dynomite.storage.rocksdb.order._BLOCK_MAX", 16)
+    simulation = a_cluster([1], has_core)
+    for first in range(0, 1000, 200):
+        sent(simulation, "ZADD {t}z " + " ".join([f"{at} {at}" for at in range(first, first + 200)]))
+    simulation.run_for(1)
+    simulation.ask(HOME, Level.DC_ONE, b"ZRANK", b"{t}z", b"500")
+    unread.clear()
+    before = counted(store_of(simulation))
+
+    replies = sent(simulation, words)
+    simulation.run_for(1)
+
+    assert (len(replies), unread) == (1, [])
+    assert counted(store_of(simulation)) - before < 1100
+
+
+@pytest.mark.parametrize("first", ["PING", "SELECT 1"])
+@pytest.mark.parametrize("key", ["KEYS[1]", "KEYS[1]..''"], ids=["declared", "computed"])
+def test_a_script_gets_the_elements_that_its_arguments_name(
+    has_core: bool, waited_for: list[bytes], first: str, key: str
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation, first)
+    waited_for.clear()
+
+    connection, replies = Connection.open(simulation.nodes[HOME], Level.DC_ONE), list[Any]()
+    for words in (first, f"EVAL return(redis.call('HGET',{key},ARGV[2])) 1 {{t}}h none 7"):
+        connection.send([words.encode().split()], [replies.append])
+        simulation.run_for(1)
+
+    assert (replies[1:], waited_for) == ([b"7"], [])
+
+
+def test_requests_without_a_forecast_take_a_turn_each(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    sent(simulation, "SCARD {t}s")
+    simulation.run_for(1)
+    monkeypatch.setattr(slow_disk, "_WAITS", 1)
+    monkeypatch.setattr(slow_disk, "_TURN_S", 0.01)
+
+    drawn = [sent(simulation, "SRANDMEMBER {t}s") for _ in range(10)]
+    simulation.run_for(0.055)
+    assert sum(map(len, drawn)) == 5
+
+    simulation.run_for(0.1)
+    assert sum(map(len, drawn)) == 10
+
+
+def test_walks_are_read_once_until_one_waits(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(slow_disk, "_WAITS", 0)
+    monkeypatch.setattr(Verifier, "step", lambda verifier, now_s: None)
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation)
+    store = store_of(simulation)
+    store.fetcher.wary = 0
+
+    def passes() -> int:
+        before = counted(store)
+        sent(simulation, "SMEMBERS {t}s")
+        simulation.run_for(1)
+        return (counted(store) - before) // 200
+
+    assert passes() == 1
+    monkeypatch.setattr(slow_disk, "_WAITS", 1)
+    assert (passes(), passes()) == (1, 2)
+
+
 @pytest.mark.parametrize("work", ["repair", "sync"])
 def test_replicas_read_ahead_what_they_compare_and_copy(
     has_core: bool, unread: list[bytes], work: str

@@ -1,15 +1,21 @@
 """The elements that commands read, if their arguments tell that (`data/uses.py`).
 
-Options may be taken for elements. The functions raise CommandError for some requests that are refused anyway.
+Options may be taken for elements, and any argument for a key. The functions raise CommandError for some
+requests that are refused anyway.
 """
 
 from collections.abc import Callable, Mapping
 
 from trio_dynomite.commands.lists.moves import mpop_arguments
 from trio_dynomite.commands.numeric import integer_argument
-from trio_dynomite.data.uses import Pop, Span, Uses
+from trio_dynomite.commands.scan_options import cursor_argument, scan_options
+from trio_dynomite.commands.sorted_sets.ranges import score_range, use_of
+from trio_dynomite.commands.streams.ids import end_argument, start_argument
+from trio_dynomite.data.uses import ALL, Guess, Ids, Places, Pop, Span, Use, Uses
 
 UsesOf = Callable[[list[bytes]], Uses]
+_WHOLE, _UNKNOWN = Places(0, ALL), Guess([])
+_GUESSES_MAX = 16
 
 
 def _elements(start: int, stop: int | None = None, step: int = 1) -> UsesOf:
@@ -33,8 +39,42 @@ def _span(first: bytes, last: bytes) -> Span:
     return Span(integer_argument(first), integer_argument(last))
 
 
+def _each(use: Use, start: int = 1, stop: int | None = None) -> UsesOf:
+    return lambda args: [(key, use) for key in args[start:stop]]
+
+
+def _scan(bare: bytes) -> UsesOf:
+    return lambda args: [(args[1], Places(cursor_argument(args[2]), scan_options(args, bare).count))]
+
+
+def _members(by: bytes = b"", *, reverse: bool | None = None) -> UsesOf:
+    return lambda args: [(args[1], use_of(args, by, reverse))]
+
+
+def _ends(*, is_lowest: bool) -> UsesOf:
+    def uses(args: list[bytes]) -> Uses:
+        count = integer_argument(args[2]) if len(args) > 2 else 1
+        return [(args[1], Span(0, count - 1) if is_lowest else Span(-count, -1))] if count > 0 else []
+
+    return uses
+
+
+def _entries(*, reverse: bool) -> UsesOf:
+    def uses(args: list[bytes]) -> Uses:
+        first, last = start_argument(args[2 + reverse]), end_argument(args[3 - reverse])
+        return [(args[1], Ids(first, last, integer_argument(args[5]) if len(args) > 5 else ALL, reverse))]
+
+    return uses
+
+
+def _script(args: list[bytes]) -> Uses:
+    end = 3 + integer_argument(args[2])
+    return _each(Guess(args[end : end + _GUESSES_MAX]), 3, end)(args)
+
+
 _BY_NAMES: dict[str, UsesOf] = {
-    "hget hexists hstrlen hsetnx hincrby hincrbyfloat sismember zscore zrank zrevrank": _elements(2, 3),
+    "hget hexists hstrlen hsetnx hincrby hincrbyfloat sismember zscore": _elements(2, 3),
+    "zrank zrevrank": lambda args: [(args[1], args[2:3]), (args[1], _UNKNOWN)],
     "hmget hdel sadd srem smismember zrem zmscore geopos geohash geodist": _elements(2),
     "hset hmset": _elements(2, None, 2),
     "hsetex": _elements(-2, 3, -2),
@@ -52,7 +92,34 @@ _BY_NAMES: dict[str, UsesOf] = {
     "lmpop": lambda args: _mpop(args, 1),
     "blmpop": lambda args: _mpop(args, 2),
     "lindex lset": lambda args: [(args[1], _span(args[2], args[2]))],
-    "lrange": lambda args: [(args[1], _span(args[2], args[3]))],
+    "lrange zremrangebyrank": lambda args: [(args[1], _span(args[2], args[3]))],
 }
-USES: Mapping[str, UsesOf] = {name: of for names, of in _BY_NAMES.items() for name in names.split()}
+_WALKS_BY_NAMES: dict[str, UsesOf] = {
+    "hscan": _scan(b"NOVALUES"),
+    "sscan": _scan(b""),
+    "zscan": _scan(b"NOSCORES"),
+    "hgetall hkeys hvals smembers sunion": _each(_WHOLE),
+    "sunionstore": _each(_WHOLE, 2),
+    "zrange": _members(),
+    "zrevrange": _members(b"BYRANK", reverse=True),
+    "zrangebyscore zremrangebyscore": _members(b"BYSCORE", reverse=False),
+    "zrevrangebyscore": _members(b"BYSCORE", reverse=True),
+    "zcount": lambda args: [(args[1], score_range(args[2], args[3]).use(0))],
+    "zpopmin": _ends(is_lowest=True),
+    "zpopmax": _ends(is_lowest=False),
+    "bzpopmin": _each(Span(0, 0), 1, -1),
+    "bzpopmax": _each(Span(-1, -1), 1, -1),
+    "xrange": _entries(reverse=False),
+    "xrevrange": _entries(reverse=True),
+    "eval evalsha eval_ro evalsha_ro fcall fcall_ro": _script,
+    "hrandfield spop srandmember zrandmember lpos lrem linsert xautoclaim xtrim": _each(_UNKNOWN, 1, 2),
+    "zrangebylex zrevrangebylex zremrangebylex zlexcount geosearch sort sort_ro dump": _each(_UNKNOWN, 1, 2),
+    "sinter sinterstore sintercard sdiff sdiffstore xread xreadgroup zmpop bzmpop copy": _each(_UNKNOWN),
+    "zunion zunionstore zinter zinterstore zintercard zdiff zdiffstore zrangestore": _each(_UNKNOWN),
+}
+USES: Mapping[str, UsesOf] = {
+    name: of for names, of in (_BY_NAMES | _WALKS_BY_NAMES).items() for name in names.split()
+}
 """By the names of the commands."""
+WALKS = frozenset(" ".join(_WALKS_BY_NAMES).split())
+"""The commands that read ranges, or anything."""

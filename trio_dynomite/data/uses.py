@@ -11,10 +11,15 @@ from trio_dynomite.data.elements import ACTS, elements_of
 
 
 class Span(NamedTuple):
-    """Indexes of a list, including both ends. Negative ones count from the right."""
+    """Indexes of a list or ranks of a sorted set, including both ends. Negative ones count from the right."""
 
     first: int
     last: int
+
+    def within(self, size: int) -> range:
+        """Return the indexes in a collection of this size."""
+        first, last = (index + size if index < 0 else index for index in self)
+        return range(min(max(first, 0), size), min(last + 1, size))
 
 
 class Pop(NamedTuple):
@@ -24,7 +29,39 @@ class Pop(NamedTuple):
     is_left: bool
 
 
-Use: TypeAlias = list[bytes] | Span | Pop
+class Places(NamedTuple):
+    """So many fields or members from the cursor of a scan on."""
+
+    cursor: int
+    number: int
+
+
+class Scores(NamedTuple):
+    """The ranks of two scores, and so many members with low <= score < high."""
+
+    low: float
+    high: float
+    number: int
+
+
+class Ids(NamedTuple):
+    """So many entries of a stream from one end of a range of ids, which includes both."""
+
+    first: int
+    last: int
+    number: int
+    reverse: bool = False
+
+
+class Guess(NamedTuple):
+    """Anything, as for a script. The words may be fields or members."""
+
+    words: list[bytes]
+
+
+ALL = 1 << 60
+"""The number for a use without a limit."""
+Use: TypeAlias = list[bytes] | Span | Pop | Places | Scores | Ids | Guess
 """A list has fields or members."""
 Uses: TypeAlias = Iterable[tuple[bytes, Use]]
 """Each with its key."""

@@ -20,6 +20,7 @@ class Core:
     is_wide: bool
     is_gated: bool
     is_congested: bool
+    is_wary: Callable[[], bool]
     when_here: Callable[[list[bytes], Callable[[], None], list[list[bytes]]], bool]
     when_writable: Callable[[Callable[[], None]], bool]
     show: Callable[[Any, bytes], None] | None

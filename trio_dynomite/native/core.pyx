@@ -33,7 +33,7 @@ from trio_dynomite.native.tallies cimport Tallies
 
 from trio_dynomite.commands.long_replies import LongReply
 from trio_dynomite.commands.row import MESSAGE, TO_STREAM
-from trio_dynomite.commands.uses import USES
+from trio_dynomite.commands.uses import USES, WALKS
 from trio_dynomite.data.shelf import is_on_disk
 
 cdef enum:  # beside `clients.Wait`
@@ -825,7 +825,11 @@ cdef inline bint _uses_elements(Core core, Request* request) except -1:
     cdef Command command = <Command>request.command
     if core.runner.cache is not None or command.native != NULL:
         return False
-    return command.form == TRANSACTION or command.row.name in USES
+    if command.form == TRANSACTION:
+        return True
+    if command.is_internal or command.row.name in WALKS:  # an internal one may wrap a script
+        return core.is_wary()
+    return command.row.name in USES
 
 
 cdef inline bint _may_fetch(Core core, Request* request, int read_level) except -1:

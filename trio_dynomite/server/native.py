@@ -382,7 +382,7 @@ def native_server(server: Server) -> NativeServer | None:
     core.script_announces = partial(of_script, engine)
     core.read_chance = 0.0 if engine.read_repair is None else engine.read_repair.chance
     native = NativeServer(core, server, Bundles(core, engine.forwarder, engine.quorums))
-    core.when_here, core.when_writable = native.when_here, store.when_writable
+    core.when_here, core.when_writable, core.is_wary = native.when_here, store.when_writable, store.is_wary
     engine.serving.bundles = native.for_groups
     engine.own.abilities |= int(Ability.ANY_GROUPS)
     return native

@@ -276,6 +276,10 @@ class Store(Listing):
         and `then` is called in a later turn. `uses` is only read if a record has its elements on disk."""
         return True
 
+    def is_wary(self) -> bool:
+        """Whether reads have waited for a disk lately. If not, `when_here` reads no ranges ahead."""
+        return False
+
     def refusal(self, keys: Iterable[bytes]) -> str | None:
         """Return why such keys cannot exist, or None."""
         return None

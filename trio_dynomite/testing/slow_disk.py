@@ -53,6 +53,7 @@ class SlowDisk(SimDisk):
     """The batches that were read."""
     _path: str = field(factory=lambda: tempfile.mkdtemp(prefix="trio-dynomite-", dir=_FOLDER))
     _rocks: RocksStore | None = None
+    _waits: int = 0
 
     def __attrs_post_init__(self) -> None:
         weakref.finalize(self, shutil.rmtree, self._path, ignore_errors=True)
@@ -98,7 +99,9 @@ class SlowDisk(SimDisk):
 
     def has_waited(self) -> bool:
         """As in `Pace`."""
-        return self.rng.random() < _WAITS
+        has_waited = self.rng.random() < _WAITS
+        self._waits += has_waited
+        return has_waited
 
     def resume(self) -> None:
         """As in `Pace`."""
@@ -111,5 +114,7 @@ class SlowDisk(SimDisk):
 
         self.timeline.after(_TURN_S, lambda: turn(read_on))
 
-    def end_turn(self) -> None:
+    def end_turn(self) -> int:
         """As in `Reader`."""
+        waits, self._waits = self._waits, 0
+        return waits

@@ -7,6 +7,7 @@ same functions parse and answer all of them (`zrangeGenericCommand` in Redis).
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from math import inf, nextafter
 
 from attrs import define, frozen
 
@@ -15,6 +16,7 @@ from trio_dynomite.commands.long_replies import LONG, long_array
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.refusals import SYNTAX
 from trio_dynomite.commands.sorted_sets.scores import bound, scored_array, scored_items
+from trio_dynomite.data.uses import ALL, Guess, Scores, Span, Use
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.replies import EMPTY_ARRAY, ZERO, bulk_array, bulks, integer
 
@@ -50,6 +52,11 @@ class ScoreRange:
         """The ranks start..stop-1 within `view`; start is not above stop."""
         start = view.below(self.low, or_at=self.low_open)
         return start, max(start, view.below(self.high, or_at=not self.high_open))
+
+    def use(self, number: int) -> Scores:
+        """What `ranks` reads, with so many members."""
+        low = nextafter(self.low, inf) if self.low_open else self.low
+        return Scores(low, self.high if self.high_open else nextafter(self.high, inf), number)
 
 
 @frozen
@@ -182,6 +189,17 @@ class _Query:
             start, stop = len(view) - stop, len(view) - start
         stop -= self.offset
         return start if self.limit < 0 else max(start, stop - self.limit), stop
+
+
+def use_of(args: list[bytes], by: bytes = b"", reverse: bool | None = None) -> Use:
+    """Return what a request like ZRANGE reads. Raises CommandError."""
+    query = _Query(by, reverse)
+    within = query.read(args, 2)
+    if isinstance(within, RankRange):
+        return Span(~within.last, ~within.first) if query.reverse else Span(within.first, within.last)
+    if isinstance(within, LexRange):
+        return Guess([])
+    return within.use(ALL if query.limit < 0 else max(query.offset, 0) + query.limit)
 
 
 def zrange(ks: Keyspace, args: list[bytes]) -> bytes:

@@ -211,11 +211,15 @@ def _transaction(ks: Any, args: list[bytes]) -> bytes:
 
 
 def uses_of(requests: Iterable[list[bytes]], database: int = 0) -> Iterator[tuple[bytes, Use]]:
-    """Iterate over the elements that requests in a database read, also within packed transactions."""
+    """Iterate over the elements that requests in a database read, also in transactions and wrappers."""
     for args in requests:
         row = TABLE.get(args[0]) or INTERNAL.get(args[0]) or find(args)
         if row is TRANSACTION:
             yield from uses_of([entry for entry in _decode(args[1])[1] if isinstance(entry, list)])
+        elif row is IN:
+            yield from uses_of([args[2:]], parse_int64(args[1]) or 0)
+        elif row is TRY or row is TRY_READING or row is AS or row is NEAR:
+            yield from uses_of([args[2:]], database)
         elif row is not None and row.name in USES and row.takes(len(args)):
             with suppress(CommandError):  # which the command will say, too
                 yield from [

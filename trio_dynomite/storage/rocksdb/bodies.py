@@ -12,9 +12,9 @@ from trio_dynomite.data.cells import ShelvedCells
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
-from trio_dynomite.data.uses import Use
+from trio_dynomite.data.uses import Guess, Ids, Places, Pop, Scores, Span, Use
 from trio_dynomite.storage.codec import signed, signed_in
-from trio_dynomite.storage.rocksdb.disk import Disk
+from trio_dynomite.storage.rocksdb.disk import Disk, Range
 from trio_dynomite.storage.rocksdb.shelf import SMALL_AT, DiskShelf
 
 _STREAM = "stream"
@@ -74,13 +74,33 @@ def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
 
 
 def entries_of(body: Any, use: Use) -> list[bytes]:
-    """Return the keys that must be read from the database for a use of a body on a `DiskShelf`."""
+    """Return the single keys that must be read from the database for a use of a body on a `DiskShelf`."""
     entries: list[bytes] = []
-    if isinstance(use, list):
-        entries = body.cells.entries_of(use) if isinstance(body, ShelvedCells) else []  # type: ignore[attr-defined]
-    elif body.kind == LIST:
+    if isinstance(use, list | Guess) and isinstance(body, ShelvedCells):
+        entries = body.cells.entries_of(use if isinstance(use, list) else use.words)  # type: ignore[attr-defined]
+    elif isinstance(use, Span | Pop) and body.kind == LIST:
         entries = body.items.entries_of(use)
     return entries
+
+
+def is_walk(body: Any, use: Use) -> bool:
+    """Whether a use may read more than `entries_of` returns."""
+    if isinstance(use, Span) and body.kind == LIST:
+        return bool(body.items.ranges_of(use))
+    return not isinstance(use, list | Pop)
+
+
+def ranges_of(body: Any, use: Use) -> list[Range]:
+    """Return the ranges of keys that it reads, if they are known."""
+    container: Any = None
+    if isinstance(body, ShelvedCells) and isinstance(use, Places | Span | Scores):
+        container = body.cells if isinstance(use, Places) else body._scores
+    elif body.kind == LIST and isinstance(use, Span):
+        container = body.items
+    elif body.kind == _STREAM and isinstance(use, Ids):
+        container = body.entries
+    ranges: list[Range] = [] if container is None else container.ranges_of(use)
+    return ranges
 
 
 def drop(body: Any) -> None:

@@ -11,8 +11,9 @@ from collections.abc import Callable, Iterable, Iterator
 from trio_dynomite.data.buckets import PLACE_MASK, Page, place
 from trio_dynomite.data.compact_cells import CompactCell, compact
 from trio_dynomite.data.record import Record
+from trio_dynomite.data.uses import Places
 from trio_dynomite.storage.codec import decode_record, encode_record
-from trio_dynomite.storage.rocksdb.disk import Area
+from trio_dynomite.storage.rocksdb.disk import Area, Range
 
 _PLACE_BYTES = 6
 _RECENT_MAX = 32
@@ -43,6 +44,10 @@ class DiskCells:
     def entries_of(self, elements: list[bytes]) -> list[bytes]:
         """Return the keys that `get` would read from the database for these elements."""
         return self._area.unchanged([self._key(one) for one in elements if one not in self._recent])
+
+    def ranges_of(self, use: Places) -> list[Range]:
+        """Return what `page` would read."""
+        return [Range(self._edge(use.cursor), self._area.upper, min(use.number + 2, self.size))]
 
     def get(self, element: bytes) -> Record | None:
         """Return the cell of `element`."""
@@ -93,7 +98,7 @@ class DiskCells:
         at = head + _PLACE_BYTES
         found: list[tuple[bytes, Record]] = []
         before = b""
-        for key, data in self._area.walk(self._prefix + cursor.to_bytes(_PLACE_BYTES)):
+        for key, data in self._area.walk(self._prefix + cursor.to_bytes(_PLACE_BYTES), first=limit + 2):
             if len(found) >= limit and key[head:at] != before:
                 return int.from_bytes(key[head:at]), found
             before = key[head:at]

@@ -29,7 +29,7 @@ _UNKNOWN = b"?"
 """Marks a key without pending changes; compared by identity."""
 _FEW = 64
 """With at most this many pending keys, a walk checks all of them."""
-_CHUNK_MAX, _CHUNK_BYTES = 2048, 4 << 20
+FIRST_CHUNK, GROWTH, _CHUNK_MAX, _CHUNK_BYTES = 64, 4, 2048, 4 << 20
 _ENTRY_BYTES, _READ_MAX = 512, 256 << 10
 """If a walk misses RocksDB's cache, it reads so many bytes of the file for each key that it expects, up to a
 limit. A slow disk takes hardly longer for that than for one block."""
@@ -90,6 +90,8 @@ class Disk:
         """Ranges to delete with the next commit, after everything else."""
         self.gone: list[bytes] = []
         """Keys to delete with the next commit."""
+        self.before_read: Callable[[], None] = lambda: None
+        """Called before a turn reads from the database, which may have to wait."""
         self.at_hand: dict[bytes, bytes | None] = {}
         """Some committed values that this turn has fetched or passed, and is about to use."""
 
@@ -164,6 +166,7 @@ class Disk:
 
     def pairs(self, lower: bytes, upper: bytes, limit: int, *, reverse: bool = False) -> list[Pair]:
         """Return up to `limit` committed pairs from one end of a range. Raises UnreadableError."""
+        self.before_read()
         cursor, pairs = self.database.iter(_options(upper, limit)), list[Pair]()
         try:
             if reverse:
@@ -191,10 +194,8 @@ class Disk:
         """Bring up to `room` bytes of ranges into RocksDB's cache. Yield wherever it may have waited."""
         with self.held() as database, suppress(Exception):  # their user reads again, and gets the error
             for lower, upper, limit, reverse in ranges:
-                pairs, pause_at = (
-                    database.items(reverse, None if reverse else lower, _options(upper, limit)),
-                    room,
-                )
+                pairs = database.items(reverse, None if reverse else lower, _options(upper, limit))
+                pause_at = room
                 for key, value in islice(pairs, limit):
                     room -= len(key) + len(value)
                     if room <= 0 or key < lower:
@@ -306,6 +307,7 @@ class Area:
         value = self.pending.get(key, _UNKNOWN) if self.pending else _UNKNOWN
         if value is not _UNKNOWN or (value := self._disk.at_hand.get(key, _UNKNOWN)) is not _UNKNOWN:
             return value
+        self._disk.before_read()
         get = self._disk.database.get
         try:
             found: bytes | None = get(key)
@@ -339,7 +341,12 @@ class Area:
         self._order = None
 
     def walk(
-        self, lower: bytes = b"", upper: bytes | None = None, *, reverse: bool = False, first: int = 64
+        self,
+        lower: bytes = b"",
+        upper: bytes | None = None,
+        *,
+        reverse: bool = False,
+        first: int = FIRST_CHUNK,
     ) -> Iterator[Pair]:
         """Iterate over the pairs with lower <= key < upper, at first in chunks of about `first`.
 
@@ -356,7 +363,7 @@ class Area:
             else:
                 lower = pairs[-1][0] + b"\0"
             size = sum([len(value) for _, value in pairs])
-            limit = min(limit * 4, _CHUNK_MAX, 1 + len(pairs) * _CHUNK_BYTES // (size + 1))
+            limit = min(limit * GROWTH, _CHUNK_MAX, 1 + len(pairs) * _CHUNK_BYTES // (size + 1))
 
     def _chunk(self, lower: bytes, upper: bytes, limit: int, reverse: bool) -> list[Pair]:
         """Return some pairs from one end of a range; an empty list if there are none."""

@@ -11,7 +11,8 @@ from collections.abc import Iterator
 import msgspec
 
 from trio_dynomite.data.entry_id import decode, encode
-from trio_dynomite.storage.rocksdb.disk import Area
+from trio_dynomite.data.uses import Ids
+from trio_dynomite.storage.rocksdb.disk import FIRST_CHUNK, GROWTH, Area, Range
 
 _pack = msgspec.msgpack.Encoder().encode
 _unpack = msgspec.msgpack.Decoder(tuple[bytes, ...]).decode
@@ -100,6 +101,11 @@ class DiskEntries:
             if is_lowest:
                 self._low, is_lowest = key, False
             yield self._id(key)
+
+    def ranges_of(self, use: Ids) -> list[Range]:
+        """Return what `irange` would read. It does not know the number, so its last chunk has more."""
+        limit = FIRST_CHUNK + (GROWTH * use.number if use.number > FIRST_CHUNK else 0)
+        return [Range(max(self._edge(use.first), self._low), self._edge(use.last + 1), limit, use.reverse)]
 
     def _edge(self, entry_id: int) -> bytes:
         return self._upper if entry_id > _MAX else self._key(entry_id)

@@ -5,7 +5,8 @@ turn are read by a `Reader`: threads (`reading.py`), or the simulator. This only
 that is still missing when it is used is read within the turn.
 
 The elements of a large body are fetched in a second step, since their keys follow from its record. They only
-go to RocksDB's own cache, where the turn reads them again. So writes meanwhile cannot outdate them.
+go to RocksDB's own cache, where the turn reads them again. So writes meanwhile cannot outdate them. Ranges of
+elements are a third step (`ranges.py`).
 
 A thread reads the names of its batch one after the other. So batches are large while the operating system has
 the files in memory, and shrink to single names on a slow disk.
@@ -14,10 +15,12 @@ the files in memory, and shrink to single names on a slow disk.
 from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import Protocol
+from typing import Any, Protocol
 
 from attrs import define, field
 
+from trio_dynomite.data.uses import Guess, Use
+from trio_dynomite.storage.rocksdb.bodies import entries_of, is_walk, ranges_of
 from trio_dynomite.storage.rocksdb.cache import Cache
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.ranges import Pace, Ranges
@@ -27,14 +30,21 @@ _BATCH_S = 0.002
 """How long a batch should take."""
 _SLOW_S = 0.0001
 """A read that takes longer has waited for the disk."""
+_WARY_A_WAIT, _WARY_MAX = 20, 1000
+"""For each wait for the disk, so many walks are read ahead. Without waits, that only doubles their cost."""
+
+Used = list[tuple[Any, Use]]
+"""Uses, each with its large body."""
 
 
 @define(eq=False)
 class _Waiter:
     names: list[bytes]
     then: Callable[[], None]
-    entries: Callable[[], list[bytes]] | None
-    """Returns the keys of the elements. None: they were asked for."""
+    used: Callable[[], Used] | None
+    """None: the elements were asked for."""
+    ranges: list[Range] | None = None
+    """None: it walks through no body, or has had its turn."""
     batches: int = 0
 
 
@@ -55,8 +65,8 @@ class Reader(Pace, Protocol):
     def read(self, batch: Batch) -> None:
         """Read a batch, and call `Fetcher.arrived` in a later turn."""
 
-    def end_turn(self) -> None:
-        """Forget how long this turn has waited."""
+    def end_turn(self) -> int:
+        """Return how often this turn has waited since it first asked `has_waited`, and begin anew."""
 
 
 @define(eq=False)
@@ -71,6 +81,8 @@ class Fetcher:
     reader: Reader | None = None
     """None: all records are read when they are used."""
     fetched: int = 0
+    wary: int = _WARY_MAX
+    """How many more walks through large bodies are read ahead."""
     ranges: Ranges = field(init=False)
     _batch_size: int = 1
     _unsent: list[Batch] = field(factory=list)
@@ -80,6 +92,11 @@ class Fetcher:
 
     def __attrs_post_init__(self) -> None:
         self.ranges = Ranges(self.disk)
+        self.disk.before_read = self._watch
+
+    def _watch(self) -> None:
+        if self.reader is not None:
+            self.reader.has_waited()  # from now on, it counts this turn's waits
 
     def when_read(self, ranges: Iterable[Range], then: Callable[[], None]) -> bool:
         """As in `Ranges`."""
@@ -87,17 +104,15 @@ class Fetcher:
             return True
         return self.ranges.when_read(ranges, then, self.reader)
 
-    def when_here(
-        self, names: list[bytes], then: Callable[[], None], entries: Callable[[], list[bytes]]
-    ) -> bool:
-        """As `Store.when_here`. `entries` returns the keys of the elements, once the records are here."""
+    def when_here(self, names: list[bytes], then: Callable[[], None], used: Callable[[], Used]) -> bool:
+        """As `Store.when_here`. `used` is called when the records are here."""
         if self.reader is None or self.disk.error is not None:
             return True
         if names == self._served and not self._has_asked_again:
             self._has_asked_again = True  # its next requests may have the same names, and other elements
             return True
-        waiter = _Waiter(names, then, entries)
-        return self._has_records(waiter) and self._has_entries(waiter)
+        waiter = _Waiter(names, then, used)
+        return self._has_records(waiter) and self._has_entries(waiter) and self._has_ranges(waiter)
 
     def _has_records(self, waiter: _Waiter) -> bool:
         missing = self.cache.missing(waiter.names)
@@ -110,17 +125,33 @@ class Fetcher:
         return not waiter.batches
 
     def _has_entries(self, waiter: _Waiter) -> bool:
-        find, waiter.entries = waiter.entries, None
+        find, waiter.used = waiter.used, None
         if find is None or self.reader is None or self.disk.error is not None:
             return True
         try:
-            entries = find()
+            entries = self._forecast(waiter, find())
         except Exception:  # whatever is malformed is refused when it runs
             return True
         if entries:
             entries = [*dict.fromkeys(entries)]
             self.disk.at_hand = dict(zip(entries, self._look(waiter, entries), strict=False))
+            self._note_waits(waiter.batches)
         return not waiter.batches
+
+    def _forecast(self, waiter: _Waiter, used: Used) -> list[bytes]:
+        """Return the single keys for these uses, and give `waiter` their ranges."""
+        if not used:
+            return []
+        if not self.wary:
+            used = [(body, use) for body, use in used if not isinstance(use, Guess)]
+        elif walks := [one for one in used if is_walk(*one)]:
+            self.wary = max(self.wary - len(walks), 0)
+            waiter.ranges = [one for walk in walks for one in ranges_of(*walk)]
+        return [entry for one in used for entry in entries_of(*one)]
+
+    def _has_ranges(self, waiter: _Waiter) -> bool:
+        ranges, waiter.ranges = waiter.ranges, None
+        return ranges is None or self.when_read(ranges, partial(self._serve, waiter))
 
     def _look(self, waiter: _Waiter, names: list[bytes]) -> list[bytes | None]:
         """Return the values of the first names that need no disk. Let `waiter` wait for the rest."""
@@ -151,11 +182,17 @@ class Fetcher:
             batches[batch] = None
         return batches
 
+    def end_turn(self) -> None:
+        """Note how often the turn has waited for the disk. Call it before the commit, which may wait too."""
+        if self.reader is not None and (waits := self.reader.end_turn()):
+            self._note_waits(waits)
+
+    def _note_waits(self, waits: int) -> None:
+        self.wary = min(self.wary + waits * _WARY_A_WAIT, _WARY_MAX)
+
     def send(self) -> None:
         """Begin to read what the turn has asked for."""
         self.disk.at_hand.clear()
-        if self.reader is not None:
-            self.reader.end_turn()
         if self._unsent:
             assert self.reader is not None
             unsent, self._unsent = self._unsent, []
@@ -189,7 +226,7 @@ class Fetcher:
             self.cache.fill(names, values)
 
     def _serve(self, waiter: _Waiter) -> None:
-        if not self._has_entries(waiter):
+        if not (self._has_entries(waiter) and self._has_ranges(waiter)):
             return
         self._served, self._has_asked_again = waiter.names, False
         try:

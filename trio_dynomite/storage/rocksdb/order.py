@@ -17,7 +17,8 @@ from itertools import accumulate, islice
 from math import copysign
 from typing import Any
 
-from trio_dynomite.storage.rocksdb.disk import Area, Pair
+from trio_dynomite.data.uses import Scores, Span
+from trio_dynomite.storage.rocksdb.disk import Area, Pair, Range
 
 _BLOCK_MAX = 256
 _NEAR = 4096
@@ -137,6 +138,27 @@ class DiskOrder:
             found = self._values(self._from_block(start, stop))
         return iter(found[::-1] if reverse else found)
 
+    def ranges_of(self, use: Span | Scores) -> list[Range]:
+        """Return about what `bisect_left` and `islice` would read."""
+        low, high, size = self._low, self._high, self.size
+        if isinstance(use, Scores):
+            lower, upper = self._key((use.low, b"")), self._key((use.high, b""))
+            inner = [key for key in (lower, upper) if low < key < high]
+            if inner and not self._firsts:
+                return [Range(low, high, size)]
+            ranked = [Range(self._block_of(key), key, _BLOCK_MAX) for key in inner]
+            first = self._block_of(lower) if lower in inner else low
+            return [*ranked, Range(first, upper, _BLOCK_MAX + use.number)] if use.number else ranked
+        span, near = use.within(size), _BLOCK_MAX if self._firsts else _NEAR
+        if span.start <= near or not span:
+            return [Range(low, high, span.stop)] if span else []
+        if size - span.start <= near:
+            return [Range(low, high, size - span.start, reverse=True)]
+        if not self._firsts:
+            return [Range(low, high, size)]
+        block, before = self._block_at(span.start)
+        return [Range(self._firsts[block], high, span.stop - before)]
+
     def drop(self) -> None:
         """Delete all values; the order must not be used any more."""
         self._area.drop(self.size)
@@ -171,9 +193,18 @@ class DiskOrder:
 
     def _from_block(self, start: int, stop: int) -> list[Pair]:
         self._make_blocks()
-        block = bisect_right(list(accumulate(self._sizes)), start)
-        before = sum(self._sizes[:block])
-        return list(islice(self._area.walk(self._firsts[block], self._high), start - before, stop - before))
+        block, before = self._block_at(start)
+        pairs = self._area.walk(self._firsts[block], self._high, first=stop - before)
+        return list(islice(pairs, start - before, stop - before))
+
+    def _block_at(self, rank: int) -> tuple[int, int]:
+        """Return the block of a rank, and the number of values before that block."""
+        block = bisect_right(list(accumulate(self._sizes)), rank)
+        return block, sum(self._sizes[:block])
+
+    def _block_of(self, key: bytes) -> bytes:
+        """Return the lower bound of a key's block."""
+        return max(self._firsts[bisect_right(self._firsts, key) - 1], self._low)
 
     def _count_in(self, key: bytes) -> None:
         firsts, sizes = self._firsts, self._sizes

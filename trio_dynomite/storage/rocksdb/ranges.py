@@ -13,8 +13,8 @@ from attrs import define, field
 
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 
-_SHARE = 4
-"""One user's ranges take at most this part of RocksDB's cache, or they would displace each other."""
+_AT_A_TIME = 4
+"""So many users take turns, and share RocksDB's cache. More would displace each other's blocks."""
 
 Steps = Generator[None, None, None]
 
@@ -38,7 +38,7 @@ class Ranges:
 
     def when_read(self, ranges: Iterable[Range], then: Callable[[], None], pace: Pace) -> bool:
         """Whether these ranges were read, and the turn may use them. If not, `then` is called later."""
-        steps = self.disk.read_ahead(ranges, self.disk.tuning.cache // _SHARE)
+        steps = self.disk.read_ahead(ranges, self.disk.tuning.cache // _AT_A_TIME)
         if not (self._queue or pace.has_waited()) and _is_done(steps, pace):
             return True
         if not self._queue:
@@ -54,7 +54,7 @@ class Ranges:
                 yield queue[0][1]
                 queue.popleft()
             else:
-                queue.rotate(-1)
+                queue.insert(_AT_A_TIME - 1, queue.popleft())
             if pace.has_waited():
                 break
         if queue:

@@ -120,9 +120,10 @@ class Reading:
         self._is_resumed = True
         self._ring()
 
-    def end_turn(self) -> None:
+    def end_turn(self) -> int:
         """As in `Reader`."""
-        self._began = None
+        began, self._began = self._began, None
+        return 0 if began is None else _waits() - began[1]
 
     def on_ready(self, event: int) -> None:
         """Pass on what was read, and read on in ranges."""

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from itertools import chain
 
 from trio_dynomite.data.uses import Pop, Span
-from trio_dynomite.storage.rocksdb.disk import Area
+from trio_dynomite.storage.rocksdb.disk import Area, Range
 from trio_dynomite.storage.rocksdb.opening import BLOCK_BYTES
 
 _MIDDLE = 1 << 62
@@ -57,13 +57,18 @@ class DiskSequence:
         """Return the keys that a use would read from the database."""
         size = len(self)
         if isinstance(use, Span):
-            first, last = (index + size if index < 0 else index for index in use)
-            span = range(max(first, 0), min(last + 1, size))
+            span = use.within(size)
             indexes = [*span[:: self._stride], *span[-1:]] if len(span) <= _AHEAD_MAX else []
             indexes = [index for index in indexes if self.head + index not in self._read]
         else:
             indexes = [at if use.is_left else size - 1 - at for at in self._depths(use) if at < size]
         return self._area.unchanged([self._key(self.head + index) for index in indexes])
+
+    def ranges_of(self, use: Span) -> list[Range]:
+        """Return what a span would read that is too long for `entries_of`."""
+        span = use.within(len(self))
+        keys = self._key(self.head + span.start), self._key(self.head + span.start + len(span))
+        return [Range(*keys, len(span))] if len(span) > _AHEAD_MAX else []
 
     def _depths(self, pop: Pop) -> list[int]:
         """Return how far from the end a pop finds its elements: if it runs first, or after those that wait.

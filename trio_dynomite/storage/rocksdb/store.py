@@ -34,10 +34,9 @@ from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
-from trio_dynomite.storage.rocksdb.bodies import entries_of
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
-from trio_dynomite.storage.rocksdb.fetching import Fetcher
+from trio_dynomite.storage.rocksdb.fetching import Fetcher, Used
 from trio_dynomite.storage.rocksdb.figures import Syncs, figures
 from trio_dynomite.storage.rocksdb.journal import Journal
 from trio_dynomite.storage.rocksdb.opening import ALWAYS, Tuning, open_database
@@ -143,14 +142,16 @@ class RocksStore(Store):
             return True
         slot_of = self.slot_of
         names = [HEADS[slot_of(key)] + key for key in keys]
-        return self._book.fetcher.when_here(names, then, partial(self._entries, names, uses))
+        return self._book.fetcher.when_here(names, then, partial(self._used, names, uses))
 
-    def _entries(self, names: list[bytes], uses: Uses) -> list[bytes]:
-        """Return the keys on disk of the used elements, once the records are here."""
+    def is_wary(self) -> bool:
+        """As in `Store`."""
+        return self._book.fetcher.wary > 0
+
+    def _used(self, names: list[bytes], uses: Uses) -> Used:
+        """Return the uses of large bodies, once the records are here."""
         large = self._book.shelved(names)
-        if not large:
-            return []
-        return [entry for key, use in uses if key in large for entry in entries_of(large[key], use)]
+        return [(large[key], use) for key, use in uses if key in large] if large else []
 
     def when_open(self, slots: Sequence[int], then: Callable[[], None], *, is_full: bool = True) -> bool:
         """As in `Store`. `is_full` includes the first elements of large bodies."""
@@ -319,6 +320,7 @@ class RocksStore(Store):
 
     def commit(self) -> None:
         """Write the changes of the turn in one batch, without syncing, and begin to fetch what it lacked."""
+        self._book.fetcher.end_turn()
         self._commit()
         self._book.fetcher.send()
         if self.disk.commits != self._looked_at:
