@@ -59,3 +59,10 @@ def test_chain_from_a_hot_key_starves_no_writer_and_ends_or_gives_advice(steps: 
     for start in range(100, 2000, 100):
         assert replies or writer(f"SET $a {start}") == b"OK"
     assert int(replies[0]) % 100 == steps if ends else "pass the keys in KEYS" in replies[0], replies
+
+
+def test_script_in_a_numbered_database_borrows_no_keys_of_the_first() -> None:
+    cluster = started()
+    script = ["EVAL", "return redis.call('MSET', KEYS[1], 1, KEYS[2], 1)", "2", "$a", "$b"]
+    assert far_client(cluster).all("SELECT 1", script) == [b"OK", b"OK"]
+    assert (cluster.count("borrowed"), cluster.count("trials")) == (2, 0)

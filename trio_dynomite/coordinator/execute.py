@@ -83,7 +83,7 @@ class Executor:
         try:
             if row.more_keys is not None and route is not None:
                 self.note_found(row.all_keys(keyspace, args))
-            if keyspace.wants_events and row.write and not row.is_module:
+            if keyspace.wants_events and row.write and not (row.is_module or self._is_inner_script(row)):
                 for key in row.own_keys(args):
                     keyspace.expire_if_due(key, keyspace.now_ms)
             return row.handler(keyspace, args)  # type: ignore[misc]
@@ -92,6 +92,10 @@ class Executor:
         finally:
             if not (self._is_nested or self.is_in_transaction):
                 self.keep_time()
+
+    def _is_inner_script(self, row: Row) -> bool:
+        """Whether the request around it has named its keys. In its own arguments, they have no database."""
+        return self._is_nested and "scripting" in row.categories
 
     def note_found(self, keys: list[bytes]) -> None:
         """Note keys that the running request uses, so that a comparison of replicas covers them."""

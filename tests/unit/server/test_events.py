@@ -3,7 +3,9 @@
 import pytest
 
 from tests.unit.server.answers_subject import Client, Subject, heard, resp3
+from trio_dynomite.data.databases import name_of
 from trio_dynomite.server.notifications import class_of
+from trio_dynomite.storage.keyspace import StoreKeyspace
 
 
 @pytest.mark.parametrize(
@@ -65,3 +67,15 @@ def test_keyspace_makes_no_events_without_channel_or_class(client: Client) -> No
     for letters, wanted in (("A", False), ("KE", False), ("K$", True), ("", False)):
         client("CONFIG", "SET", "notify-keyspace-events", letters)
         assert keyspace.wants_events is wanted
+
+
+def test_a_script_looks_for_expiries_only_in_its_own_database(
+    client: Client, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """With a storage server, no other record is in memory."""
+    client("CONFIG", "SET", "notify-keyspace-events", "Ex")
+    client("SELECT", "1")
+    looked: set[bytes] = set()
+    monkeypatch.setattr(StoreKeyspace, "expire_if_due", lambda self, key, now_ms: looked.add(key))
+    assert client("EVAL", "return redis.call('INCR', KEYS[1])", "1", "k") == 1
+    assert looked == {name_of(1, b"k")}

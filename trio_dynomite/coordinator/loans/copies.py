@@ -132,7 +132,8 @@ class Noting(Executor):
         self, row: Row, args: list[bytes], resp: int, route: Route | None = None, batch: Batch | None = None
     ) -> bytes:
         """As for any executor."""
-        keyspace, keys, used = self.keyspace, row.keys(args), len(self.run.keys)
+        keyspace, used = self.keyspace, len(self.run.keys)
+        keys = [] if self._is_inner_script(row) else row.keys(args)
         self.run.keys.update(dict.fromkeys(keys))
         if keyspace.wants_events:
             self.overdue.update([key for key in keys if is_overdue(keyspace.store, key, keyspace.now_ms)])
