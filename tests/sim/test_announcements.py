@@ -325,6 +325,22 @@ def test_the_core_runs_the_first_request_after_the_error(behind: str) -> None:
     assert (words_of(replies)[0], replies[-1], node.front.statistics.native_commands) == ("UNKNOWN", 1, 2)
 
 
+@pytest.mark.parametrize(
+    "text", [b"UNKNOWN_USER x", b"UNKNOWN user", b"TIMEOUT of the job", b"OVERLOADED queue"]
+)
+def test_a_scripts_own_error_is_no_failure_of_the_cluster(cluster: Simulation, text: bytes) -> None:
+    node, replies = cluster.nodes[HERE], list[Any]()
+    connection = Connection.open(node, ONE)
+    for primary in (HERE, SLOW):
+        job = key_of(cluster, primary, "job").encode()
+        script = [b"EVAL", b"return redis.error_reply(ARGV[1])", b"1", job, text]
+        connection.send([script, [b"RPUSH", b"queue", b"x"]], [replies.append] * 2)
+        cluster.run_for(0.1)
+
+    node.front.catch_up()
+    assert (replies[1::2], node.front.statistics.tallies.failures) == ([1, 2], 0)
+
+
 @pytest.mark.parametrize("first", ["GET JOB", "RPUSH JOB x", "SET QUEUE:a x; HSET QUEUE:a f v"])
 def test_other_errors_let_a_push_run(cluster: Simulation, first: str) -> None:
     job, queue, replies = key_of(cluster, SLOW, "job"), key_of(cluster, HERE, "queue"), []

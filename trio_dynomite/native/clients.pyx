@@ -20,7 +20,7 @@ from trio_dynomite.native.packed cimport PackedList
 from trio_dynomite.native.requests cimport Request
 from trio_dynomite.native.table cimport Command, Commands
 
-from trio_dynomite.protocol.replies import FAILURES
+from trio_dynomite.protocol.replies import is_failure
 
 cdef bytes _NO_QUORUM = b"-TIMEOUT DC_QUORUM: not enough replicas answered in time\r\n"
 
@@ -125,7 +125,7 @@ cdef class Division:
     cdef int _note_error(self, int part, const uint8_t* reply, size_t size) except -1:
         """Keep an error if it is one of the cluster, in a part with writes."""
         cdef int need = self.parts[part].need
-        if (need == AWAY or 0 < need < OF_READS) and reply[:size].startswith(FAILURES):
+        if (need == AWAY or 0 < need < OF_READS) and is_failure(reply[:size]):
             self.failure = reply[:size]
         return 0
 
@@ -151,7 +151,7 @@ cdef class Division:
                 replies = [pieces[key].at[:pieces[key].end - pieces[key].at] for key in range(count)]
                 failure = <bytes>failure_of(replies, order[1] != 0)
                 errors.append(failure)
-                if order[1] and failure.startswith(FAILURES):
+                if order[1] and is_failure(failure):
                     self.failure = failure
                 add(out, <const char*>failure, len(failure))
                 return at

@@ -5,6 +5,7 @@ from another node. `NULL[resp]` and similar constants are indexed by version. So
 https://redis.io/docs/latest/develop/reference/protocol-spec/
 """
 
+import re
 from collections.abc import Callable, Iterable, Sequence
 
 OK = b"+OK\r\n"
@@ -27,6 +28,15 @@ FAILURES = (b"-NOREPLICAS", b"-UNKNOWN", b"-TIMEOUT", b"-OVERLOADED", b"-MISCONF
 """Errors that mean that the cluster could not run a request, or does not know whether it did."""
 REFUSALS = frozenset([*(word[1:].decode() for word in FAILURES), "SKIPPED"]) - {"UNKNOWN"}
 """The words of the cluster's errors after which nothing was written."""
+_FAILURE = re.compile(
+    rb"-(NOREPLICAS |MISCONF |OVERLOADED .*\(limits\.|TIMEOUT (DC_|the connection to |.* answer)"
+    rb"|UNKNOWN (only a part of the keys |.* (may be kept|may have happened|has the write)\r?$))"
+)
+
+
+def is_failure(reply: bytes) -> bool:
+    """Whether a reply is one of FAILURES. A script's own error can begin with the same word."""
+    return reply.startswith(FAILURES) and _FAILURE.match(reply) is not None
 
 
 def bulk(value: bytes) -> bytes:

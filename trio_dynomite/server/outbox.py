@@ -14,7 +14,7 @@ from attrs import define, field
 from trio_dynomite.coordinator.requests.announcements import Unanswered
 from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.replies import FAILURES
+from trio_dynomite.protocol.replies import is_failure
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Batch
@@ -228,7 +228,7 @@ class Place:
         if not self.reply or not (self.failure or b"\n-" in self.reply):
             return b""
         results = zip(self.rows, elements(b"*\r\n" + self.reply), strict=True)
-        return next((reply for row, reply in results if row.write and reply.startswith(FAILURES)), b"")
+        return next((reply for row, reply in results if row.write and is_failure(reply)), b"")
 
     def done(self, reply: bytes) -> None:
         """Set the reply. For several writes it is the first one's, or an error that applies to all."""
@@ -241,7 +241,7 @@ class Place:
         if self.then is not None:
             self.then(self.reply)
         else:
-            if reply.startswith(FAILURES):
+            if is_failure(reply):
                 self.failure = reply
                 self.session.unanswered.route = None  # now pushes on that route must wait, too
             if self.failure or (self.rows and b"\n-" in reply):

@@ -27,7 +27,7 @@ from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
-from trio_dynomite.protocol.replies import FAILURES
+from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
 from trio_dynomite.server import guards, permission
 from trio_dynomite.server.lua import for_nodes
@@ -392,7 +392,7 @@ class Session(Paced):
         """Find out, now or with its reply, whether a write has failed."""
         if reply is None:
             self._queue[-1].writes = True
-        elif reply.startswith(FAILURES):
+        elif is_failure(reply):
             self.write_failed(kinds, reply)
 
     def execute(self, row: Row, args: list[bytes]) -> bytes | None:

@@ -3,7 +3,7 @@
 import enum
 
 from trio_dynomite.model import Level
-from trio_dynomite.protocol.replies import REFUSALS
+from trio_dynomite.protocol.replies import FAILURES, REFUSALS, is_failure
 
 Request = list[bytes] | list[list[bytes]]
 """A command, or the commands of a transaction."""
@@ -33,6 +33,7 @@ class Result(enum.Enum):
 
 def result_of(reply: bytes) -> Result:
     """The outcome that a reply reports. b"" means that no reply arrived."""
+    assert is_failure(reply) or not reply.startswith(FAILURES), f"no node would recognize {reply!r}"
     if not reply or reply.startswith(b"-UNKNOWN"):
         return Result.UNKNOWN
     if reply.startswith(_UNDONE):

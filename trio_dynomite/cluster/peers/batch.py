@@ -12,7 +12,7 @@ from typing import Protocol
 from attrs import define, field
 
 from trio_dynomite.data.effect import FIELDS, Flat
-from trio_dynomite.protocol.replies import error
+from trio_dynomite.protocol.replies import error, is_failure
 
 
 class Waiter(Protocol):
@@ -128,7 +128,6 @@ def nothing_done(reason: str) -> bytes:
 
 
 _UNDONE = (b"-NOREPLICAS", b"-TIMEOUT", b"-OVERLOADED", b"-OOM", b"-MISCONF")
-_UNKNOWN_ENDS = (b" may be kept\r\n", b" may have happened\r\n", b" has the write\r\n")
 
 
 def is_undone(failure: bytes) -> bool:
@@ -138,7 +137,7 @@ def is_undone(failure: bytes) -> bool:
 
 def is_unknown(reply: bytes) -> bool:
     """Whether a node says that a request may have written. A script's own error can begin alike."""
-    return reply.startswith(b"-UNKNOWN ") and reply.endswith(_UNKNOWN_ENDS)
+    return reply.startswith(b"-UNKNOWN ") and is_failure(reply)
 
 
 def partly_done(failure: bytes) -> bytes:

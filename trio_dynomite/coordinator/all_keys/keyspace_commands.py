@@ -242,7 +242,7 @@ def scan_options(options: list[bytes]) -> tuple[bytes | None, int, bytes | None]
         elif word == b"TYPE":
             kind = value.lower()
             if kind not in _TYPES and not may_be_module_type(kind):
-                raise CommandError(f"ERR unknown type name '{value.decode('latin-1')}'")
+                raise CommandError(f"ERR unknown type name '{replies.text_of(value)}'")
         else:
             raise CommandError(SYNTAX)
     return pattern, count, kind

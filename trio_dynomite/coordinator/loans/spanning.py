@@ -49,7 +49,7 @@ from trio_dynomite.coordinator.requests.request import NOBODY, Request, over_lim
 from trio_dynomite.data.databases import key_of
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.frames import Ability
-from trio_dynomite.protocol.replies import FAILURES, error
+from trio_dynomite.protocol.replies import error, is_failure
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
@@ -182,7 +182,7 @@ class Joint(Request):
 
     def _finish(self, reply: bytes) -> None:
         self.reply, spanning, joints = reply, self.spanning, self.client.joints
-        if self.row.write and reply.startswith(FAILURES):
+        if self.row.write and is_failure(reply):
             for later in list(joints)[joints.index(self) + 1 :]:  # only scripts follow
                 if later.row.write and of_script(spanning.router, later.args):
                     later.refusal = refusal_after(reply)

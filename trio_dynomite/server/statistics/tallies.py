@@ -14,9 +14,8 @@ from typing import Protocol
 
 from attrs import define, field
 
-from trio_dynomite.protocol.replies import FAILURES
+from trio_dynomite.protocol.replies import error, is_failure
 
-_FAILURES = tuple([word[1:].decode() for word in FAILURES])
 _ERRORS_MAX = 128
 """Different first words of errors that are counted; scripts may make up as many as they like."""
 
@@ -146,7 +145,7 @@ class Tallies:
     def failed(self, name: str, text: str) -> None:
         """Count a command that failed with the error `text`."""
         self.of(name).failed += 1
-        if not text.startswith(_FAILURES):  # these count when they are `answered`
+        if not is_failure(error(text)):  # these count when they are `answered`
             self.gave_error(text)
 
     def gave_error(self, text: str) -> None:
@@ -160,7 +159,7 @@ class Tallies:
         """Count the final reply to a client's request, if it is one of FAILURES.
 
         Whatever refuses a request, or a part of one, counts nothing itself."""
-        if reply.startswith(FAILURES):
+        if is_failure(reply):
             self.failures += 1
             self.gave_error(reply[1:].split(maxsplit=1)[0].decode("utf-8", "replace"))
 
