@@ -204,6 +204,6 @@ def test_each_rule_is_needed(rule: str) -> None:
 
 
 def test_five_racks_can_keep_a_write_on_a_minority() -> None:
-    """So they need `unconfirmed.py`, and loans for transactions."""
+    """So they need the rules of `test_minority_model.py`, and loans for transactions."""
     with pytest.raises(AnomalyError):
         Model(5).explore(2)
