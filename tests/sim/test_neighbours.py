@@ -252,15 +252,15 @@ def test_a_wrong_clock_is_found_with_few_neighbours(racks: list[int]) -> None:
     assert [name for name, node in simulation.nodes.items() if node.engine.roster.clocks.is_off] == [HERE]
 
 
-@pytest.mark.parametrize(("command", "rounds"), [("DBSIZE", 1), ("FLUSHALL", 2)])
-def test_commands_on_all_keys_ask_all_nodes_at_once(command: str, rounds: int) -> None:
+@pytest.mark.parametrize("command", ["DBSIZE", "FLUSHALL"])
+def test_commands_on_all_keys_ask_all_nodes_at_once(command: str) -> None:
     simulation = idle([4])
     client = Client(simulation)
     simulation.network.slow[HERE] = 0.1
     client.ask(command)
     began_s = simulation.timeline.now_s
     assert client.ask(command) in (0, b"OK")
-    assert simulation.timeline.now_s - began_s < 0.1 * (rounds + 1)
+    assert simulation.timeline.now_s - began_s < 0.2
 
 
 @pytest.mark.parametrize("kind", ["flushed", "spanning"])

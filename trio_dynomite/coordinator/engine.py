@@ -41,7 +41,6 @@ from trio_dynomite.coordinator.limits.full_disk import FullDisk
 from trio_dynomite.coordinator.limits.garbage import EarlyCollection
 from trio_dynomite.coordinator.limits.load import Load
 from trio_dynomite.coordinator.loans.borrower import Borrower
-from trio_dynomite.coordinator.loans.fences import Fences
 from trio_dynomite.coordinator.loans.lender import Lender
 from trio_dynomite.coordinator.loans.messages import Post
 from trio_dynomite.coordinator.loans.recalls import Recalls
@@ -144,7 +143,6 @@ class Engine:
     moves: Moves = field(init=False)
     disk: FullDisk = field(init=False)
     recalls: Recalls = field(init=False)
-    fences: Fences = field(init=False)
     lender: Lender = field(init=False)
     borrower: Borrower = field(init=False)
     spanning: Spanning = field(init=False)
@@ -199,7 +197,7 @@ class Engine:
         self._make_loans()
         windows = Windows(self.written_keys, self.turn)
         surveyor = Surveyor(self, self.table, self.store, self.turn, self.disk, self.lender, windows)
-        self.walker = Walker(surveyor, groups, self.parking, roster.peers, self.fences)
+        self.walker = Walker(surveyor, groups, self.parking, roster.peers)
         self.acknowledgements = Acknowledgements(
             self.node, self.turn, self.table, self.broadcasts, self.parking
         )
@@ -209,8 +207,7 @@ class Engine:
     def _make_loans(self) -> None:
         post = Post(self.roster, self.table, self.executor, self.sender, self.deadlines)
         self.lent, self.recalls = self.store.watched.lent, Recalls(post, self.forwarder)
-        self.fences = Fences(post, self._fence_lifted)
-        self.borrower = Borrower(self, post, self.load, self.disk, self.messages, self.fences)
+        self.borrower = Borrower(self, post, self.load, self.disk, self.messages)
         self.spanning = Spanning(self, self.roster, self.load, self.borrower, self.parking)
         self.quorums.on_loan = self.recalls.read_again
         self.blocking.when_free, self.blocking.is_for_borrower = (
@@ -218,10 +215,6 @@ class Engine:
             self.spanning.is_for_borrower,
         )
         self.lender = Lender(post, self.recalls, self.disk)
-
-    def _fence_lifted(self) -> None:
-        self.parking.retry()
-        self.borrower.wake()
 
     # Turns
 
@@ -272,7 +265,6 @@ class Engine:
         self.unsettled.tick()
         self.repair.tick()
         self.moves.tick()
-        self.fences.tick()
         self.borrower.tick()
         self.recalls.tick()
         self.lender.trails.tick()
@@ -304,7 +296,6 @@ class Engine:
             or self.load.in_flight
             or self.borrower.is_busy
             or self.recalls.is_busy
-            or self.fences.standing
             or self.walker.surveyor.windows.is_used
         )
 
@@ -354,18 +345,12 @@ class Engine:
         """As in `Router`."""
         return self.recalls.are_free(keys)
 
-    def is_fenced(self, row: Row, args: list[bytes]) -> bool:
-        """As in `Router`."""
-        return self.fences.hold(row, args)
-
     def submit_to(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command whose keys all belong to `route`."""
         if row.write:
             if row.waits_if is not None and row.waits_if(args):
                 return self.long_restores.submit(route, row, args, caller)
             if route.is_ready and not ((lanes := caller.lanes) and lanes.hold(route)):
-                if self.fences.standing and self.fences.hold(row, args):
-                    return self.forwarder.until_allowed(route, row, args, caller)
                 if self.lent and self.recalls.holds(route, row, args, caller):
                     return None
                 if self.eviction.is_limited and (refusal := self.disk.refusal(row, args)) is not None:
@@ -429,7 +414,7 @@ class Engine:
         reason = route.write_shortfall[caller.write_level]
         if need != VERIFIED or reason is not None:
             if route.is_changing and not self.keyspace.may_block:
-                return self.forwarder.until_allowed(route, row, args, caller)
+                return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return nothing_done(reason or "the level cannot be reached")
         if (full := over_limit(self.load, caller)) is not None:
@@ -448,7 +433,7 @@ class Engine:
         reason = route.read_shortfall[caller.read_level]
         if reason is not None:
             if route.is_changing and not self.keyspace.may_block:
-                return self.forwarder.until_allowed(route, row, args, caller)
+                return self.forwarder.until_agreed(route, row, args, caller)
             self.counters.refused += 1
             return replies.error(f"NOREPLICAS {reason}")
         return over_limit(self.load, caller) or self.quorums.read(route, row, args, caller)

@@ -15,7 +15,6 @@ cdef class Placer:
     cdef object prepare
     cdef size_t bulk_max, argument_bytes
     cdef public double input_max  # `limits.client_input`, which CONFIG SET may raise beyond any integer type
-    cdef public dict fences  # not empty during a flush (`coordinator/loans/fences.py`)
     cdef int multibulk_max
     cdef Ring ring
     cdef list routes

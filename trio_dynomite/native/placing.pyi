@@ -12,7 +12,6 @@ from trio_dynomite.protocol.requests import Limits
 
 class Placer:
     input_max: int
-    fences: dict[Any, Any]
     def __init__(
         self,
         keyspace: Keyspace,

@@ -40,7 +40,7 @@ cdef class Placer:
         self.keyspace, self.commands, self.prepare, self.argument_bytes = keyspace, commands, prepare, argument_bytes
         self.bulk_max, self.input_max = limits.bulk, limits.unfinished
         self.multibulk_max = min(limits.multibulk, ARGUMENTS_MAX)
-        self.routes, self.several, self.fences = [], Route(None), {}
+        self.routes, self.several = [], Route(None)
 
     def __dealloc__(self) -> None:
         release(&self.names)
@@ -60,9 +60,6 @@ cdef class Placer:
 
     cdef Route _place(self, Client client, Command command, Request* request):
         request.command = <PyObject*>command
-        if self.fences and command.writes and not command.many:
-            if command.form != REGULAR or command.first != command.last:
-                return None
         if client is not None and client.item_max is None:
             if command.is_internal or not self._is_within_limits(request):
                 return None
@@ -189,7 +186,7 @@ cdef class Placer:
         cdef bint writes = False
         cdef size_t size = 0
         cdef Packed data
-        if self.fences or (client.rights is not None and not client.rights.allow_transactions(self.commands)):
+        if client.rights is not None and not client.rights.allow_transactions(self.commands):
             return None
         self.queued, self.queue.size, self.queued_keys.size = [], 0, 0
         add(&self.queue, b"\x92\x90\xdc\0\0", 5)  # no watched keys, and room for the number of commands

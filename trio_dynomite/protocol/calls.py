@@ -642,17 +642,6 @@ class Recall(NodeCall):
     """Only the keys with effects that their lender lacks. The others follow when no request needs them."""
 
 
-class Fence(NodeCall):
-    """Has requests on several keys wait for a flush of the sender, or no longer. The answer is True."""
-
-    name = b"fence"
-    node: str
-    number: int
-    database: int | None
-    """None: all."""
-    is_up: bool = True
-
-
 def _subclasses(base: Any) -> list[Any]:
     return [form for child in base.__subclasses__() for form in (child, *_subclasses(child))]
 

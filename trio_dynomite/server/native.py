@@ -374,7 +374,6 @@ def native_server(server: Server) -> NativeServer | None:
 
     store.count_as(engine.keyspace.origin)
     placer = Placer(store.strings, core_commands(), partial(_prepare, server), server.limits, ARGUMENT_BYTES)
-    placer.fences = engine.fences.standing
     runner = Runner(
         placer, engine.executor, engine.sender, engine.eviction, engine.written_keys.notice, NOT_READ
     )

@@ -61,8 +61,7 @@ def test_parked_requests_count_until_they_are_over() -> None:
     args = [b"SET", stage.key_led_by("n2"), BIG]
     engine.table.of_key(args[1]).primary = None
     assert (
-        engine.forwarder.until_allowed(engine.table.of_key(args[1]), lookup(args), args, stage.session)
-        is None
+        engine.forwarder.until_agreed(engine.table.of_key(args[1]), lookup(args), args, stage.session) is None
     )
     assert len(engine.parking) == 1
     assert engine.load.waiting_bytes >= len(BIG)

@@ -24,7 +24,6 @@ from trio_dynomite.commands.scan_options import cursor_argument
 from trio_dynomite.coordinator.all_keys.places import FINE_BITS, PLACE_BITS, cursor_position, position_cursor
 from trio_dynomite.coordinator.all_keys.walk import (
     SLOTS_A_SLICE,
-    Flushing,
     Stretch,
     Walk,
     Walker,
@@ -115,13 +114,11 @@ def _flush(walker: Walker, args: list[bytes], caller: Caller) -> bytes | None:
     if (reason := shortfall_of(routes, caller.write_level)) is not None:
         return nothing_done(reason)
     asked: Callable[[int, int], Survey] = partial(Flush, level=caller.write_level)
-    database = None
     if args[0].lower() == b"flushdb" and not any(peer.is_outdated for peer in walker.peers.values()):
-        asked, database = partial(Empty, level=caller.write_level, database=caller.database), caller.database
+        asked = partial(Empty, level=caller.write_level, database=caller.database)
     ring = _shared(stretches_to_flush(walker.surveyor.table, walker.surveyor.store), caller)
     walks = [_flushing(walker, asked, part, caller) for part in divided(ring)]
-    Flushing(walker.fences, Walks(walks, lambda: replies.OK), caller.block()).start(database)
-    return None
+    return Walks(walks, lambda: replies.OK).start(caller.block)
 
 
 def _flushing(

@@ -29,7 +29,6 @@ from trio_dynomite.storage.contract import SLOTS
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.forwarding.group import GroupSender
     from trio_dynomite.coordinator.forwarding.parking import Parking
-    from trio_dynomite.coordinator.loans.fences import Fences
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.storage.store import Store
 
@@ -100,7 +99,6 @@ class Walker:
     parking: Parking
     peers: Mapping[str, Peer]
     """The roster's."""
-    fences: Fences
 
 
 @define(eq=False)
@@ -265,26 +263,3 @@ class Walks:
     def _reply(self) -> bytes:
         replies = [walk.reply or b"" for walk in self.walks]
         return failure_of(replies, any([walk.is_flush for walk in self.walks])) or self.finish()
-
-
-@define(eq=False)
-class Flushing:
-    """The walks of a flush, behind their fence."""
-
-    fences: Fences
-    walks: Walks
-    waiter: Waiter
-    _fence: int = 0
-
-    def start(self, database: int | None) -> None:
-        """Flush a database, or all."""
-        self._fence = self.fences.put_up(database, self._walk)
-
-    def _walk(self) -> None:
-        if (reply := self.walks.start(lambda: self)) is not None:
-            self.done(reply)
-
-    def done(self, reply: bytes) -> None:
-        """Take the reply of the walks."""
-        self.fences.lift(self._fence)
-        self.waiter.done(reply)

@@ -256,7 +256,7 @@ class Blocked(Request):
             self.executed = self.is_checking = True
             self.move.attempt(self.blocking.router, self, self._moved)
         elif stake.route.may_block(self.write_level if self.row.write else self.read_level):
-            if self.blocking.when_usable(self.row, stake.args, partial(self._unpark, stake)):
+            if self.blocking.when_usable(self.row.keys(stake.args), partial(self._unpark, stake)):
                 self._attempt_here(stake)
             else:
                 self._note_parked(stake)
@@ -527,12 +527,8 @@ class Blocking:
             entry.held_until_s = 0.0
             self._call_next(entry)
 
-    def when_usable(self, row: Row, args: list[bytes], then: Callable[[], None], uses: Uses = ()) -> bool:
-        """Whether a command's keys are in memory, not lent and not fenced. If not, `then` tries again."""
-        if self.router.is_fenced(row, args):
-            self.parking.call(then)
-            return False
-        keys = row.keys(args)
+    def when_usable(self, keys: list[bytes], then: Callable[[], None], uses: Uses = ()) -> bool:
+        """Whether these keys are in memory, and not on loan. If not, `then` is called to try again."""
         return self.when_free(keys, then) and self.store.when_here(keys, then, uses)
 
     def run(
@@ -680,7 +676,7 @@ class Blocking:
         level = call.write_level if row.write else call.read_level
         may_run = route.may_block(level) and (until_ms is None or until_ms > self.turn.steady_ms)
         again = partial(self._on_block, acceptor, call, answer)
-        if acceptor.is_closed or (may_run and not self.when_usable(row, args, again, uses_of([args]))):
+        if acceptor.is_closed or (may_run and not self.when_usable(keys, again, uses_of([args]))):
             return
         was_held = self._dequeue(acceptor, token)
         if not may_run:

@@ -77,9 +77,6 @@ class Forward(Request):
             return True
         if lane.waits_here and lane.is_behind_one_here(self):
             return False
-        if self._awaits_flush:
-            self.forwarder.parking.wait(lane)
-            return False
         if route.is_retired:
             return not lane.under_way and self._run_in_new_ring(lane)
         if lane.under_way and lane.peer is not None:
@@ -92,12 +89,6 @@ class Forward(Request):
         if route.is_ready if self.row.write else route.serves:
             return self._run(NO_LANES)
         return not lane.under_way and self._go_elsewhere(lane)
-
-    @property
-    def _awaits_flush(self) -> bool:
-        """Whether it stays on its client's node during a flush: only there can it wait for any time."""
-        is_own = self.lane is not None and not self.lane.client.is_remote
-        return is_own and self.forwarder.router.is_fenced(self.row, self.args)
 
     def _go_elsewhere(self, lane: Lane) -> bool:
         if lane.client.stays:
@@ -214,22 +205,15 @@ class Forward(Request):
         if self._group is not None:
             self._group.expire()
         elif self.is_waiting and not self._renews():
-            is_fenced = self.forwarder.router.is_fenced(self.row, self.args)
-            reason = (
-                "a flush of its keys is still running" if is_fenced else "no primary became ready in time"
-            )
-            self._failed(NotRun(reason, is_late=True))
+            self._failed(NotRun("no primary became ready in time", is_late=True))
 
     def _renews(self) -> bool:
         """Whether it has a second deadline, because a long script of its primary has used up the first.
 
         Another node's request has none: that node may not hear the primary, and have reported an error.
-        During a flush, or while the script keeps a link from opening, it gets as many as it needs."""
+        While the script keeps a link from opening, it gets as many as it needs."""
         deadlines, turn, primary = self.forwarder.deadlines, self.forwarder.turn, self.route.primary
-        if self._awaits_flush:
-            self._is_renewed = True
-            self.deadline_s = deadlines.watch(self, turn.mono_s, deadlines.within(self.until_ms, turn))
-        elif (
+        if (
             not self._is_last
             and self.lane is not None
             and not self.lane.client.is_remote
@@ -312,8 +296,8 @@ class Forwarder:
             assert request.lane is not None
             request.lane.add(request)
 
-    def until_allowed(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
-        """Queue a request until a flush ends or the replicas agree on a new ring. An error: too many wait."""
+    def until_agreed(self, route: Route, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
+        """Queue a request until the replicas agree on a new ring. Return an error if too many wait."""
         full = over_limit(self.load, caller)
         if full is None:
             self.wait(route, row, args, caller)

@@ -47,7 +47,6 @@ if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.limits.full_disk import FullDisk
     from trio_dynomite.coordinator.limits.load import Load
-    from trio_dynomite.coordinator.loans.fences import Fences
     from trio_dynomite.coordinator.loans.messages import Post
     from trio_dynomite.coordinator.replication.messages import HeldMessages
     from trio_dynomite.coordinator.requests.request import Caller
@@ -246,7 +245,6 @@ class Borrower:
     load: Load
     disk: FullDisk
     messages: HeldMessages
-    fences: Fences
     ledger: Ledger | None = None
     """Its loans, while this node is the ready primary of the journal."""
     _queue: list[Job | Recalled] = field(factory=list)
@@ -378,10 +376,6 @@ class Borrower:
         searching: list[Job] = []
         while queue:
             if not self._still_waits(one := queue.popleft()):
-                continue
-            if isinstance(one, Job) and self.fences.hold_at_borrower(one.keys):  # it needs no keys meanwhile
-                self._queue.append(one)
-                names.add(one.name)
                 continue
             if isinstance(one, Job):
                 is_first = not one.is_collecting and one.after not in names and behind.isdisjoint(one.keys)

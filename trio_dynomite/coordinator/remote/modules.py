@@ -89,7 +89,7 @@ def _write(engine: FetchingEngine, route: Route, row: Row, args: list[bytes], ca
         reason = nobody_to_compare_with(caller.write_level)
     if need < 0 and (need != VERIFIED or reason is not None):
         if route.is_changing:
-            return engine.forwarder.until_allowed(route, row, args, caller)
+            return engine.forwarder.until_agreed(route, row, args, caller)
         engine.counters.refused += 1
         return nothing_done(reason or "the level cannot be reached")
     missing = store.missing(row.keys(args))

@@ -33,9 +33,6 @@ class Router(Protocol):
     def are_free(self, keys: list[bytes]) -> bool:
         """Whether no loan keeps commands away from these keys on this node."""
 
-    def is_fenced(self, row: Row, args: list[bytes]) -> bool:
-        """Whether a request must wait here until a flush has ended."""
-
     def submit(self, row: Row, args: list[bytes], caller: Caller) -> bytes | None:
         """Route a command."""
 

@@ -175,7 +175,7 @@ class PassthroughEngine(Engine):
         if need == VERIFIED:
             return _NO_LEVEL
         if route.is_changing:
-            return self.forwarder.until_allowed(route, row, args, caller)
+            return self.forwarder.until_agreed(route, row, args, caller)
         self.counters.refused += 1
         return nothing_done(route.write_shortfall[caller.write_level] or "the level cannot be reached")
 
