@@ -66,3 +66,34 @@ def test_script_in_a_numbered_database_borrows_no_keys_of_the_first() -> None:
     script = ["EVAL", "return redis.call('MSET', KEYS[1], 1, KEYS[2], 1)", "2", "$a", "$b"]
     assert far_client(cluster).all("SELECT 1", script) == [b"OK", b"OK"]
     assert (cluster.count("borrowed"), cluster.count("trials")) == (2, 0)
+
+
+def test_function_remembers_nothing_from_its_trials() -> None:
+    cluster = started()
+    library = """#!lua name=memo
+    local prices = {}
+    redis.register_function('total', function(keys)
+        local sum = 0
+        for _, id in ipairs(redis.call('LRANGE', keys[1], 0, -1)) do
+            prices[id] = prices[id] or redis.call('GET', 'price:' .. id) or 0
+            sum = sum + prices[id]
+        end
+        return sum
+    end)"""
+    client, ids = far_client(cluster), [str(at) for at in range(30)]
+    client(["FUNCTION", "LOAD", library], ["RPUSH", "ids", *ids], *[f"SET price:{at} {at}" for at in ids])
+    assert client("FCALL total 1 ids") == sum(range(30))
+
+
+def test_wrong_stand_in_leads_to_few_loans() -> None:
+    cluster = started()
+    client = far_client(cluster)
+    client(["SADD", "ids", *[f"m{at}" for at in range(600)]], "MSET current d d:version 1700000000")
+    client("SET d:1700000000:chunks 2")
+    script = """for _, key in ipairs(redis.call('SMEMBERS', KEYS[1])) do redis.call('EXISTS', key) end
+    local name = redis.call('GET', redis.call('GET', 'current') .. ':version')
+    local count = redis.call('GET', 'd:' .. name .. ':chunks')
+    for at = 1, count do redis.call('GET', 'chunk:' .. at) end
+    return count"""
+    assert client(["EVAL", script, "2", "ids", "$a"]) == b"2"
+    assert cluster.count("borrowed") < 5000

@@ -116,6 +116,8 @@ class ScriptHost:
     """That of the running script."""
     keyspace: Any = field(init=False, repr=False, eq=False)
     """The one on which it runs."""
+    tried: set[bytes] = field(init=False, factory=set)
+    """The libraries whose functions have run with `is_futile`."""
     fixed_us: int = field(init=False, default=0)
     """If set, the time that all scripts get."""
     _script_us: int = field(init=False, default=0)
@@ -166,7 +168,14 @@ class ScriptHost:
         if parse_int64(args[2]) is None:
             raise CommandError(_BAD_KEY_COUNT)
         count = _key_count(args)
+        if self.is_futile is not None:
+            self.tried.add(function.library)
         return self._run(self.libraries.machine, function.key, function.flags, ks, args, count, readonly)
+
+    def undo_trial(self) -> None:
+        """Reload the libraries that were `tried`: their variables may hold values that no key has."""
+        for name in self.tried & self.libraries.by_name.keys():
+            self.libraries.reload(name)
 
     def source_of(self, command: bytes, name: bytes) -> bytes | None:
         """Return the Lua that a command in lower case runs with this first argument; None if unknown."""

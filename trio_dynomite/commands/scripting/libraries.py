@@ -5,6 +5,7 @@ concurrently load libraries that share a function name, the function of the late
 """
 
 from collections.abc import Callable
+from contextlib import suppress
 
 from attrs import define, evolve, field, frozen
 
@@ -106,6 +107,13 @@ class Libraries:
         for function in library.functions:
             self.machine.keep_function(function.number, function.key)
         self._index()
+
+    def reload(self, name: bytes) -> None:
+        """Give a library its first state again. If it does not load now, it keeps its functions."""
+        code = self.by_name[name].code
+        with suppress(CommandError):
+            for function in self._load(name, code, library_name(code)[1]).functions:
+                self.machine.keep_function(function.number, function.key)
 
     def flush(self) -> None:
         """Remove all libraries, and start with a new machine."""

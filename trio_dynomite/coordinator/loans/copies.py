@@ -134,7 +134,8 @@ class Noting(Executor):
         """As for any executor."""
         keyspace, used = self.keyspace, len(self.run.keys)
         keys = [] if self._is_inner_script(row) else row.keys(args)
-        self.run.keys.update(dict.fromkeys(keys))
+        if not (self.stand_ins and self.stand_ins.is_astray):
+            self.run.keys.update(dict.fromkeys(keys))
         if keyspace.wants_events:
             self.overdue.update([key for key in keys if is_overdue(keyspace.store, key, keyspace.now_ms)])
         reply = Executor.execute(self, row, args, resp, route)
@@ -309,6 +310,7 @@ class Copies:
         self._executor.run = run = Run()
         self._store.may_lack_cutoffs = bool(self._unsure)
         self._store.on_new = partial(own.event, "new") if "n" in own.event_classes else None
+        own.scripts.tried.clear()
         undo = Undo(keyspace)
         undo.keep(row.keys(args))
         keyspace.reach = reach = Reach(set())
@@ -320,6 +322,7 @@ class Copies:
         if not are_lent(run.keys) or (stand_ins and stand_ins.depth is not None):
             on_trial()
             undo.roll_back()
+            own.scripts.undo_trial()
             return None
         if reach.failure:
             undo.roll_back()

@@ -17,6 +17,8 @@ from attrs import define, field
 
 _GROWTH = 4
 """How many keys get stand-ins for each key by which the script has advanced."""
+_FOLLOWED = 100
+"""How many further keys a trial may find after these."""
 _EXAMPLES = 16
 """How many replies of each command are kept."""
 _COMPARED = 128
@@ -48,6 +50,11 @@ class StandIns:
     _examples: defaultdict[tuple[bytes, int], deque[Example]] = field(
         factory=lambda: defaultdict(lambda: deque(maxlen=_EXAMPLES))
     )
+
+    @property
+    def is_astray(self) -> bool:
+        """Whether stand-ins have led to so many keys that no more are borrowed, as after a wrong count."""
+        return bool(self._answered) and len(self._lacked) > self.room(self.depth or 0) + _FOLLOWED
 
     def reply(self, args: list[bytes], keys: list[bytes], used: int, real: bytes) -> bytes:
         """Return what the script is told. It had `used` keys before this command."""
