@@ -88,6 +88,8 @@ def test_function_remembers_nothing_from_its_trials() -> None:
 def test_wrong_stand_in_leads_to_few_loans() -> None:
     cluster = started()
     client = far_client(cluster)
+    for node in cluster.simulation.nodes.values():
+        node.front.scripts.clock = lambda: 0.0
     client(["SADD", "ids", *[f"m{at}" for at in range(600)]], "MSET current d d:version 1700000000")
     client("SET d:1700000000:chunks 2")
     script = """for _, key in ipairs(redis.call('SMEMBERS', KEYS[1])) do redis.call('EXISTS', key) end

@@ -98,6 +98,7 @@ class Watch:
     run: Run
     are_lent: Callable[[Iterable[bytes]], bool]
     wants_sample: bool
+    stand_ins: StandIns | None
     _keys: int = 0
     _found_s: float = 0.0
     """How long the script had run when it was last seen with a new key."""
@@ -106,7 +107,7 @@ class Watch:
 
     def is_futile(self, seconds: float) -> bool:
         """Whether it has too many keys; or lacks some, and has its sample or found none for half its time."""
-        if (keys := len(self.run.keys)) > KEYS_MAX:
+        if (keys := len(self.run.keys)) > KEYS_MAX or (self.stand_ins and self.stand_ins.is_astray):
             return True
         if keys != self._keys:
             self._keys, self._found_s = keys, seconds
@@ -316,7 +317,7 @@ class Copies:
         keyspace.reach = reach = Reach(set())
         with nullcontext() if draw is None else self._repeating(draw, run):
             run.reply = self._execute(
-                row, args, resp, Watch(run, are_lent, wants_sample).is_futile, stand_ins
+                row, args, resp, Watch(run, are_lent, wants_sample, stand_ins).is_futile, stand_ins
             )
         hits, misses, keyspace.hits, keyspace.misses = keyspace.hits, keyspace.misses, 0, 0
         if not are_lent(run.keys) or (stand_ins and stand_ins.depth is not None):
