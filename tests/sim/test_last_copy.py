@@ -106,9 +106,7 @@ def test_majority_that_may_have_the_only_copies_of_writes_is_forgotten_only_by_f
 
 
 @pytest.mark.parametrize("racks", ["x", "xyz"])
-@pytest.mark.parametrize("fate", ["runs", "is stopped", "is cut off", "sees a crash"])
-@pytest.mark.parametrize("replica", ["a", "b"])
-def test_datacenter_is_forgotten_if_its_heir_saw_it_drain(racks: str, fate: str, replica: str) -> None:
+def test_datacenter_that_has_stopped_in_order_is_forgotten_only_by_force(racks: str) -> None:
     simulation = nobody_yet()
     heirs = [a_node("a", "one", (10,)), a_node("b", "one", (40,))]
     for node in [*heirs, *[a_node(name, name, (10,), "old") for name in racks]]:
@@ -118,22 +116,18 @@ def test_datacenter_is_forgotten_if_its_heir_saw_it_drain(racks: str, fate: str,
         one.start()
     wait_serving(simulation)
     simulation.run_for(1.0)
-    if fate == "is stopped":
-        stop(simulation, replica)
-    elif fate == "is cut off":
-        simulation.isolate([replica])
-        simulation.run_for(3.0)
+    for name in racks:  # the node that is asked sees nothing of this
+        simulation.network.cut(name, "b")
+        simulation.network.cut("b", name)
+    simulation.run_for(4.0)
     assert simulation.ask("x", Level.DC_QUORUM, b"SET", b"k", b"v") == b"+OK\r\n"
-    for name in racks[fate == "sees a crash" :]:
+    for name in racks:
         simulation.nodes[name].turn(partial(simulation.nodes[name].engine.set_state, NodeState.STANDBY))
-    simulation.run_for(0.5)
+    simulation.run_for(1.0)
     stop(simulation, *racks)
     simulation.network.heal()
-    if fate == "is stopped":
-        simulation.restart(replica)
     simulation.run_for(5.0)
 
-    replies = [forget(simulation, name.encode()) for name in racks]
-
-    expected = OK if fate == "runs" else "may have acknowledged writes"
-    assert all(expected in reply for reply in replies), replies
+    for name in racks:
+        assert "may have acknowledged writes" in forget(simulation, name.encode())
+        assert forget(simulation, name.encode(), b"FORCE") == OK

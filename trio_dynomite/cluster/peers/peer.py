@@ -59,8 +59,6 @@ class Peer(Contact):
     """This node has all of its data, and neither its state nor the primaries have changed since."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
-    is_unread: bool = False
-    """It was a neighbour when its last link opened, and this node has completed no sync with it since."""
     has_sent_common: bool = False
     """This node has received the cluster-wide data (users, scripts) from it."""
     lacks_libraries: bool = False

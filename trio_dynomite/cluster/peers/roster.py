@@ -233,7 +233,7 @@ class Roster:
         peer.was_refused = peer.is_unnamed = False
         self._become(peer, Liveness.UP, "connected")
         self.conflicts.met(peer.node.id)
-        peer.synced, peer.agreed, peer.is_unread = False, frozenset(), peer.is_neighbour
+        peer.synced, peer.agreed = False, frozenset()
         self.coordinator.peer_back(peer)
         self.members.exchange(peer)
         self.delivery.peer_back(peer)

@@ -475,7 +475,6 @@ class Syncs:
         roster = self.roster
         peer.synced, peer.token = True, ended.token or 0
         peer.was_learned, peer.is_read_in_part = True, bool(ended.withheld)
-        peer.is_unread = False
         roster.holdings.note_read(peer.name, ended.withheld)
         if ended.dropped:
             roster.log("sync.dropped", peer=peer.name, records=ended.dropped, why="collected since")

@@ -7,8 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from trio_dynomite.model import NodeState
-
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.roster import Roster
     from trio_dynomite.coordinator.routing.routes import Route
@@ -25,9 +23,9 @@ def why_needed(roster: Roster, table: RouteTable, name: str) -> str:
             f"{name} has the last copy of some keys, or their other replicas do not serve: start these, or"
             " start it and add a rack that copies them"
         )
-    sure_ms = _sure_since_ms(roster)
+    sure = _sure(roster)
     for route in table.routes if roster.store.capabilities.can_list else ():
-        if awaited := " or ".join(sorted(_last_writers(roster, route, name, sure_ms))):
+        if awaited := " or ".join(sorted(_last_writers(roster, route, name, sure))):
             return f"{name} may have acknowledged writes that no serving replica has: start {awaited}"
     return ""
 
@@ -46,29 +44,18 @@ def _has_last_copy(route: Route, name: str, running: set[str]) -> bool:
     return name in complete and complete.isdisjoint(running) and not route.serves
 
 
-def _sure_since_ms(roster: Roster) -> dict[str, int]:
-    """The running nodes that have all writes they have acknowledged, and since when they run like this."""
+def _sure(roster: Roster) -> set[str]:
+    """The running nodes that have all writes they have acknowledged."""
     counting = [peer for peer in roster.peers.values() if peer.counts_for_quorums]
-    sure = {peer.name: peer.changed_ms for peer in counting if not peer.state.is_warming}
-    return sure if roster.own.no_quorum else sure | {roster.node.name: roster.own.state_ms}
+    sure = {peer.name for peer in counting if not peer.state.is_warming}
+    return sure if roster.own.no_quorum else sure | {roster.node.name}
 
 
-def _last_writers(roster: Roster, route: Route, name: str, sure_ms: dict[str, int]) -> set[str]:
+def _last_writers(roster: Roster, route: Route, name: str, sure: set[str]) -> set[str]:
     """The replicas of the datacenter of `name` that may have the only copies of quorum writes.
 
-    A quorum does not wait for other datacenters. These have its writes only if all its replicas were
-    drained while a replica there ran."""
+    Other datacenters do not count, because a quorum does not wait for them. Even a node that stops in order
+    may leave hints for them."""
     names = set(route.placement.in_datacenter(roster.peers[name].node.datacenter))
-    unsure = names - sure_ms.keys()
-    if name not in names or 2 * len(unsure) <= len(names):
-        return set()
-    if unsure != names or roster.node.name in names:
-        return unsure
-    since_ms = [sure_ms[other] for other in route.placement.all if other in sure_ms]
-    return {
-        peer.name
-        for peer in map(roster.peers.__getitem__, names)
-        if peer.state is not NodeState.STANDBY
-        or peer.is_unread
-        or not any([ms <= peer.changed_ms for ms in since_ms])
-    }
+    unsure = names - sure
+    return unsure if name in names and 2 * len(unsure) > len(names) else set()
