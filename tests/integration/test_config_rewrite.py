@@ -89,6 +89,21 @@ def test_rewrite_does_not_hide_an_edit_of_users_from_the_reload(make_cluster: Ma
     assert node.command("ACL", "USERS") == [b"default", b"new", b"other"]
 
 
+def test_node_notices_that_the_rewrite_of_another_was_taken_back(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster({"dc1": [1, 1]})
+    writer, other = cluster
+    path = cluster.directory / "cluster.toml"
+    without = path.read_text(encoding="utf-8")
+    writer.command("ACL", "SETUSER", "shop", "on", ">secret")
+    assert writer.command("CONFIG", "REWRITE") == b"OK"
+    path.write_text(without, encoding="utf-8")
+
+    assert str(other.command("CONFIG", "REWRITE")).endswith("send SIGHUP first")
+    other.send_signal(1)
+    wait_logged(other, "configuration read again")
+    assert other.command("ACL", "USERS") == [b"default"]
+
+
 def test_reload_reads_the_rewritten_file_as_unchanged(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     node.command("CONFIG", "SET", "timeout", 600)

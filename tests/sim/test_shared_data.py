@@ -149,7 +149,7 @@ def change(simulation: Simulation, how: str, name: str = A) -> None:
     if how == "REWRITE":
         edit(simulation, "second")
         node = simulation.nodes[name]
-        node.turn(lambda: rewrite.written(node.front, node.settings))
+        node.turn(lambda: rewrite.written(node.front, node.settings, lambda: None))
         simulation.run_for(0.1)
 
 

@@ -9,6 +9,9 @@ the sender's file. A starting node skips changes with another base than its own,
 node that has the old file. A change that is itself in a file has no base that matches: every node finds it in
 its own file, unless the file has changed again. It is the base of later changes, also on nodes that have not
 read the file since.
+
+Such a change also says which file has it. Nodes that share this very file count it as read, so they notice
+an edit that restores the earlier content. For a node with a copy of the file, that content is no edit.
 """
 
 import hashlib
@@ -33,6 +36,8 @@ Changes = list[tuple[bytes, bytes, Definition | None]]
 _BASES = b" bases"
 """The name of a last entry, which has pairs of a name and a base. No user has this name, and older nodes skip
 the entry for its timestamp 0."""
+_FILES = b" files"
+"""Like `_BASES`, with pairs of a name and the id of the file that has its change."""
 _IN_FILE = b"file"
 """The base of a change that is in a file."""
 
@@ -44,6 +49,8 @@ class Change:
     since: int
     definition: Definition | None = None
     is_in_file: bool = False
+    file_id: bytes = b""
+    """Which file that is, if it is known."""
 
 
 _UNCHANGED = Change(0)
@@ -59,12 +66,14 @@ class Users:
     log: AccessLog = field(factory=AccessLog)
     most: int = 10_000
     """The maximum number of users. Those of the file and of other nodes are accepted beyond it."""
+    file_id: bytes = b""
+    """Equal on nodes that share one file; empty if this node has none."""
     _known: dict[bytes, User] = field(factory=dict)
     _changes: dict[bytes, Change] = field(factory=dict)
     _in_file: dict[bytes, Definition] = field(factory=dict)
     """The users as this node's file defines them."""
     _unread: dict[bytes, bytes] = field(factory=dict)
-    """The bases of users that other nodes have found in the file, or written into it, since it was read."""
+    """The bases of users that other nodes have found in their copy of the file, or written into it."""
     _skipped: dict[bytes, int] = field(factory=dict)
     """The timestamp of the newest change of each user that the file has replaced."""
     _serves_from: int | None = None
@@ -87,9 +96,13 @@ class Users:
         self._in_file, changed = now, []
         for name in before | now:
             if before.get(name) != now.get(name) and self._unread.pop(name, None) != self._base(name):
-                self._changes[name] = Change(since, now.get(name), is_in_file=True)
+                self._changes[name] = Change(since, now.get(name), is_in_file=True, file_id=self.file_id)
                 changed += self._take_over(name, now.get(name))
         return changed
+
+    def have_changed(self, users: Configured) -> bool:
+        """Whether `reconfigure` has anything to do."""
+        return _defined(users) != self._in_file
 
     def are_news(self, users: Configured) -> bool:
         """Whether the file has a change of users that no node has read or written."""
@@ -103,10 +116,12 @@ class Users:
 
     def saved(self, users: Configured, since: int) -> None:
         """Note that CONFIG REWRITE has written these users into the file."""
-        self._in_file, self._unread = _defined(users), {}
+        before, now = self._in_file, _defined(users)
+        self._in_file, self._unread = now, {}
         for name, change in self._changes.items():
-            if not change.is_in_file and change.definition == self._in_file.get(name):
-                self._changes[name] = Change(since, change.definition, is_in_file=True)
+            is_known = change.is_in_file and change.definition == before.get(name)
+            if not is_known and change.definition == now.get(name):
+                self._changes[name] = Change(since, change.definition, is_in_file=True, file_id=self.file_id)
 
     def serve_from(self, since: int) -> None:
         """Note when the node first serves. Later changes are newer than its file, whatever their base."""
@@ -165,11 +180,15 @@ class Users:
     def changes(self, names: Container[bytes] | None = None) -> Changes:
         """Return the changes of all users or of these, made here or elsewhere, for another node."""
         changes: Changes = []
-        bases = []
+        bases, files = [], []
         for name, change in self._changes.items():
             if names is None or name in names:
                 changes.append((name, stamp.pack(change.since), change.definition))
                 bases.append([name, _IN_FILE if change.is_in_file else self._base(name)])
+                if change.file_id:
+                    files.append([name, change.file_id])
+        if files:
+            changes.append((_FILES, stamp.pack(0), files))
         return [*changes, (_BASES, stamp.pack(0), bases)] if changes else []
 
     def _base(self, name: bytes) -> bytes:
@@ -193,16 +212,17 @@ class Users:
         A deleted user has no permissions any more, and `find` does not return it. A user whose definition
         this node does not understand has none either, but is still replicated as it is.
         """
-        bases = {user: base for name, _, pairs in changes if name == _BASES for user, base in pairs or ()}
+        bases, files = _pairs(changes, _BASES), _pairs(changes, _FILES)
         changed = []
         for name, packed, definition in changes:
             since, base = stamp.unpack(packed), bases.get(name)
             if since <= self._changes.get(name, _UNCHANGED).since or since < self._skipped.get(name, 0):
                 continue
             if self._is_in_force(name, since, base):
-                self._changes[name] = Change(since, definition, is_in_file=base == _IN_FILE)
-                if base == _IN_FILE:
-                    self._unread[name] = _digest(definition)
+                change = Change(since, definition, is_in_file=base == _IN_FILE, file_id=files.get(name, b""))
+                self._changes[name] = change
+                if change.is_in_file:
+                    self._note_in_file(name, change)
                 changed += self._take_over(name, definition)
             else:
                 self._skipped[name] = since
@@ -210,6 +230,15 @@ class Users:
                 if self._changes.pop(name, None) is not None:
                     changed += self._take_over(name, self._in_file.get(name))
         return changed
+
+    def _note_in_file(self, name: bytes, change: Change) -> None:
+        if not self.file_id or change.file_id != self.file_id:
+            self._unread[name] = _digest(change.definition)
+            return
+        self._unread.pop(name, None)
+        self._in_file.pop(name, None)
+        if change.definition is not None:
+            self._in_file[name] = change.definition
 
     def _is_in_force(self, name: bytes, since: int, base: bytes | None) -> bool:
         """Whether a change overrides this node's file."""
@@ -241,6 +270,10 @@ def _defined(users: Configured) -> dict[bytes, Definition]:
         user.change(rules)
         found[name] = user.definition
     return found
+
+
+def _pairs(changes: Changes, entry: bytes) -> dict[bytes, bytes]:
+    return {user: value for name, _, pairs in changes if name == entry for user, value in pairs or ()}
 
 
 def _digest(definitions: object) -> bytes:

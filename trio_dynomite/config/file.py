@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import hashlib
 import os
 import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -14,7 +15,7 @@ from attrs import field, frozen
 
 from trio_dynomite.config import sources
 from trio_dynomite.config.changes import changes
-from trio_dynomite.config.edits import AnyEdit
+from trio_dynomite.config.edits import ACCESS, AnyEdit
 from trio_dynomite.config.load import KEYS, load
 from trio_dynomite.config.settings import Settings
 from trio_dynomite.config.text import encoding_of
@@ -48,6 +49,19 @@ class ConfigFile:
             for section, table in tree.items()
             for key, value in table.items()
         }
+
+    def access_id(self, machine: str) -> bytes:
+        """Return an id that is equal for the nodes that get their users from this very file; b"" if unknown.
+
+        It names the folder, because an edit may replace the file."""
+        try:
+            path = self.path.resolve()
+            folder = path.parent.stat()
+            overridden = sorted([name for name in self.overridden() if name.startswith(ACCESS)])
+        except (OSError, ConfigError):
+            return b""
+        place = (machine, folder.st_dev, folder.st_ino, path.name, overridden)
+        return hashlib.sha256(repr(place).encode()).digest()[:16]
 
     def change(self, edits: Sequence[AnyEdit], why_not: Callable[[Settings], str] = lambda _: "") -> Settings:
         """Apply exactly these edits to the file. Returns the new settings.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import socket
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from enum import Enum
 from functools import partial
@@ -21,9 +22,12 @@ from trio_dynomite.protocol.replies import OK, error, simple
 from trio_dynomite.server.answers.config import rewrite
 from trio_dynomite.server.answers.config.parameters import parameters
 from trio_dynomite.server.answers.config.reload import PARAMETERS, put_in_force
+from trio_dynomite.storage.last_run import boot_id
 from trio_dynomite.wording import quoted_value
 
 log = get_logger()
+_USERS = ("access.requirepass", "access.users")
+"""The settings that define users. Another node may have written the one that a rewrite leaves alone."""
 _UNREADABLE = (
     "it has a mistake, or cannot be read: the old settings and passwords stay, and the node would not"
     " start again"
@@ -61,6 +65,7 @@ class Reload:
         put_in_force(node.server, self.started_with, self.settings)
         self._at_start = parameters(node.server)
         if self.file is not None:
+            node.server.users.file_id = self.file.access_id(boot_id() or socket.gethostname())
             node.server.rewrite = partial(self._rewrite, node, self.file)
         self._has_begun.set()
 
@@ -124,10 +129,11 @@ class Reload:
         done: Callable[[bytes], None],
     ) -> None:
         names = list(dict.fromkeys(edit.setting for edit in edits))
+        has_users = any([name.startswith(ACCESS) for name in names])
 
         def why_not(found: Settings) -> str:
             """Afterwards, the file's users count as read. So an edit of them would never take effect."""
-            if not any([name.startswith(ACCESS) for name in names]):
+            if not has_users:
                 return ""
             are_news = trio.from_thread.run_sync(node.server.users.are_news, found.access.definitions)
             return "its users or requirepass were edited: send SIGHUP first" if are_news else ""
@@ -141,10 +147,13 @@ class Reload:
             reply = _refusal("an internal error, which the node's log describes")
         else:
             log.info("configuration written", file=str(file.path), settings=names)
-            self.settings = _with(self.settings, descriptors.fitted(now.of_node(self.name)), names)
-            node.hub.turn(lambda: rewrite.written(node.server, self.settings))
+            read = [*names, *_USERS] if has_users else names
+            self.settings = _with(self.settings, descriptors.fitted(now.of_node(self.name)), read)
             first = file.overridden()
             reply = _reply(lost, {name: first[name] for name in names if name in first})
+            if has_users:  # the reply waits for the other nodes, so that they notice the next edit
+                node.hub.turn(lambda: rewrite.written(node.server, self.settings, lambda: done(reply)))
+                return
         node.hub.turn(lambda: done(reply))
 
 

@@ -160,6 +160,25 @@ def test_file_is_news_unless_a_node_has_read_or_written_it() -> None:
     assert [users.are_news(file) for file in (old, new, [])] == [False, False, True]
 
 
+@pytest.mark.parametrize(("file_id", "is_shared"), [(b"one", True), (b"copy", False), (b"", False)])
+def test_restored_file_is_an_edit_for_all_nodes_that_share_it(file_id: bytes, is_shared: bool) -> None:
+    old, new = [(b"ann", [b"on"])], [(b"bob", [b"on"])]
+    writer, between, users = Users(file_id=b"one"), Users(), Users(file_id=file_id)
+    for one in (writer, between, users):
+        one.configure(old)
+        one.serve_from(0)
+    writer.delete([b"ann"], 1)
+    writer.change(b"bob", [b"on"], 1)
+    writer.saved(new, 2)
+    between.merge(writer.changes())
+    users.merge(between.changes())
+
+    assert not users.are_news(new)
+    assert users.are_news(old) is users.have_changed(old) is is_shared
+    users.reconfigure(old, 3)
+    assert [user.name for user in users.everybody()] == [b"ann" if is_shared else b"bob", b"default"]
+
+
 def test_user_limit_refuses_local_users_but_not_replicated_ones() -> None:
     users, others = Users(most=2), Users()
     users.change(b"ann", [b"on"], 1)

@@ -57,7 +57,7 @@ PARAMETERS: Mapping[str, Parameter] = {
 def put_in_force(server: Server, before: Settings, now: Settings) -> list[tuple[Change, str]]:
     """Apply what can change, and return all differences with the reason why each is not in effect, or ""."""
     outcomes = []
-    _change_access(server, before.access, now.access)
+    _change_access(server, now.access)
     for change in changes(before, now):
         if change.setting in _ACCESS:
             why = ""
@@ -82,8 +82,8 @@ def _set_parameter(server: Server, change: Change) -> str:
     return ""
 
 
-def _change_access(server: Server, before: Access, now: Access) -> None:
+def _change_access(server: Server, now: Access) -> None:
     """Apply the file's users if they have changed."""
-    if before.definitions != now.definitions:
+    if server.users.have_changed(now.definitions):
         after_change(server, server.users.reconfigure(now.definitions, server.engine.keyspace.clock.next()))
         server.share_users(lambda: None)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING
 
 from trio_dynomite.access.passwords import HASH_MARK
@@ -28,10 +28,10 @@ def edits(server: Server, settings: Settings) -> list[AnyEdit]:
     return [*_settings(server, settings), *_users(server.users, settings.access)]
 
 
-def written(server: Server, settings: Settings) -> None:
+def written(server: Server, settings: Settings, then: Callable[[], None]) -> None:
     """Let all nodes know which changes of users are in the file now, so that its next edit replaces them."""
     server.users.saved(settings.access.definitions, server.engine.keyspace.clock.next())
-    server.share_users(lambda: None)
+    server.share_users(then)
 
 
 def without_setting(server: Server, at_start: Mapping[str, bytes]) -> list[str]:
