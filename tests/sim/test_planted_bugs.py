@@ -80,7 +80,7 @@ def lead_without_agreement(patch: pytest.MonkeyPatch) -> None:
         self.is_ready = self.is_primary
 
     patch.setattr(Route, "check_ready", check_ready)
-    patch.setattr(Sender, "_token_for", lambda self, route, peer: 0)
+    patch.setattr(Sender, "_token_for", lambda self, route, peer, batch: 0)
     patch.setattr(Unsettled, "takes", lambda self, route, batch, spread: False)
 
 
