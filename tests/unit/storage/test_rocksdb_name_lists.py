@@ -32,7 +32,7 @@ def test_the_parts_of_a_slot_have_all_names_and_take_little_memory(tmp_path: Pat
     tracemalloc.start()
     try:
         while not divided.sort():
-            pass
+            store.commit()  # the end of a turn
         assert tracemalloc.get_traced_memory()[0] < 300_000
     finally:
         tracemalloc.stop()
