@@ -319,7 +319,7 @@ def _prepare(
                 return None  # it may have to go on to the borrower
             if server.scripts.is_new(row.name, args):
                 return None  # all nodes get it when it is submitted
-            if why_not_call(session, row, args):
+            if why_not_call(session, row, args) or server.functions.may_be_outdated(session, row, args):
                 return None
             is_free = session.user.is_all
             if not is_free and gate.denial(server.users, session.user, row, args, session.database):

@@ -25,6 +25,7 @@ from trio_dynomite.server.answers.cluster.shards import alive, replicas_of
 from trio_dynomite.server.answers.info.census import Census
 from trio_dynomite.server.answers.info.node import resident_bytes
 from trio_dynomite.server.audience import Audience
+from trio_dynomite.server.current_functions import CurrentFunctions
 from trio_dynomite.server.databases import Databases
 from trio_dynomite.server.idle import IdleClients
 from trio_dynomite.server.lua import host_scripts
@@ -107,6 +108,7 @@ class Server:
     census: Census = field(init=False)
     users: Users = field(factory=Users)
     scripts: ScriptHost = field(init=False)
+    functions: CurrentFunctions = field(init=False)
     share_users: Callable[[Callable[[], None]], None] = lambda then: then()
     """Sends changes of users to the other nodes, and calls its argument when they have them."""
     rewrite: Callable[[Callable[[bytes], None]], None] | None = None
@@ -140,7 +142,7 @@ class Server:
         self.databases = Databases(self.engine, self.settings.cluster.databases)
         self.census = Census(self.engine)
         share(self)
-        self.scripts = host_scripts(self)
+        self.scripts, self.functions = host_scripts(self), CurrentFunctions(self.engine)
         self.pubsub.listen(self.engine)
         self.audience = Audience(self.engine.roster, self.engine.common)
         self.sentinel = Sentinel(self.engine, self.pubsub.tell, lambda: self.write_level)

@@ -29,7 +29,7 @@ from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
 from trio_dynomite.protocol.replies import is_failure
 from trio_dynomite.protocol.requests import Limits, RequestReader
-from trio_dynomite.server import guards, permission
+from trio_dynomite.server import current_functions, guards, permission
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MONITORED, QUIET, SKIPPING, TRACKING
 from trio_dynomite.server.outbox import Place
@@ -398,6 +398,8 @@ class Session(Paced):
     def execute(self, row: Row, args: list[bytes]) -> bytes | None:
         """Run a command that nothing stands in the way of; count and time it."""
         self.last_command = row.name
+        if self is self.server.functions.late and (refusal := self.server.functions.refusal(self, row, args)):
+            return guards.refuse(self, row, refusal)
         started = perf_counter()
         if row.spread is Spread.SESSION:
             reply = self._answer(row, args)
@@ -482,6 +484,8 @@ class Session(Paced):
                 return lambda: self.lanes.are_busy
             if writes and self.pending_reads:
                 return lambda: self.pending_reads
+        if args[0].lower() in current_functions.COMMANDS and self.server.functions.holds(self, args):
+            return lambda: self.server.functions.has(self)
         return None
 
     def _announces_too_early(self, args: list[bytes]) -> bool:

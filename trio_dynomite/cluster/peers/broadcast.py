@@ -165,8 +165,8 @@ class Common:
         self.broadcasts.send_each(peers, Share(topic, news), lambda answers: self._sent(is_data=is_data))
 
     def peer_opened(self, peer: Peer) -> None:
-        """Send everything to a peer that has connected."""
-        send = self.broadcasts.send
+        """Send everything to a peer that has connected, before the requests that have waited for it."""
+        send = partial(self.broadcasts.send, is_ahead=True)
         for name, topic in self.topics.items():
             send(peer, Share(name, topic.everything()))
         send(peer, AllShared(), partial(self._has_all, peer))
@@ -182,5 +182,5 @@ class Common:
 
     def _heard_all(self, acceptor: Acceptor, call: AllShared, answer: Reply) -> None:
         assert acceptor.peer is not None
-        acceptor.peer.has_sent_common = True
+        acceptor.peer.common_on, acceptor.peer.common_s = acceptor, self.broadcasts.neighbours.turn.mono_s
         answer(1)

@@ -1,7 +1,10 @@
 """A peer: what this node knows about another node, and the hints that it keeps for it."""
 
+from __future__ import annotations
+
 import enum
 from math import inf
+from typing import TYPE_CHECKING
 
 from attrs import define, field
 
@@ -12,6 +15,9 @@ from trio_dynomite.cluster.peers.neighbours import Contact
 from trio_dynomite.cluster.peers.settings import RosterSettings
 from trio_dynomite.model import Node, NodeState
 from trio_dynomite.protocol.frames import HANDICAPS, Ability
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.acceptor import Acceptor
 
 _DIGESTS = int(Ability.DIGESTS)  # an operation on a flag takes a microsecond
 _GUARDS = int(Ability.GUARDS)
@@ -59,8 +65,10 @@ class Peer(Contact):
     """This node has all of its data, and neither its state nor the primaries have changed since."""
     was_learned: bool = False
     """This node has completed a sync with it since the start."""
-    has_sent_common: bool = False
-    """This node has received the cluster-wide data (users, scripts) from it."""
+    common_on: Acceptor | None = None
+    """The connection on which it last sent all cluster-wide data (users, scripts)."""
+    common_s: float = -inf
+    """Monotonic time at which that arrived."""
     lacks_libraries: bool = False
     """It has missed a change of functions that this node has."""
     token: int = 0
@@ -125,6 +133,11 @@ class Peer(Contact):
                     one.answer(LOST)
                 else:
                     self.unanswered.append(one)
+
+    @property
+    def has_sent_common(self) -> bool:
+        """Whether this node has ever received the cluster-wide data from it."""
+        return self.common_on is not None
 
     @property
     def takes_groups(self) -> bool:

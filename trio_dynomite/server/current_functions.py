@@ -1,0 +1,147 @@
+"""Delay the use of functions at a quorum level while this node may have missed a change of them.
+
+A change is acknowledged without the nodes that are down, and a node that was paused or cut off does not know
+that it was. So it needs enough **informants** for the level, among the replicas of any range. An informant
+has sent all its functions on its present connection, on which later changes follow, and grants a lease, so it
+has not declared this node down. A healthy node always has them, and asks no peer.
+
+Only the client's node checks. A node to which it forwards a call has got its functions before. A change
+does not wait for a node whose connection was reset; if that node has not noticed, its lease still has to end.
+"""
+
+from __future__ import annotations
+
+from functools import partial
+from math import inf
+from typing import TYPE_CHECKING, Protocol
+
+from attrs import define, field
+
+from trio_dynomite.commands.row import Row
+from trio_dynomite.commands.table import find
+from trio_dynomite.coordinator.routing.levels import shortfall
+from trio_dynomite.model import Level
+
+if TYPE_CHECKING:
+    from trio_dynomite.cluster.peers.peer import Peer
+    from trio_dynomite.coordinator.engine import Engine
+    from trio_dynomite.coordinator.routing.routes import Route
+
+COMMANDS = frozenset([b"fcall", b"fcall_ro", b"function", b"exec"])
+"""The first words of the requests that may use functions."""
+_USERS = frozenset(["fcall", "fcall_ro", "function|list", "function|dump"])
+_OUTDATED = "NOREPLICAS too few replicas have confirmed that this node's functions are current; try again"
+_SURE_S = 0.01
+"""Informants are counted at most this often. A lease ends much earlier than a peer declares a node down."""
+
+
+class _Transaction(Protocol):
+    requests: list[tuple[Row, list[bytes]]]
+
+
+class Session(Protocol):
+    """What is needed of a client's session."""
+
+    read_level: Level
+    write_level: Level
+
+    @property
+    def transaction(self) -> _Transaction | None:
+        """The commands queued since MULTI."""
+
+    def go_on(self) -> None:
+        """Run the delayed commands."""
+
+
+@define(eq=False)
+class CurrentFunctions:
+    """The clients of one node that wait for its functions."""
+
+    engine: Engine
+    late: Session | None = None
+    """The session that runs now, if it has waited in vain."""
+    _held: set[Session] = field(factory=set)
+    _sure_until_s: list[float] = field(factory=lambda: [-inf] * len(Level))
+
+    def holds(self, session: Session, args: list[bytes]) -> bool:
+        """Whether a request must wait. If so, its session is woken later."""
+        row = find(args)
+        if row is None or not row.takes(len(args)) or session is self.late:
+            return False
+        if session.transaction is not None and row.name != "exec":
+            return False  # it is only queued
+        if not self.may_be_outdated(session, row, args):
+            return False
+        self._held.add(session)
+        level, now_s = _level_of(session, row, args), self.engine.turn.mono_s
+        self.engine.parking.call(partial(self._look, session, level, now_s))
+        return True
+
+    def has(self, session: Session) -> bool:
+        """Whether a session waits."""
+        return session in self._held
+
+    def refusal(self, session: Session, row: Row, args: list[bytes]) -> str | None:
+        """Return the error for a request that has waited in vain."""
+        return _OUTDATED if self.may_be_outdated(session, row, args) else None
+
+    def may_be_outdated(self, session: Session, row: Row, args: list[bytes]) -> bool:
+        """Whether a request could use an old function. Not if it is refused anyway, for lack of replicas."""
+        level = _level_of(session, row, args)
+        return bool(level) and not self._is_current(level) and self._route_for(level) is not None
+
+    def _look(self, session: Session, level: Level, since_s: float) -> None:
+        """Let a session go on if its level is reached, or its time is over."""
+        engine, roster = self.engine, self.engine.roster
+        until_s = max(since_s, roster.busy_s, roster.peers_busy_s()) + engine.deadlines.patience_s
+        if not self._is_current(level) and engine.turn.mono_s < until_s:
+            route = self._route_for(level)
+            for peer in () if route is None else route.everywhere():
+                peer.use()
+            engine.parking.call(partial(self._look, session, level, since_s))
+            return
+        self._held.discard(session)
+        self.late = None if self._is_current(level) else session
+        try:
+            session.go_on()
+        finally:
+            self.late = None
+
+    def _routes(self) -> list[Route]:
+        """Return all routes, first this node's own: their replicas never sleep."""
+        return sorted(self.engine.table.routes, key=lambda route: not route.is_replica)
+
+    def _route_for(self, level: Level) -> Route | None:
+        """Return a route that seems to have enough replicas."""
+        able = (
+            one for one in self._routes() if not (one.read_shortfall[level] and one.write_shortfall[level])
+        )
+        return next(able, None)
+
+    def _is_current(self, level: Level) -> bool:
+        now_s = self.engine.turn.mono_s
+        if now_s >= self._sure_until_s[level] and any(self._informs(one, level) for one in self._routes()):
+            self._sure_until_s[level] = now_s + _SURE_S
+        return now_s < self._sure_until_s[level]
+
+    def _informs(self, route: Route, level: Level) -> bool:
+        counts = {name: sum(map(self._is_informant, peers)) for name, peers in route.remote.items()}
+        counts[route.local] = route.is_replica + sum(map(self._is_informant, route.copies))
+        return shortfall(level, route.racks, route.local, counts) is None
+
+    def _is_informant(self, peer: Peer) -> bool:
+        acceptor = peer.common_on
+        if acceptor is None or acceptor.is_closed or not (peer.is_open and peer.grants_lease):
+            return False
+        # After a partition, the peer may have left a connection whose end has not arrived here.
+        heard_s = max(acceptor.pinged_s, peer.common_s)
+        return self.engine.turn.mono_s - heard_s <= self.engine.roster.rhythm.lease_s
+
+
+def _level_of(session: Session, row: Row, args: list[bytes]) -> Level:
+    """Return the level at which a request uses functions; `DC_ONE` also if it uses none."""
+    if row.name == "exec" and session.transaction is not None:
+        return max([_level_of(session, *one) for one in session.transaction.requests], default=Level.DC_ONE)
+    if row.name not in _USERS:
+        return Level.DC_ONE
+    return session.write_level if row.write and row.keys(args) else session.read_level
