@@ -155,6 +155,33 @@ def test_a_greedy_script_gets_no_memory(make_node: Callable[..., Node], script: 
     assert node.eval("return ('x'):rep(1e6):sub(1, 3)") == b"$3\r\nxxx\r\n"
 
 
+CATCHERS = [
+    "pcall(greedy)",
+    "pcall(pcall, greedy)",
+    "xpcall(greedy, function() return 1 end)",
+    "xpcall(error, greedy)",
+    "coroutine.resume(coroutine.create(greedy))",
+    "coroutine.resume(coroutine.create(function() pcall(greedy) end))",
+    "pcall(coroutine.wrap(greedy))",
+    "load(greedy)",
+    "loadstring(('a = function() end '):rep(4e4))",
+    "pcall(string.rep, 'x', 1e7)",
+]
+
+
+@pytest.mark.parametrize("catcher", CATCHERS)
+@pytest.mark.parametrize("growth", ["t = {t}", "t = t .. t"])
+def test_a_script_cannot_catch_its_lack_of_memory(
+    make_node: Callable[..., Node], catcher: str, growth: str
+) -> None:
+    node = make_node(memory_max=4 << 20)
+    greedy = f"local function greedy() local t = 'x' while true do {growth} end end"
+    reply = node.eval(f"{greedy} redis.call('SET', 'k', 1) {catcher} redis.call('SET', 'k', 2) return 1")
+    assert b"not enough memory" in reply
+    assert node.ks.get(b"k") is None
+    assert node.eval("return select(2, pcall(error, 'own', 0))") == b"$3\r\nown\r\n"
+
+
 def test_arguments_that_need_more_than_there_is_are_refused(make_node: Callable[..., Node]) -> None:
     node = make_node(memory_max=2 << 20)
     assert b"not enough memory" in node.ask("EVAL", "return ARGV[1] .. 'x'", "0", b"x" * (3 << 20))
@@ -197,8 +224,10 @@ def test_nothing_that_crosses_to_python_fails_for_want_of_memory(
     node = make_node(memory_max=1 << 20)
     node.ks.list_at(b"l").push([b"x" * 50] * 100, left=False)
     node.ks.put(b"k", b"v" * rng.randrange(1, 3000))
-    fill = "".join(
-        f"pcall(function() while true do {rng.choice(FILLS)} end end) " for _ in range(rng.randrange(1, 4))
+    # The end of the memory would stop the script, so the last kilobytes are filled in small steps.
+    steps = [(rng.choice(FILLS), 800), ("t = {t}", 1024 - rng.uniform(0.2, 4))]
+    fill = "collectgarbage('stop') " + "".join(
+        f"while collectgarbage('count') < {kilobytes} do {step} end " for step, kilobytes in steps
     )
     crossings = "".join(
         f"pcall(function() local x = {rng.choice(CROSSINGS)} end) " for _ in range(rng.randrange(1, 30))

@@ -23,6 +23,8 @@ box.as_text = as_text
 local function in_globals(f, ...)
   if f then
     setfenv(f, box.environment)
+  else
+    box.check_memory((...))
   end
   return f, ...
 end
@@ -66,6 +68,7 @@ function base.load(...)
   end
   local ok, source = xpcall(function() return all_of(reader) end, box.error_handler)
   if not ok then
+    box.check_memory(source)
     return nil, source
   end
   return compiled(source, name or '=(load)')
@@ -108,6 +111,21 @@ function threads.create(...)
   local thread = passed('create', pcall(create, ...))
   box.watch(thread)
   return thread
+end
+
+local function caught(ok, ...)
+  if not ok then
+    box.check_memory((...))
+    box.check_time()
+  end
+  return ok, ...
+end
+
+function threads.resume(...)
+  if type((...)) ~= 'thread' then
+    return passed('resume', pcall(resume, ...))
+  end
+  return caught(resume(...))
 end
 
 local function resumed(ok, ...)
@@ -155,13 +173,6 @@ local function error_handler(problem)
 end
 
 box.error_handler = error_handler
-
-local function caught(ok, ...)
-  if not ok then
-    box.check_time()
-  end
-  return ok, ...
-end
 
 -- The handler of a script that is being stopped is not called, because no hook could end it.
 function base.xpcall(...)

@@ -34,7 +34,7 @@ function box.locked(t, metatable)
   return stand_in
 end
 
--- Stops the script if a pcall of ours has caught the end of its memory.
+-- Stops the script if the end of its memory was caught. Whatever catches errors must call this.
 function box.check_memory(problem)
   if problem == 'not enough memory' then
     box.stop('ERR Error running script, not enough memory')
@@ -225,8 +225,9 @@ box.int = int
 -- repeatedly catches such errors would never end.
 local function caught(ok, ...)
   if not ok then
-    box.check_time()
     local problem = ...
+    box.check_memory(problem)
+    box.check_time()
     if type(problem) == 'table' then
       local text = problem.err
       if type(text) == 'string' or type(text) == 'number' then
