@@ -222,7 +222,7 @@ class Blocked(Request):
             elif stake is None and self._passed < len(self.stakes) and not self.waits:
                 self.finish(nothing_done("no primary became ready in time"))
             elif self.is_expired or (stake is None and any([one.reply for one in self.stakes])):
-                self.finish(self.null)
+                self.finish(self._at_end())
             elif stake is None and not self.has_waited:
                 self.has_waited = True
                 if self.on_waiting is not None:
@@ -231,6 +231,16 @@ class Blocked(Request):
                 self._given_up.clear()
             else:
                 return
+
+    def _at_end(self) -> bytes:
+        """Return null; an error if a queue has lost its quorum, so its keys may be written elsewhere."""
+        for stake in self.stakes if self.is_expired else ():
+            route, level = stake.route, self.write_level if self.row.write else self.read_level
+            reason = (route.write_shortfall if self.row.write else route.read_shortfall)[level]
+            if level and reason and (stake.entry or stake.peer) and not route.is_changing:
+                self.blocking.groups.counters.refused += 1
+                return nothing_done(reason) if self.row.write else error(f"NOREPLICAS {reason}")
+        return self.null
 
     def _next_due(self) -> Stake | None:
         """Return the first stake that must be tried, or waited for."""
@@ -538,7 +548,7 @@ class Blocking:
         if is_queued and _has_only_other_types(self.router.keyspace, row, args):
             return BLOCKED  # it must not run: its error could wait for a quorum, and would be final then
         with self.router.executor.blocking():
-            if row.write or not caller.read_level:
+            if row.write or not caller.read_level or route.read_shortfall[caller.read_level]:
                 return self.router.submit_to(route, row, args, caller)
             reply = self.router.executor.read(row, args, caller.resp, route)
         if isinstance(reply, bytes) and (reply is BLOCKED or is_error(reply)):
