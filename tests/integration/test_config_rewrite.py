@@ -104,6 +104,19 @@ def test_node_notices_that_the_rewrite_of_another_was_taken_back(make_cluster: M
     assert other.command("ACL", "USERS") == [b"default"]
 
 
+def test_rewrite_takes_back_what_another_node_has_written(make_cluster: MakeCluster) -> None:
+    cluster = make_cluster({"dc1": [1, 1]})
+    writer, other = cluster
+    path = cluster.directory / "cluster.toml"
+    writer.command("ACL", "SETUSER", "leaver", "on", ">secret")
+    assert writer.command("CONFIG", "REWRITE") == b"OK"
+    assert "leaver" in path.read_text(encoding="utf-8")
+
+    assert other.command("ACL", "DELUSER", "leaver") == 1
+    assert other.command("CONFIG", "REWRITE") == b"OK"
+    assert "leaver" not in path.read_text(encoding="utf-8")
+
+
 def test_reload_reads_the_rewritten_file_as_unchanged(make_cluster: MakeCluster) -> None:
     node = make_cluster({"dc1": [1]})["node1"]
     node.command("CONFIG", "SET", "timeout", 600)

@@ -114,6 +114,11 @@ class Users:
             for name in self._in_file | now
         )
 
+    def unsaved(self) -> list[bytes]:
+        """Return the users that differ from the file, as this node or one that shares it has left it."""
+        now = {name: user.definition for name, user in self._known.items()}
+        return [name for name in self._in_file | now if self._in_file.get(name) != now.get(name)]
+
     def saved(self, users: Configured, since: int) -> None:
         """Note that CONFIG REWRITE has written these users into the file."""
         before, now = self._in_file, _defined(users)

@@ -55,18 +55,18 @@ def _settings(server: Server, settings: Settings) -> Iterator[Edit]:
 def _users(users: Users, access: Access) -> Iterator[AnyEdit]:
     """Return the users as in the file. For the default user that is only a password, unless it has
     restrictions."""
-    before = Users()
+    before, unsaved = Users(), dict.fromkeys(users.unsaved())
     before.configure(access.definitions)
     tables = {user.name.encode(): user.password for user in access.users}
     for user in users.everybody():
         old = before.find(user.name)
-        if old is not None and old.definition == user.definition:
+        if old is not None and old.definition == user.definition and user.name not in unsaved:
             continue
         if user.name == DEFAULT and DEFAULT not in tables:
             yield from _default(user, access)
         else:
             yield _user(user, tables.get(user.name))
-    for name in tables:
+    for name in tables | unsaved:
         if users.find(name) is None:
             yield UserEdit(name.decode(), None)
 
