@@ -236,7 +236,7 @@ class Peer(Contact):
 
     def agrees(self, number: int) -> bool:
         """Whether it accepts this node as primary of route `number`, and this node has all of its data."""
-        return self.synced and self.grants_lease and number in self.agreed and not self.is_read_in_part
+        return self.accepts(number) and not self.is_read_in_part
 
     def accepts(self, number: int) -> bool:
         """Like `agrees`, but it may have kept its doubtful writes to itself."""
