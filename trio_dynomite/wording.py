@@ -1,5 +1,7 @@
 """Counts, values and exceptions as they stand in messages: with right plurals, and not as Python literals."""
 
+REPLACE_DATA = "check the disk, and give the node an empty directory or a backup"
+
 
 def counted(number: int, one: str, several: str = "") -> str:
     """1 key, 2,000 keys. `several` is the plural, if that is more than an added s."""
@@ -24,3 +26,8 @@ def quoted_value(value: object) -> str:
 def reason_of(error: BaseException) -> str:
     """The text of an exception, or its name if it has none."""
     return str(error) or type(error).__name__
+
+
+def cannot_read(node: str) -> str:
+    """Return the reason why a request that needs a damaged block fails."""
+    return f"{node} cannot read some keys from its disk; see its log"

@@ -28,6 +28,7 @@ from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
 
 HOME, READ_S = "d1r1n1", 0.05
+DAMAGED = "cannot read some keys from its disk"
 
 
 @pytest.fixture(params=[True, False], ids=["core", "python"])
@@ -320,29 +321,73 @@ def test_an_unreadable_record_fails_only_its_requests(
     replies = sent(simulation, "INCR n", "GET bad", "MGET n bad", "SET bad 1", "INCR n")
     simulation.run_for(1)
 
-    assert [reply if type(reply) is int else "internal" in str(reply) for reply in replies] == [
-        1,
-        *[True] * 3,
-        2,
-    ]
+    assert told(replies) == [1, DAMAGED, DAMAGED, DAMAGED, 2]
     assert troubles(simulation) == {"disk_damaged"}
+
+
+def told(replies: list[Any]) -> list[Any]:
+    return [DAMAGED if DAMAGED in str(reply) else reply for reply in replies]
+
+
+@pytest.mark.parametrize("level", [Level.DC_QUORUM, Level.DC_SAFE_QUORUM])
+@pytest.mark.parametrize("words", ["GET {}", "SET {} 1", "DEL {}", "EXPIRE {} 9", "EVAL return(1) 1 {}"])
+def test_a_primary_survives_the_comparison_of_its_unreadable_record(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch, level: Level, words: str
+) -> None:
+    simulation = a_cluster([1, 1, 1], has_core)
+    key = key_of_home(simulation)
+    make_unreadable(monkeypatch, store_of(simulation), key.encode())
+
+    replies = sent(simulation, words.format(key), "INCR n", level=level)
+    simulation.run_for(1)
+
+    assert (isinstance(replies[0], Exception), replies[1]) == (True, 1)
+    assert troubles(simulation) == {"disk_damaged"}
+
+
+def test_another_replica_confirms_what_one_cannot_read(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for damaged in ("d1r2n1", "d1r3n1"):
+        simulation = a_cluster([1, 1, 1], has_core)
+        key = key_of_home(simulation)
+        sent(simulation, f"SET {key} v", level=Level.DC_QUORUM)
+        simulation.run_for(1)
+        make_unreadable(monkeypatch, store_of(simulation, damaged), key.encode())
+        link = simulation.nodes[HOME].engine.roster.peers[damaged].link
+
+        replies = sent(simulation, f"GET {key}", f"SETNX {key} w", level=Level.DC_QUORUM)
+        simulation.run_for(1)
+
+        assert (replies, link and link.is_open) == ([b"v", 0], True)
+
+
+def key_of_home(simulation: Simulation) -> str:
+    table = simulation.nodes[HOME].engine.table
+    return next(key for key in map("bad{}".format, range(99)) if table.of_key(key.encode()).is_ready)
 
 
 def troubles(simulation: Simulation) -> set[str]:
     return {one.kind for one in simulation.nodes[HOME].front.troubles.look()}
 
 
-@pytest.mark.parametrize("words", ["KEYS *", "RANDOMKEY", "FLUSHDB"])
-def test_a_listing_that_meets_a_damaged_block_fails(words: str, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("waits", [0, 1])
+@pytest.mark.parametrize(
+    "words", ["KEYS *", "RANDOMKEY", "FLUSHDB", "CLUSTER GETKEYSINSLOT {} 9", "DEBUG DIGEST"]
+)
+def test_a_listing_that_meets_a_damaged_block_fails(
+    words: str, waits: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(slow_disk, "_WAITS", waits)
     simulation = a_cluster([1], has_core=True)
     sent(simulation, "SET {b}k v", "SELECT 1", "SET k v")
     simulation.run_for(0.3)
     monkeypatch.setattr(Disk, "pairs", Mock(side_effect=UnreadableError("Corruption")))
 
-    replies = sent(simulation, words, "PING")
+    replies = sent(simulation, words.format(store_of(simulation).slot_of(b"b")), "PING")
     simulation.run_for(1)
 
-    assert ("cannot read some keys" in str(replies[0]), replies[1]) == (True, b"PONG")
+    assert told(replies) == [DAMAGED, b"PONG"]
     assert "disk_damaged" in troubles(simulation)
 
 
@@ -351,10 +396,24 @@ def test_a_frame_that_fails_after_its_wait_closes_the_connection() -> None:
     store.when_here.return_value = False
     FrameQueue(store, Mock(), pipe, Mock(), Mock(side_effect=UnreadableError), Mock()).take(Gap([b"bad"]))
 
-    with pytest.raises(UnreadableError):
-        store.when_here.call_args.args[1]()
+    store.when_here.call_args.args[1]()
 
     pipe.close.assert_called_once()
+    store.on_unreadable.assert_called_once()
+
+
+def test_a_sync_that_cannot_merge_its_page_ends_the_node() -> None:
+    """A handler's exception only closes its connection, and the sync would wait for ever."""
+    simulation = a_cluster([1, 1], has_core=True)
+    engine = simulation.nodes[HOME].engine
+    link = engine.roster.peers["d1r2n1"].link
+    assert link is not None
+    link.fetch([b"k"], Mock(side_effect=UnreadableError("Corruption")))
+
+    with pytest.raises(UnreadableError) as raised:
+        simulation.run_for(1)
+
+    assert "run_waiting" in [entry.name for entry in raised.traceback]
 
 
 def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(
@@ -629,6 +688,11 @@ def test_a_comparison_that_meets_damage_after_its_wait_ends(
         raise UnreadableError("Corruption")
 
     disk.pairs = fail_once  # type: ignore[method-assign]
+    if (work, damaged) == ("sync", 0):  # it could never finish, so the node ends
+        here.roster.syncs.copy_again(peer, [slot])
+        with pytest.raises(UnreadableError):
+            simulation.run_for(5)
+        return
     for _ in range(2):
         if work == "repair":
             here.repair.hurry(peer)

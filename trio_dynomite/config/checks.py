@@ -139,11 +139,11 @@ def why_not_plain(kind: str, level: Level) -> str:
 
 def check_rocksdb(rocksdb: RocksDB) -> Iterator[Problem]:
     """Check that write buffers leave room in the cache."""
-    writes = rocksdb.write_buffer * rocksdb.write_buffers
-    if rocksdb.cache < 2 * writes:
+    least = 2 * rocksdb.write_buffer * rocksdb.write_buffers
+    if rocksdb.cache < least:
         yield (
             ("rocksdb", "cache"),
-            f"must be twice rocksdb.write_buffer times rocksdb.write_buffers ({writes} bytes) or more, not"
+            f"must be twice rocksdb.write_buffer times rocksdb.write_buffers ({least} bytes) or more, not"
             f" {rocksdb.cache}: the buffers are in it",
         )
 

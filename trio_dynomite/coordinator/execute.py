@@ -18,6 +18,7 @@ from trio_dynomite.coordinator.counters import Counters
 from trio_dynomite.errors import CommandError, UnreadableError
 from trio_dynomite.protocol import replies
 from trio_dynomite.storage.reads import NOT_READ
+from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Batch
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from trio_dynomite.storage.keyspace import StoreKeyspace
 
 _INTERNAL = replies.error("ERR internal error; see the node's log")
+_DAMAGED = replies.error(f"ERR {cannot_read('a node')}")
 
 
 @define(eq=False)
@@ -169,7 +171,7 @@ class Executor:
         """Log an exception in our code or from a damaged disk, and return the error reply."""
         if isinstance(error, UnreadableError):
             self.keyspace.store.on_unreadable(error)
-        else:
-            self.counters.internal_errors += 1
-            self.log("command.failed", command=command, error=repr(error))
+            return _DAMAGED
+        self.counters.internal_errors += 1
+        self.log("command.failed", command=command, error=repr(error))
         return _INTERNAL

@@ -4,6 +4,7 @@ The parts are pure: they only name an event and its facts. `docs/monitoring.md` 
 """
 
 from trio_dynomite.logs import get_logger
+from trio_dynomite.wording import REPLACE_DATA
 
 _COMPARE = "compare [cluster], [peers], the nodes and the certificates on both ends (docs/runbooks.md)"
 _CHECK_DISK = "check the free space, permissions and health of the disk"
@@ -36,7 +37,7 @@ WARNINGS = {
     "write.discarded": "write each list and stream in one datacenter only, and at DC_QUORUM",
     "command.failed": _REPORT,
     "disk.full": _CHECK_DISK,
-    "disk.damaged": "check the disk, and give the node an empty directory or a backup",
+    "disk.damaged": REPLACE_DATA,
     "memory.full": "delete keys, or give the storage server more memory (redis.memory)",
     "eviction.refused": "permit EVAL_RO, SCAN, OBJECT and MEMORY USAGE on the storage server",
     "hints.damaged": _CHECK_DISK,

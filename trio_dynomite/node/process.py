@@ -282,7 +282,14 @@ class NodeProcess:
 
     async def _read_disk(self) -> None:
         """Let threads fetch the records that requests wait for."""
-        await store_factory.make_reading(self.engine, self._on_error).run(self.hub.add, self.hub.remove)
+
+        def failed(error: Exception) -> None:
+            if isinstance(error, UnreadableError):  # as if it had not waited; else it would never go on
+                self.engine.turn.end_node(error)
+            else:
+                self._on_error(error)
+
+        await store_factory.make_reading(self.engine, failed).run(self.hub.add, self.hub.remove)
 
     async def _keep_storage(self, storage: StorageSession, *, task_status: trio.TaskStatus[None]) -> None:
         """Keep the connection to the storage server. A node cannot serve without it, so its end ends all."""

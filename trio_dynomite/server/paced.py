@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
 
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.server.outbox import Outbox, Place
 
@@ -193,9 +194,11 @@ class Paced(Outbox):
         self._waits_for_store = False
         try:
             self.go_on()
-        except Exception:
+        except Exception as error:
             self.pipe.close("internal error")  # later replies would be taken for the missing ones
-            raise
+            if not isinstance(error, UnreadableError):
+                raise
+            self.server.engine.store.on_unreadable(error)
 
     def _forget(self) -> None:
         """Clean up after the end of the connection."""

@@ -23,7 +23,7 @@ from trio_dynomite.coordinator.requests.announcements import refusal_after
 from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS, uses_of
 from trio_dynomite.data.databases import MARK, name_of, prefix_of
 from trio_dynomite.data.uses import Uses
-from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError
+from trio_dynomite.errors import CommandError, ProtocolError, TooMuchInputError, UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol import replies
 from trio_dynomite.protocol.foreign import ForeignProtocolError
@@ -442,6 +442,8 @@ class Session(Paced):
         except CommandError as error:
             self.server.statistics.tallies.failed(row.name, str(error))
             return replies.error(str(error))
+        except UnreadableError as error:
+            return self.server.engine.executor.report_bug(row.name, error)
 
     def _unless_muted(self, reply: bytes | None) -> bytes | None:
         """CLIENT REPLY OFF and SKIP: the command runs, its reply is an empty one."""

@@ -19,8 +19,9 @@ from attrs import define, field
 from trio_dynomite.cli.launch import exits
 from trio_dynomite.cli.launch.systemd import Service
 from trio_dynomite.config import Settings
-from trio_dynomite.errors import ConfigError, DynomiteError, NoRoomError, TakenError
+from trio_dynomite.errors import ConfigError, DynomiteError, NoRoomError, TakenError, UnreadableError
 from trio_dynomite.logs import get_logger
+from trio_dynomite.wording import REPLACE_DATA
 
 READY = b"ready\n"
 SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -165,7 +166,8 @@ def report(error: Exception) -> int:
         log.exception("crashed", exc_info=error)
         return exits.FAILED
     for leaf in leaves:
-        log.error("cannot go on", reason=str(leaf))
+        advice = f"; {REPLACE_DATA}" if isinstance(leaf, UnreadableError) else ""
+        log.error("cannot go on", reason=f"{leaf}{advice}")
     if any(isinstance(leaf, ConfigError | TakenError) for leaf in leaves):
         return exits.MISUSE
     return exits.NO_ROOM if any(isinstance(leaf, NoRoomError) for leaf in leaves) else exits.FAILED

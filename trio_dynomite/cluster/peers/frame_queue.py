@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.data.uses import Uses, uses_of_effects
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import MISTAKES, UNREAD
 from trio_dynomite.protocol.messages import (
     Deltas,
@@ -205,9 +206,12 @@ class FrameQueue:
             try:
                 self._frames.popleft()
                 self._handle(message)
-            except Exception:
+            except Exception as error:
                 self.pipe.close("internal error")  # the next acknowledgement would include this frame
-                raise
+                if not isinstance(error, UnreadableError):
+                    raise
+                store.on_unreadable(error)
+                return
         self._bytes = 0
         if self._is_holding:
             self._is_holding = False

@@ -22,6 +22,7 @@ from trio_dynomite.cluster.peers.frame_queue import FrameQueue
 from trio_dynomite.cluster.peers.long_frames import reader_in_steps
 from trio_dynomite.cluster.peers.packed import entries_reader, raw
 from trio_dynomite.data.effect import Flat
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.membership.member import encode_member
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import Call
@@ -79,6 +80,8 @@ LATE_S = 0.1
 LATE = -1
 LENT = 1
 """In place of a digest: a key is on loan, so its record may be outdated."""
+UNREADABLE = -2
+"""In place of a digest: a record is in a damaged block."""
 LOST = object()
 """The answer to a request whose link has ended."""
 Answer = Callable[..., None]
@@ -369,7 +372,10 @@ class Link:
             answer(theirs, ours)
 
     def _on_records(self, answered: Records | Slots) -> None:
-        self._asked.pop(answered.number, _NOBODY).answer(answered)
+        try:
+            self._asked.pop(answered.number, _NOBODY).answer(answered)
+        except UnreadableError as error:  # the question is gone, so whoever has asked would wait for ever
+            self.roster.turn.end_node(error)
 
     def _on_gap(self, gap: Gap) -> None:
         self.roster.coordinator.fill_gaps(self, gap)

@@ -10,7 +10,7 @@ from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch
 from trio_dynomite.cluster.peers.deltas import deltas_for
-from trio_dynomite.cluster.peers.link import Link
+from trio_dynomite.cluster.peers.link import UNREADABLE, Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.digests import mixed
@@ -25,6 +25,7 @@ from trio_dynomite.data.effect import (
 )
 from trio_dynomite.data.record import ABSENT, COUNTS, Record, digest, tombstone
 from trio_dynomite.data.stamp import NODE_BITS, NODE_MASK, is_partial, milliseconds
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.protocol.frames import Ability
 from trio_dynomite.protocol.messages import Deltas, Gap
 from trio_dynomite.storage.sizes import is_divisible, weight_of_any
@@ -217,10 +218,15 @@ class Replica:
         return sorted(found)
 
     def digest_of(self, keys: bytes | list[bytes], *, is_mixed: bool = True) -> int:
-        """Return the digest of a key's record, or of several keys' records together."""
+        """Return the digest of a key's record, or of several keys' records together; or UNREADABLE."""
         keyspace, store = self.keyspace, self.store
-        if not isinstance(keys, bytes):
-            return store.digest_of(keys, is_mixed=is_mixed)
-        if not is_mixed:
-            return store.digest_of([keys], is_mixed=False)
-        return mixed(digest(store.get(keyspace.slot if keys is keyspace.key else store.slot_of(keys), keys)))
+        try:
+            if not isinstance(keys, bytes):
+                return store.digest_of(keys, is_mixed=is_mixed)
+            if not is_mixed:
+                return store.digest_of([keys], is_mixed=False)
+            slot = keyspace.slot if keys is keyspace.key else store.slot_of(keys)
+            return mixed(digest(store.get(slot, keys)))
+        except UnreadableError as error:
+            store.on_unreadable(error)
+            return UNREADABLE

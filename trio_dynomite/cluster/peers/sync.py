@@ -122,12 +122,7 @@ class Sync:
 
     def _when_open(self, slots: list[int], step: Callable[[], None], *, is_full: bool = True) -> None:
         """Take a step when these slots can be read."""
-
-        def late() -> None:
-            with self.roster.store.beside_damage(self._fail):
-                step()
-
-        if self.roster.store.when_open(slots, late, is_full=is_full):
+        if self.roster.store.when_open(slots, step, is_full=is_full):
             step()
 
     def _ask_for_keys(self, slots: list[int]) -> None:

@@ -26,6 +26,7 @@ from trio_dynomite.model import Level
 from trio_dynomite.protocol.calls import CountKeys, Empty, Flush, ListKeys, RandomKey, Scan, Survey
 from trio_dynomite.protocol.replies import OK, error, is_error
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
+from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.all_keys.windows import Windows
@@ -137,7 +138,7 @@ def _scan(surveyor: Surveyor, scanner: Scanner, answer: Answer) -> None:
 
 def _unreadable(surveyor: Surveyor, why: UnreadableError) -> bytes:
     surveyor.store.on_unreadable(why)
-    return error(f"ERR {surveyor.disk.roster.node.name} cannot read some keys from its disk; see its log")
+    return error(f"ERR {cannot_read(surveyor.disk.roster.node.name)}")
 
 
 def _has_keys_back(surveyor: Surveyor, survey: Flush | Empty, answer: Answer) -> bool:

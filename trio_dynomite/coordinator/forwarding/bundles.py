@@ -24,6 +24,7 @@ from trio_dynomite.coordinator.forwarding.group import REFUSED, Failure, Group
 from trio_dynomite.coordinator.forwarding.parts import Replies, Whole, row_of, run_each
 from trio_dynomite.coordinator.requests.internal_commands import PROBE
 from trio_dynomite.coordinator.requests.request import Request
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.model import Level
 from trio_dynomite.protocol.replies import error
 
@@ -203,7 +204,10 @@ class Compared:
         """Run the reads, and ask the other replicas for digests. False: the core cannot run all."""
         forwarder, route, (level, _, resp) = self.forwarder, self.route, self.terms
         assert route.native is not None
-        read = self.core.read(route.native, self.requests, resp, self.bundle)
+        try:
+            read = self.core.read(route.native, self.requests, resp, self.bundle)
+        except UnreadableError:  # one by one, only the read that needs the damaged block fails
+            return False
         if read is None:
             return False
         self.replies, keys, digests = read

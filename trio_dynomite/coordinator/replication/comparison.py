@@ -18,13 +18,14 @@ from typing import TYPE_CHECKING, Any
 from attrs import define, field
 
 from trio_dynomite.cluster.peers.batch import Batch, Waiter
-from trio_dynomite.cluster.peers.link import LATE, LENT, LOST, Link
+from trio_dynomite.cluster.peers.link import LATE, LENT, LOST, UNREADABLE, Link
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.cluster.peers.peer import Peer
 from trio_dynomite.cluster.peers.pull import Pull
 from trio_dynomite.data.effect import Flat, as_partial
 from trio_dynomite.model import Level
 from trio_dynomite.storage.sizes import LARGE_BYTES
+from trio_dynomite.wording import cannot_read
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.replica import Replica
@@ -109,6 +110,11 @@ class Comparison:
     def _compared(self, asked: list[Peer], peer: Peer, theirs: int | None, ours: int) -> None:
         if self.is_over or asked is not self.compared:
             return
+        if ours == UNREADABLE:
+            self._fail(f"{self.level.name}: {cannot_read(self.comparing.replica.node.name)}")
+            return
+        if theirs == UNREADABLE:  # another replica answers, and this one is not asked again
+            theirs = LATE
         if theirs != LATE:
             self.unanswered.remove(peer)
         if theirs is None or theirs == LATE:

@@ -7,7 +7,7 @@ Source: https://valkey.io/commands/cluster-slots and its neighbours, `cluster.c`
 from __future__ import annotations
 
 import ipaddress
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from functools import cache
 from itertools import islice
 from typing import TYPE_CHECKING
@@ -40,6 +40,7 @@ from trio_dynomite.server.answers.cluster.shards import (
     slot_map,
     slots_served,
 )
+from trio_dynomite.server.answers.steps import in_steps
 from trio_dynomite.topology.partitioner import SLOT_COUNT, redis_slot
 
 if TYPE_CHECKING:
@@ -252,15 +253,12 @@ def count_keys(session: Session, args: list[bytes]) -> bytes | None:
         raise CommandError("ERR Invalid slot")
     engine = session.server.engine
 
-    def count() -> bytes:
+    def count(again: Callable[[], None]) -> bytes | None:
+        if engine.store.is_numbered and not engine.store.when_open([slot], again, is_full=False):
+            return None
         return integer(engine.store.count_in(session.database, range(slot, slot + 1), engine.turn.present_ms))
 
-    if not engine.store.is_numbered or engine.store.when_open(
-        [slot], lambda: place.done(count()), is_full=False
-    ):
-        return count()
-    place = session.stall()
-    return None
+    return in_steps(session, count)
 
 
 def get_keys(session: Session, args: list[bytes]) -> bytes | None:
@@ -270,17 +268,16 @@ def get_keys(session: Session, args: list[bytes]) -> bytes | None:
         raise CommandError("ERR Invalid slot or number of keys")
     engine = session.server.engine
 
-    def keys() -> bytes:
+    def keys(again: Callable[[], None]) -> bytes | None:
         store, now_ms = engine.store, engine.turn.present_ms
+        if not store.when_open([slot], again, is_full=False):
+            return None
         living = (
             name for name in store.names_in(session.database, slot) if store.kind_at(slot, name, now_ms)
         )
         return bulk_array([key_of(name) for name in islice(living, count)])
 
-    if engine.store.when_open([slot], lambda: place.done(keys()), is_full=False):
-        return keys()
-    place = session.stall()
-    return None
+    return in_steps(session, keys)
 
 
 def failure_reports(session: Session, args: list[bytes]) -> bytes:

@@ -6,6 +6,7 @@ It is computed over several turns, a few hundred keys each. Concurrent writes ma
 from __future__ import annotations
 
 import hashlib
+from collections.abc import Callable
 from typing import TYPE_CHECKING
 
 from attrs import define
@@ -14,11 +15,11 @@ from trio_dynomite.commands.dump.dump import decode
 from trio_dynomite.commands.table import lookup
 from trio_dynomite.data.databases import is_hidden
 from trio_dynomite.data.record import EXPIRES
-from trio_dynomite.protocol.replies import simple
+from trio_dynomite.protocol.replies import is_error, simple
+from trio_dynomite.server.answers.steps import in_steps
 
 if TYPE_CHECKING:
     from trio_dynomite.coordinator.engine import Engine
-    from trio_dynomite.server.outbox import Place
     from trio_dynomite.server.session import Session
 
 _UNORDERED = frozenset(["hash", "set", "zset"])
@@ -36,22 +37,20 @@ class Digest:
     """DEBUG DIGEST under way: of this node's copy, slot by slot."""
 
     engine: Engine
-    place: Place | None = None
-    """The place of the reply if it comes later."""
     _slot: int = 0
     _keys: list[bytes] | None = None
     """The remaining keys of the slot; None: not read yet."""
     _digest: int = 0
 
-    def go_on(self) -> bytes | None:
-        """Return the reply, or None if later turns have to continue."""
+    def go_on(self, again: Callable[[], None]) -> bytes | None:
+        """Return the reply, or None if `again` continues in a later turn."""
         store, left = self.engine.store, _A_TURN
         while self._slot < len(store.records):
             if not left:
-                self.engine.turn.soon(self._later)
+                self.engine.turn.soon(again)
                 return None
             if len(store.records[self._slot]):
-                if not store.when_open([self._slot], self._later):
+                if not store.when_open([self._slot], again):
                     return None
                 if self._keys is None:
                     self._keys = [key for key, _ in store.scan(self._slot) if not is_hidden(key)]
@@ -60,30 +59,26 @@ class Digest:
                 some = self._keys[-size:]
                 del self._keys[-size:]
                 left = max(left - len(some), 0)
-                self._add(some)
+                if failure := self._add(some):
+                    return failure
                 if self._keys:
                     continue
             self._slot, self._keys = self._slot + 1, None
         return simple(f"{self._digest:040x}")
 
-    def _later(self) -> None:
-        reply = self.go_on()
-        if reply is not None and self.place is not None:
-            self.place.done(reply)
-
-    def _add(self, keys: list[bytes]) -> None:
+    def _add(self, keys: list[bytes]) -> bytes | None:
+        """Add keys to the checksum. Return the error of one that cannot be read."""
         row, records = lookup([b"DUMP", b""]), self.engine.store.records[self._slot]
         for key in keys:
             dumped = self.engine.executor.execute(row, [b"DUMP", key], 2)
+            if is_error(dumped):
+                return dumped
             if dumped != b"$-1\r\n":
                 content = b"%b\0%d\0" % (key, records[key][EXPIRES]) + canonical(dumped)
                 self._digest ^= int.from_bytes(hashlib.sha1(content).digest())
+        return None
 
 
 def digest(session: Session, args: list[bytes]) -> bytes | None:
     """DEBUG DIGEST."""
-    found = Digest(session.server.engine)
-    reply = found.go_on()
-    if reply is None:
-        found.place = session.stall()
-    return reply
+    return in_steps(session, Digest(session.server.engine).go_on)
