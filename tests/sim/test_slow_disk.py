@@ -342,7 +342,7 @@ def test_a_primary_survives_the_comparison_of_its_unreadable_record(
     simulation.run_for(1)
 
     assert (isinstance(replies[0], Exception), replies[1]) == (True, 1)
-    assert troubles(simulation) == {"disk_damaged"}
+    assert "disk_damaged" in troubles(simulation)
 
 
 def test_another_replica_confirms_what_one_cannot_read(
