@@ -552,6 +552,56 @@ def test_ranges_of_elements_are_read_ahead(
 
 
 @pytest.mark.parametrize(
+    "words",
+    [
+        *["SINTER {t}s {t}s2", "SINTERCARD 2 {t}s {t}s2", "SDIFF {t}s {t}s2", "SDIFFSTORE {t}d {t}s {t}no"],
+        *[
+            "ZUNION 2 {t}z {t}s",
+            "ZINTERSTORE {t}d 2 {t}z {t}s",
+            "ZDIFF 2 {t}z {t}s",
+            "ZMPOP 1 {t}z MAX COUNT 9",
+        ],
+        *[
+            "ZRANGESTORE {t}d {t}z 0 50",
+            "SORT {t}l",
+            "SORT_RO {t}s",
+            "SORT {t}z",
+            "DUMP {t}h",
+            "COPY {t}x {t}d",
+        ],
+        *["XREAD COUNT 70 STREAMS {t}x 20", "XREADGROUP GROUP g c COUNT 5 STREAMS {t}x >"],
+    ],
+)
+def test_the_sources_of_a_command_are_read_ahead(
+    has_core: bool, unread: list[bytes], words: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(sequence, "_AHEAD_MAX", 100)
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation, *[f"XADD {{t}}x {at} f v" for at in range(1, 200)], "XGROUP CREATE {t}x g 100")
+    simulation.ask(HOME, Level.DC_ONE, b"XLEN", b"{t}x")  # its groups are read with its record
+    unread.clear()
+
+    replies = sent(simulation, words)
+    simulation.run_for(1)
+
+    assert ([isinstance(reply, Exception) for reply in replies], unread) == ([False], [])
+
+
+def test_an_intersection_with_few_members_does_not_walk_a_large_set(
+    has_core: bool, unread: list[bytes]
+) -> None:
+    simulation = a_cluster([1], has_core)
+    fill_large(simulation, "SADD {t}few 1 no")
+    before = counted(store_of(simulation))
+
+    replies = sent(simulation, "SINTER {t}s {t}few")
+    simulation.run_for(1)
+
+    assert replies == [[b"1"]]
+    assert counted(store_of(simulation)) - before < 50
+
+
+@pytest.mark.parametrize(
     "words", ["ZRANGE {t}z 300 310", "ZCOUNT {t}z 50 (400", "ZRANGEBYSCORE {t}z 200 inf LIMIT 20 300"]
 )
 def test_a_sorted_set_with_blocks_is_read_ahead_in_part(

@@ -9,9 +9,12 @@ from collections.abc import Callable, Mapping
 from trio_dynomite.commands.lists.moves import mpop_arguments
 from trio_dynomite.commands.numeric import integer_argument
 from trio_dynomite.commands.scan_options import cursor_argument, scan_options
+from trio_dynomite.commands.sorted_sets.pops import zmpop_arguments
 from trio_dynomite.commands.sorted_sets.ranges import score_range, use_of
-from trio_dynomite.commands.streams.ids import end_argument, start_argument
-from trio_dynomite.data.uses import ALL, Guess, Ids, Places, Pop, Span, Use, Uses
+from trio_dynomite.commands.streams import read_options
+from trio_dynomite.commands.streams.ids import end_argument, parse_id, start_argument
+from trio_dynomite.data.entry_id import ID_MAX
+from trio_dynomite.data.uses import ALL, Every, Guess, Ids, Places, Pop, Span, Undelivered, Use, Uses
 
 UsesOf = Callable[[list[bytes]], Uses]
 _WHOLE, _UNKNOWN = Places(0, ALL), Guess([])
@@ -54,9 +57,51 @@ def _members(by: bytes = b"", *, reverse: bool | None = None) -> UsesOf:
 def _ends(*, is_lowest: bool) -> UsesOf:
     def uses(args: list[bytes]) -> Uses:
         count = integer_argument(args[2]) if len(args) > 2 else 1
-        return [(args[1], Span(0, count - 1) if is_lowest else Span(-count, -1))] if count > 0 else []
+        return [(args[1], _end(count, is_lowest=is_lowest))] if count > 0 else []
 
     return uses
+
+
+def _end(count: int, *, is_lowest: bool) -> Span:
+    return Span(0, count - 1) if is_lowest else Span(-count, -1)
+
+
+def _zmpop(args: list[bytes], at: int) -> Uses:
+    keys, is_highest, count = zmpop_arguments(args, at)
+    return [(key, _end(count, is_lowest=not is_highest)) for key in keys]
+
+
+def _union(keys: list[bytes]) -> list[tuple[bytes, Use]]:
+    return [(key, Every()) for key in keys]
+
+
+def _intersection(keys: list[bytes]) -> list[tuple[bytes, Use]]:
+    shared = Every()
+    return [(key, shared) for key in keys]
+
+
+def _difference(keys: list[bytes]) -> list[tuple[bytes, Use]]:
+    return _union(keys[:1]) + _intersection(keys)
+
+
+def _counted(combine: UsesOf, at: int) -> UsesOf:
+    """For a command with the number of its sources at `at`."""
+    return lambda args: combine(args[at + 1 : at + 1 + max(integer_argument(args[at]), 0)])
+
+
+def _common_count(args: list[bytes]) -> Uses:
+    may_end_early = len(args) > 2 + integer_argument(args[1])
+    return _each(_UNKNOWN, 2)(args) if may_end_early else _intersection(args[2:])
+
+
+def _read(args: list[bytes]) -> Uses:
+    reading = read_options.parse(args)
+    number = reading.count or ALL
+    for key, text in zip(reading.keys, reading.ids, strict=True):
+        if reading.group is not None:
+            yield key, Undelivered(reading.group, number) if text == b">" else _UNKNOWN
+        elif (after := parse_id(text)) is not None:
+            yield key, Ids(after + 1, ID_MAX, number)
 
 
 def _entries(*, reverse: bool) -> UsesOf:
@@ -104,6 +149,22 @@ _WALKS_BY_NAMES: dict[str, UsesOf] = {
     "zrevrange": _members(b"BYRANK", reverse=True),
     "zrangebyscore zremrangebyscore": _members(b"BYSCORE", reverse=False),
     "zrevrangebyscore": _members(b"BYSCORE", reverse=True),
+    "zrangestore": lambda args: [(args[2], use_of(args[1:]))],
+    "zmpop": lambda args: _zmpop(args, 1),
+    "bzmpop": lambda args: _zmpop(args, 2),
+    "xread xreadgroup": _read,
+    "sort sort_ro dump copy": lambda args: _union(args[1:2]),
+    "sinter": lambda args: _intersection(args[1:]),
+    "sinterstore": lambda args: _intersection(args[2:]),
+    "sdiff": lambda args: _difference(args[1:]),
+    "sdiffstore": lambda args: _difference(args[2:]),
+    "zunion": _counted(_union, 1),
+    "zunionstore": _counted(_union, 2),
+    "zinter": _counted(_intersection, 1),
+    "zintercard sintercard": _common_count,
+    "zinterstore": _counted(_intersection, 2),
+    "zdiff": _counted(_difference, 1),
+    "zdiffstore": _counted(_difference, 2),
     "zcount": lambda args: [(args[1], score_range(args[2], args[3]).use(0))],
     "zpopmin": _ends(is_lowest=True),
     "zpopmax": _ends(is_lowest=False),
@@ -113,9 +174,7 @@ _WALKS_BY_NAMES: dict[str, UsesOf] = {
     "xrevrange": _entries(reverse=True),
     "eval evalsha eval_ro evalsha_ro fcall fcall_ro": _script,
     "hrandfield spop srandmember zrandmember lpos lrem linsert xautoclaim xtrim": _each(_UNKNOWN, 1, 2),
-    "zrangebylex zrevrangebylex zremrangebylex zlexcount geosearch sort sort_ro dump": _each(_UNKNOWN, 1, 2),
-    "sinter sinterstore sintercard sdiff sdiffstore xread xreadgroup zmpop bzmpop copy": _each(_UNKNOWN),
-    "zunion zunionstore zinter zinterstore zintercard zdiff zdiffstore zrangestore": _each(_UNKNOWN),
+    "zrangebylex zrevrangebylex zremrangebylex zlexcount geosearch": _each(_UNKNOWN, 1, 2),
 }
 USES: Mapping[str, UsesOf] = {
     name: of for names, of in (_BY_NAMES | _WALKS_BY_NAMES).items() for name in names.split()

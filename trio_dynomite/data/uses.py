@@ -53,6 +53,18 @@ class Ids(NamedTuple):
     reverse: bool = False
 
 
+class Undelivered(NamedTuple):
+    """So many entries of a stream after the last one that a consumer group has got."""
+
+    group: bytes
+    number: int
+
+
+class Every:
+    """All elements, of any type. Collections that share one of these are intersected: the smallest is walked,
+    and its members are looked up in the others."""
+
+
 class Guess(NamedTuple):
     """Anything, as for a script. The words may be fields or members."""
 
@@ -61,7 +73,7 @@ class Guess(NamedTuple):
 
 ALL = 1 << 60
 """The number for a use without a limit."""
-Use: TypeAlias = list[bytes] | Span | Pop | Places | Scores | Ids | Guess
+Use: TypeAlias = list[bytes] | Span | Pop | Places | Scores | Ids | Undelivered | Every | Guess
 """A list has fields or members."""
 Uses: TypeAlias = Iterable[tuple[bytes, Use]]
 """Each with its key."""

@@ -56,13 +56,13 @@ def _take(ks: Keyspace, key: bytes, count: int, highest: bool) -> list[Scored]:
 
 def zmpop(ks: Keyspace, args: list[bytes]) -> bytes:
     """ZMPOP numkeys key [key ...] MIN | MAX [COUNT count]: the first key that has members, and those."""
-    keys, highest, count = _request(args, 1)
+    keys, highest, count = zmpop_arguments(args, 1)
     return _pop_first(ks, keys, highest, count) or NULL_ARRAY[ks.resp]
 
 
 def bzmpop(ks: Keyspace, args: list[bytes]) -> bytes:
     """BZMPOP timeout numkeys key [key ...] MIN | MAX [COUNT count]."""
-    keys, highest, count = _request(args, 2)
+    keys, highest, count = zmpop_arguments(args, 2)
     seconds(args[1])
     return _pop_first(ks, keys, highest, count) or _nothing(ks)
 
@@ -97,7 +97,7 @@ def _nothing(ks: Keyspace) -> bytes:
     return BLOCKED if ks.may_block else NULL_ARRAY[ks.resp]
 
 
-def _request(args: list[bytes], at: int) -> tuple[list[bytes], bool, int]:
+def zmpop_arguments(args: list[bytes], at: int) -> tuple[list[bytes], bool, int]:
     """Return the keys after their number (`args[at]`), whether to pop the highest members, and how many."""
     where = at + 1 + _positive(args[at], _NO_KEYS)
     if where >= len(args) or (end := args[where].upper()) not in (b"MIN", b"MAX"):

@@ -6,18 +6,23 @@ module's value is in the header itself. Changes to the groups of a stream are wr
 (`groups.py`). A header begins with a number if its elements are long (`DiskShelf.small_at`).
 """
 
+from collections.abc import Mapping
 from typing import Any
 
 from trio_dynomite.data.cells import ShelvedCells
+from trio_dynomite.data.entry_id import ID_MAX
 from trio_dynomite.data.opaque import OPAQUE, OpaqueBody
 from trio_dynomite.data.sequence import LIST, ListBody
 from trio_dynomite.data.stream import StreamBody
-from trio_dynomite.data.uses import Guess, Ids, Places, Pop, Scores, Span, Use
+from trio_dynomite.data.uses import ALL, Every, Guess, Ids, Places, Pop, Scores, Span, Undelivered, Use, Uses
 from trio_dynomite.storage.codec import signed, signed_in
 from trio_dynomite.storage.rocksdb.disk import Disk, Range
 from trio_dynomite.storage.rocksdb.shelf import SMALL_AT, DiskShelf
 
 _STREAM = "stream"
+_ALL_PARTS = (Places(0, ALL), Span(0, -1), Ids(0, ID_MAX, ALL))
+_LOOKUP_ELEMENTS = 16
+"""Reading so many elements in a row costs about as much as looking one up."""
 
 
 def header(body: Any) -> list[Any]:
@@ -71,6 +76,31 @@ def _stream(shelf: DiskShelf, counters: list[Any]) -> StreamBody:
     last_id, max_deleted_id, added = counters
     ids = (signed_in(last_id), signed_in(max_deleted_id))
     return StreamBody(shelf.entries(), *ids, added, shelf.groups.load(), shelf=shelf)
+
+
+def used_of(large: Mapping[bytes, Any], uses: Uses) -> list[tuple[Any, Use]]:
+    """Return the uses of these bodies on shelves, in terms of their elements."""
+    uses, least = list(uses), dict[Every, int]()
+    for key, use in uses:
+        if isinstance(use, Every):
+            least[use] = min(least.get(use, ALL), _members(large.get(key)))
+    used: list[tuple[Any, Use]] = []
+    for key, use in uses:
+        if (body := large.get(key)) is None:
+            continue
+        if isinstance(use, Every):
+            is_read = _members(body) <= least[use] * _LOOKUP_ELEMENTS
+            used += [(body, part) for part in _ALL_PARTS] if is_read else [(body, Guess([]))]
+        elif not isinstance(use, Undelivered):
+            used.append((body, use))
+        elif body.kind == _STREAM and (group := body.groups.get(use.group)) is not None:
+            # The group's lag is counted from the first entry.
+            used += [(body, Ids(0, ID_MAX, 1)), (body, Ids(group.last_id + 1, ID_MAX, use.number))]
+    return used
+
+
+def _members(body: Any) -> int:
+    return len(body) if isinstance(body, ShelvedCells) else 0
 
 
 def entries_of(body: Any, use: Use) -> list[bytes]:

@@ -34,6 +34,7 @@ from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
 from trio_dynomite.storage.gate import Gate
 from trio_dynomite.storage.in_core import BodiesInCore
 from trio_dynomite.storage.listing import Tally
+from trio_dynomite.storage.rocksdb.bodies import used_of
 from trio_dynomite.storage.rocksdb.calendar import DiskExpiryIndex
 from trio_dynomite.storage.rocksdb.disk import Area, Disk, Range
 from trio_dynomite.storage.rocksdb.fetching import Fetcher, Used
@@ -151,7 +152,7 @@ class RocksStore(Store):
     def _used(self, names: list[bytes], uses: Uses) -> Used:
         """Return the uses of large bodies, once the records are here."""
         large = self._book.shelved(names)
-        return [(large[key], use) for key, use in uses if key in large] if large else []
+        return used_of(large, uses) if large else []
 
     def when_open(self, slots: Sequence[int], then: Callable[[], None], *, is_full: bool = True) -> bool:
         """As in `Store`. `is_full` includes the first elements of large bodies."""
