@@ -26,6 +26,9 @@ from trio_dynomite.server.report.troubles import RECENT_S, Trouble
 from trio_dynomite.storage.snapshotter import DAMAGED, Snapshotter
 from trio_dynomite.testing.layouts import layout
 from trio_dynomite.testing.simulation import Simulation
+from trio_dynomite.testing.storms.forms import SHORT
+from trio_dynomite.testing.storms.small_ring import small_ring
+from trio_dynomite.testing.storms.spanning import SpanningStorm
 
 FAR = "d2r1n1"
 
@@ -264,6 +267,26 @@ def test_appends_in_turns_are_no_conflict_also_across_a_partition(write: tuple[b
         simulation.network.heal()
         simulation.run_for(2.0)
     assert problems(simulation) == {}
+
+
+@pytest.mark.parametrize("is_first", [False, True])
+def test_push_of_a_minority_at_dc_one_conflicts_with_one_of_the_quorum(is_first: bool) -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.start()
+    simulation.ask(A, Level.DC_QUORUM, b"RPUSH", b"k", b"0")
+    simulation.isolate([A])
+    simulation.run_for(3.0)
+    for name, level in [(A, Level.DC_ONE), (B, Level.DC_QUORUM)][:: 1 if is_first else -1]:
+        assert simulation.ask(name, level, b"RPUSH", b"k", name.encode()) == b":2\r\n"
+        simulation.run_for(0.1)
+    simulation.network.heal()
+    simulation.run_for(2.0)
+    assert "writes_discarded" in problems(simulation)
+
+
+def test_effects_that_a_new_borrower_repeats_are_no_conflict() -> None:
+    with small_ring():
+        assert SpanningStorm(48, SHORT).run() == []
 
 
 def test_incident_is_a_problem_until_it_is_old_or_reset() -> None:

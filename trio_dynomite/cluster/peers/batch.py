@@ -56,6 +56,11 @@ class Batch:
         elif first < end:
             guarded += (first, end)
 
+    @property
+    def is_all_guarded(self) -> bool:
+        """Whether all its effects belong to quorum writes."""
+        return self.guarded == [0, len(self.effects)]
+
     def acked(self) -> None:
         """Count an acknowledgement."""
         self.acks += 1

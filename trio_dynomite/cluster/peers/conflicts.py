@@ -13,8 +13,9 @@ Versions have no history. But the node that made one of the writes can tell in t
 A wiped node that served alone has built on none of the older versions. It and the peers that knew it can tell
 that, whoever wrote these.
 
-So the count is a sign of conflicts, not the number of lost elements. The third case is also met without a
-conflict, if another replica has carried the first write to the node that made the second.
+So the count is a sign of conflicts, not the number of lost elements. A write can also come twice, or have
+reached the node that made the second through another replica. That is not counted between nodes of one
+datacenter that have written only at the quorum levels.
 
 It can miss a conflict after a partition if a writer has restarted meanwhile, or if the key is written anew
 before the nodes have exchanged it. A node remembers only its last changed strings (`_PATCHED_MAX`). Without a
@@ -53,6 +54,8 @@ class Conflicts:
     count: int = 0
     is_in_doubt: Callable[[bytes], bool] = lambda key: False
     """Whether this node's last write of a key was not acknowledged, and may be withdrawn."""
+    are_in_order: Callable[[int], bool] = lambda node: False
+    """Whether this node and the one with this id cannot have acknowledged concurrent writes."""
     alone_until: Callable[[str], int] = lambda name: 0
     """The timestamp until which a member knew no other (`latecomers.py`)."""
     _wiped: dict[int, tuple[str, int]] = field(factory=dict)
@@ -102,7 +105,7 @@ class Conflicts:
             is_conflict = parent < mine or self._were_apart(mine, parent)
         else:
             return
-        if is_conflict:
+        if is_conflict and not self.are_in_order(stamp & NODE_MASK):
             self._found(key)
 
     def check_record(self, key: bytes, record: Record, other: Record) -> None:
@@ -113,7 +116,11 @@ class Conflicts:
         if self._was_alone(mine, theirs) or self._was_alone(theirs, mine):
             if record[VALUE] is None or other[VALUE] is None:
                 return
-        elif mine & NODE_MASK != self.clock.node or not self._were_apart(mine, theirs):
+        elif (
+            mine & NODE_MASK != self.clock.node
+            or not self._were_apart(mine, theirs)
+            or self.are_in_order(theirs & NODE_MASK)
+        ):
             return
         if (
             _is_sequence(record)

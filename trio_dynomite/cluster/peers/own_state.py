@@ -39,6 +39,7 @@ class OwnState:
         | Ability.DIGESTS
         | Ability.DELTAS
         | Ability.STAMPS
+        | Ability.ONLY_QUORUMS
     )
     """The protocol features that this node announces."""
 

@@ -137,7 +137,11 @@ class Roster:
         self.clocks = Clocks(self.settings.clock_drift_max_ms)
         self.rhythm = Rhythm(self)
         self.conflicts = Conflicts(
-            self.keyspace.clock, self.turn, self.log, alone_until=self.latecomers.until
+            self.keyspace.clock,
+            self.turn,
+            self.log,
+            are_in_order=self._are_in_order,
+            alone_until=self.latecomers.until,
         )
         self.store.on_effect, self.store.on_record = self.conflicts.check_effect, self.conflicts.check_record
         self.hints.on_patch = self.conflicts.missed
@@ -178,6 +182,15 @@ class Roster:
         if report.abilities and not self.neighbours.needs(peer):
             report.abilities |= _NO_NEED
         return report
+
+    def _are_in_order(self, node_id: int) -> bool:
+        return any(
+            [
+                peer.abilities & self.own.abilities & Ability.ONLY_QUORUMS
+                for peer in self.peers.values()
+                if peer.node.id == node_id and peer.node.datacenter == self.node.datacenter
+            ]
+        )
 
     def flush(self) -> None:
         """Send what the connections have collected in this turn."""

@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.routing.table import RouteTable
 
 Act = Callable[[], None]
+_NOT_ONLY_QUORUMS = ~int(Ability.ONLY_QUORUMS)
 
 
 @define(eq=False)
@@ -122,6 +123,8 @@ class Unsettled:
     def takes(self, route: Route, batch: Batch, spread: Callable[[Pending], None]) -> bool:
         """Send a batch to the agreeing replicas, and leave the others to `spread`. False: it needs no
         guard."""
+        if not (batch.is_all_guarded or batch.origin):  # a majority has the journal's effects already
+            self.roster.own.abilities &= _NOT_ONLY_QUORUMS
         queue = self._pending.get(route)
         if queue is None and not (batch.guarded and route.is_guarded):
             if route.is_in_doubt:

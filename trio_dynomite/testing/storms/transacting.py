@@ -235,6 +235,10 @@ class TransactingStorm(Storm):
             [tally, *[kind(workload, b"{t}%b" % kind.__name__.encode(), home) for kind in CHECKERS]]
         )
 
+    def run(self) -> list[str]:
+        """Run the storm. Its clients use only the quorum levels, so no node may report a conflict."""
+        return [*super().run(), *[note for note in self.simulation.notes if "write.discarded" in note]]
+
     def _let_expire(self, tally: SharedTally) -> None:
         """Make the counter one that has expired, as that of a rate limiter."""
         requests: dict[str, list[bytes]] = {
