@@ -15,7 +15,7 @@ from contextlib import ExitStack
 import hiredis
 import pytest
 from attrs import define
-from hypothesis import example, given
+from hypothesis import assume, example, given
 from hypothesis import strategies as st
 
 from tests.search import settings_for
@@ -177,8 +177,30 @@ def begin(wires: list[socket.socket], resp: int) -> list[Pair]:
     return pairs
 
 
+def tracks_in_transaction(conversation: list[tuple[int, str]]) -> bool:
+    """Whether a client sends CLIENT TRACKING after MULTI. Unlike Valkey, we may invalidate at once then."""
+    is_open = [False, False]
+    for who, words in conversation:
+        if is_open[who] and words.startswith("CLIENT TRACKING O"):
+            return True
+        is_open[who] = words == "MULTI" or (is_open[who] and words not in ("EXEC", "DISCARD", "RESET"))
+    return False
+
+
+def then_written(*requests: str) -> list[tuple[int, str]]:
+    """One client sends these requests, and then the other one writes `k`."""
+    return [*[(0, words) for words in requests], (1, "SET k 2")]
+
+
 @few
 @given(conversation=CONVERSATIONS)
+@example(then_written("CLIENT TRACKING ON NOLOOP", "MULTI", "SET k 1", "GET k", "EXEC"))
+@example(then_written("CLIENT TRACKING ON NOLOOP", "GET k", "SET k 1"))
+@example(then_written("CLIENT TRACKING ON OPTIN", "MULTI", "CLIENT CACHING YES", "GET k", "EXEC"))
+@example(then_written("CLIENT TRACKING ON OPTIN", "CLIENT CACHING YES", "MULTI", "DBSIZE", "GET k", "EXEC"))
+@example(then_written("CLIENT TRACKING ON OPTOUT", "MULTI", "DBSIZE", "CLIENT CACHING NO", "EXEC", "GET k"))
+@example(then_written("CLIENT TRACKING ON OPTOUT", "CLIENT CACHING NO", "NOSUCH", "GET k"))
+@example(then_written("CLIENT TRACKING ON", "GET k", "CLIENT TRACKING ON"))
 @example(
     [
         (0, "SUBSCRIBE a"),
@@ -215,6 +237,7 @@ def begin(wires: list[socket.socket], resp: int) -> list[Pair]:
 def test_two_clients_are_sent_the_same(
     wires: list[socket.socket], resp: int, conversation: list[tuple[int, str]]
 ) -> None:
+    assume(not tracks_in_transaction(conversation))
     pairs = begin(wires, resp)
     for at, (who, words) in enumerate(conversation):
         pairs[who].send(words.split())

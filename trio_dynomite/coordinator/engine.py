@@ -171,7 +171,7 @@ class Engine:
         self.executor.keep_time = self.keep_time
         groups = GroupSender(self.turn, self.load, self.deadlines, self.read_your_writes, self.counters)
         self.blocking = Blocking(self, self.store, self.turn, self.broadcasts, self.parking, groups)
-        self.written_keys = WrittenKeys(self.store, self.blocking)
+        self.written_keys = WrittenKeys(self.store, self.blocking, evicted=lambda: self.eviction.evicted)
         self.blocking.on_queued = self.written_keys.listen
         self.blocking.call_again = self.written_keys.call_again
         waiting = (self.load, self.deadlines, self.turn, self.counters)
@@ -385,6 +385,7 @@ class Engine:
     def _expired(self, event: str, key: bytes) -> None:
         """Count an expired key or field. Its primary publishes the event in its datacenter."""
         self.expiry.expired += event == "expired"
+        self.written_keys.note_expiry()
         if self.keyspace.wants_events and self.table.of_key(key).is_primary:
             if event == DEL_FOR_ALL:
                 self.keyspace.event("del", key)

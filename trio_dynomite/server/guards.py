@@ -14,6 +14,7 @@ from trio_dynomite.errors import TooMuchInputError
 from trio_dynomite.protocol.replies import QUEUED, error
 from trio_dynomite.server.modes import GATED, MONITORING, MULTI, SUBSCRIBED
 from trio_dynomite.server.permission import must_log_in
+from trio_dynomite.server.tracking import end_caching
 from trio_dynomite.server.transaction import AT_ONCE, discard
 
 if TYPE_CHECKING:
@@ -93,5 +94,6 @@ def refuse(session: Session, row: Row | None, text: str) -> bytes:
         text = "EXECABORT Transaction discarded because of: " + text.removeprefix("ERR ")
     elif session.transaction is not None:
         session.transaction.is_dirty = True
+    end_caching(session)
     session.server.statistics.tallies.rejected(None if row is None else row.name, text)
     return error(text)

@@ -143,6 +143,8 @@ class Outbox:
             place = queue.popleft()
             if not place.is_blocked:
                 late.append((now_s - place.asked_s, len(place.promised) or place.requests))
+            elif place.messages:
+                out += place.messages
             if place.failure or place.rows:
                 failure = place.failure_of_write() or failure
         if failure:
@@ -167,6 +169,20 @@ class Outbox:
             else:
                 self._queue_message(data)
             self.server.check_output(self, self.pipe.unsent + self._queued_pushes)
+
+    @property
+    def is_overtaken(self) -> bool:
+        """Whether messages go ahead of the reply to its last command."""
+        return bool(self._queue) and self._queue[-1].blocks
+
+    def push_after_reply(self, data: bytes) -> None:
+        """Send a message behind the reply that `is_overtaken`, once however often it comes."""
+        place = self._queue[-1]
+        if place.messages is None:
+            place.messages = {}
+        if data not in place.messages:
+            place.messages[data] = None
+            self._queued_pushes += len(data)
 
     def _queue_message(self, data: bytes) -> None:
         queue = self._queue
@@ -211,6 +227,8 @@ class Place:
     """The rows of its requests, if each has a result of its own."""
     failure: bytes = b""
     """Its reply, if that begins with an error of the cluster. It is also set if the reply is dropped."""
+    messages: dict[bytes, None] | None = None
+    """Messages that follow its reply, if it `is_blocked`."""
 
     @asked_s.default
     def _now(self) -> float:

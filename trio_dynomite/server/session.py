@@ -428,9 +428,9 @@ class Session(Paced):
 
     def _execute_tracked(self, row: Row, args: list[bytes]) -> bytes | None:
         table = self.server.tracking
-        before = table.runs(self, row, args)
+        mark = table.runs(self, row, args)
         reply = self.execute(row, args)
-        table.ran(self, row, args, before, is_answered=reply is not None)
+        table.ran(self, row, args, mark, is_answered=reply is not None)
         return reply
 
     def _answer(self, row: Row, args: list[bytes]) -> bytes | None:

@@ -5,12 +5,15 @@ one of its prefixes. The storage reports the written keys at the end of each tur
 notification after the replies of that turn, whichever node received the write. For keys that are not on this
 node, the nodes that have them send notifications (`coordinator/replication/invalidation.py`). Source:
 https://valkey.io/topics/client-side-caching, `tracking.c`.
+
+A request may run long after its keys were remembered. Where that leaves a doubt, the client is notified: a
+surplus notification costs it one read, but a missing one leaves its cache stale for ever.
 """
 
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING, Any
 
 from attrs import define, field
@@ -18,6 +21,7 @@ from attrs import define, field
 from trio_dynomite.access.gate import acting
 from trio_dynomite.commands.row import Row
 from trio_dynomite.coordinator.replication.invalidation import FLUSHED, Invalidation
+from trio_dynomite.coordinator.requests.internal_commands import RUNS_SCRIPTS
 from trio_dynomite.data.databases import key_of, split
 from trio_dynomite.protocol.replies import NULL, bulk, bulk_array
 from trio_dynomite.server.modes import GATED, MULTI, SUBSCRIBED, TRACKING
@@ -25,13 +29,15 @@ from trio_dynomite.server.outbox import Place
 
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.batch import Waiter
+    from trio_dynomite.coordinator.replication.written_keys import Mark
     from trio_dynomite.server.server import Server
     from trio_dynomite.server.session import Session
 
 CHANNEL = b"__redis__:invalidate"
 _QUIET_S = 0.2
 """A flush is over when no part of it was reported for this time."""
-_SCRIPTS = frozenset(["eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro"])
+_COMPOUND = RUNS_SCRIPTS | {"exec"}
+"""Commands that run others, and so may both write and read any key."""
 
 
 @define(eq=False)
@@ -50,6 +56,8 @@ class Tracking:
     """The value of CLIENT CACHING for the next command."""
     is_broken: bool = False
     """Whether the client that it redirects to has disconnected."""
+    last: tuple[Row, list[bytes]] | None = None
+    """Its last request, if that had to wait."""
 
     @property
     def remembers(self) -> bool:
@@ -57,6 +65,26 @@ class Tracking:
         if self.prefixes is not None:
             return False
         return self.caching is True if self.opt_in else self.caching is not False
+
+    def concerns_last(self, keys: list[bytes] | None) -> bool:
+        """Whether the reply to `last` may depend on one of these keys. None stands for all."""
+        if self.last is None:
+            return False
+        row, args = self.last
+        if row.name in _COMPOUND:
+            return True
+        return "readonly" in row.flags and (keys is None or not set(keys).isdisjoint(row.keys(args)))
+
+
+def may_read(row: Row) -> bool:
+    """Whether a client may cache the reply to a command."""
+    return "readonly" in row.flags or row.name in RUNS_SCRIPTS
+
+
+def end_caching(session: Session) -> None:
+    """End CLIENT CACHING after a command, even a refused one. It lasts for a whole transaction."""
+    if session.tracking is not None and not session.modes & MULTI:
+        session.tracking.caching = None
 
 
 @define(eq=False)
@@ -75,7 +103,10 @@ class TrackingTable:
     sessions: int = 0
     """The number of sessions that track."""
     _script_of: Session | None = None
-    """The session whose script is running."""
+    """The session whose script or transaction is being submitted."""
+    _late_scripts: dict[Session, None] = field(factory=dict)
+    """Sessions with a script that may yet run here. Until they have their replies, they count as readers in
+    every script, because a script that runs late does not know its client."""
     _declared: list[bytes] = field(factory=list)
     """The keys that the script declared. As in Redis, all of them count as read once it reads anything."""
     _saw_script: bool = False
@@ -102,13 +133,16 @@ class TrackingTable:
         old = session.tracking
         if old is not None and old.prefixes is not None and tracking.prefixes is not None:
             tracking.prefixes = tuple(sorted({*old.prefixes, *tracking.prefixes}))
-        self.disable(session)
+        if old is None:
+            self.sessions += 1
+        else:
+            self._leave_prefixes(session, old)
+            tracking.caching = old.caching if old.opt_in and tracking.opt_in else None
         session.tracking = tracking
         session.modes |= TRACKING
         for prefix in tracking.prefixes or ():
             self.prefixes.setdefault(prefix, set()).add(session.id)
             self._broadcast.add(session.id)
-        self.sessions += 1
         written = self.server.engine.written_keys
         written.listeners.add(self.written)
         written.on_own = self._wrote
@@ -121,36 +155,55 @@ class TrackingTable:
         if tracking is None:
             return
         session.modes &= ~TRACKING
+        self._leave_prefixes(session, tracking)
+        self._late_scripts.pop(session, None)
+        self.sessions -= 1
+        if not self.sessions:
+            self.readers.clear()
+            self._notified.clear()
+            self.server.engine.written_keys.listeners.discard(self.written)
+            self.server.engine.written_keys.on_own = None
+            self.following.look(is_wanted=False)
+
+    def _leave_prefixes(self, session: Session, tracking: Tracking) -> None:
         self._broadcast.discard(session.id)
         for prefix in tracking.prefixes or ():
             ids = self.prefixes[prefix]
             ids.discard(session.id)
             if not ids:
                 del self.prefixes[prefix]
-        self.sessions -= 1
-        if not self.sessions:
-            self.readers.clear()
-            self.server.engine.written_keys.listeners.discard(self.written)
-            self.server.engine.written_keys.on_own = None
-            self.following.look(is_wanted=False)
 
     # What tracking sessions do
 
-    def runs(self, session: Session, row: Row, args: list[bytes]) -> int:
-        """Return the number of writes before a tracking session runs a command."""
+    def runs(self, session: Session, row: Row, args: list[bytes]) -> Mark:
+        """A tracking session is about to run a command. Return what `ran` needs."""
         tracking = session.tracking
         if tracking is not None and tracking.remembers:
-            if row.name in _SCRIPTS:
+            if row.name in RUNS_SCRIPTS:
                 self._script_of, self._saw_script, self._declared = session, False, row.keys(args)
             else:
                 self.remember(session, row, args)
-        return len(self.server.engine.store.written or ())
+        return self.server.engine.written_keys.mark()
+
+    def submit_transaction(
+        self, session: Session, requests: list[tuple[Row, list[bytes]]], submit: Callable[[], bytes | None]
+    ) -> bytes | None:
+        """Call `submit`, and remember what these requests read."""
+        for row, args in requests:
+            self.remember(session, row, args)
+        if not any([row.name in RUNS_SCRIPTS for row, _ in requests]):
+            return submit()
+        self._script_of, self._declared = session, []
+        reply = submit()
+        self._script_of = None
+        if reply is None:
+            self._late_scripts[session] = None
+        return reply
 
     def remember(self, session: Session, row: Row, args: list[bytes]) -> None:
         """`session` reads the keys of a command, if that is one that reads."""
-        if "readonly" not in row.flags and row.name not in _SCRIPTS:
-            return
-        self._remember(session, row.keys(args))
+        if may_read(row):
+            self._remember(session, row.keys(args))
 
     def _remember(self, session: Session, keys: list[bytes]) -> None:
         readers = self.readers
@@ -173,33 +226,59 @@ class TrackingTable:
             self._saw_script = True
             if "readonly" in row.flags:
                 self._remember(self._script_of, [*self._declared, *row.keys(args)])
+        if self._late_scripts and "readonly" in row.flags:
+            self._remember_late(row.keys(args))
 
-    def ran(self, session: Session, row: Row, args: list[bytes], before: int, *, is_answered: bool) -> None:
+    def _remember_late(self, keys: list[bytes]) -> None:
+        database = self.server.scripts.calls.database
+        for session in list(self._late_scripts):
+            if not session.is_waiting:
+                self._late_scripts.pop(session, None)
+            elif session.modes & GATED:  # the script may be another user's
+                user = acting(self.server.users, session.user)
+                self._remember(session, [key for key in keys if user.may_know_of(database, key)])
+            else:
+                self._remember(session, keys)
+
+    def ran(self, session: Session, row: Row, args: list[bytes], mark: Mark, *, is_answered: bool) -> None:
         """After a command, notify other clients of what it wrote immediately."""
         if self._script_of is not None:
             self._script_of = None
             if not (self._saw_script and is_answered):
                 # It runs, or may run again, on another node, which does not report what it reads there.
                 self.remember(session, row, args)
+            if not is_answered:
+                self._late_scripts[session] = None
         tracking = session.tracking
         if tracking is None:
             return
-        written = self.server.engine.store.written
-        if tracking.no_loop and written is not None and len(written) > before:
-            self._notify_others(session, written[before:])
-        if not session.modes & MULTI and not row.name.startswith("client|"):
-            tracking.caching = None
+        tracking.last = None if is_answered else (row, args)
+        if tracking.no_loop and (own := self.server.engine.written_keys.own_since(mark)):
+            self._notify_others(session, own, may_have_read=row.name in _COMPOUND or not row.write)
+        if not row.name.startswith("client|"):
+            end_caching(session)
 
     def _wrote(self, waiter: Waiter, own: list[bytes]) -> None:
         """Report the keys of a command that was delayed."""
         session: Any = waiter.session if isinstance(waiter, Place) else None
         tracking = getattr(session, "tracking", None)  # sessions of other protocols have none
         if tracking is not None and tracking.no_loop:
-            self._notify_others(session, own)
+            self._notify_others(session, own, may_have_read=True)
 
-    def _notify_others(self, session: Session, own: list[bytes]) -> None:
+    def _notify_others(self, session: Session, own: list[bytes], *, may_have_read: bool) -> None:
+        """Report the writes of a client with NOLOOP.
+
+        `may_have_read`: a read of the client may follow them, and is remembered already. Then it stays a
+        reader of these keys."""
+        readers = self.readers
+        kept = [key for key in map(key_of, own) if may_have_read and session.id in readers.get(key, ())]
         self._notified.update(own)
         self._notify(dict.fromkeys(own), session.id)
+        self._remember(session, kept)
+
+    def invalidate_all(self, session: Session) -> None:
+        """Tell one client to drop all keys."""
+        self._send((session.id,), None, 0)
 
     # What was written
 
@@ -231,18 +310,18 @@ class TrackingTable:
         """Send `keys` to clients in BCAST mode; to a limited user only those of `names` that it may use."""
         sessions = self.server.sessions
         limited = [sessions[number] for number in ids if sessions[number].modes & GATED]
-        self._send(ids.difference([session.id for session in limited]), bulk_array(keys), author)
+        self._send(ids.difference([session.id for session in limited]), keys, author)
         for session in limited:
             user = acting(self.server.users, session.user)
             known = {key for database, key in map(split, names) if user.may_know_of(database, key)}
             if shown := [key for key in keys if key in known]:
-                self._send((session.id,), bulk_array(shown), author)
+                self._send((session.id,), shown, author)
 
     def _invalidate(self, key: bytes, author: int) -> None:
         ids = self.readers.pop(key, None)
         if ids is not None:
             # Clients that have changed to BCAST mode meanwhile are notified by prefix.
-            self._send(ids - self._broadcast, b"*1\r\n" + bulk(key), author)
+            self._send(ids - self._broadcast, [key], author)
 
     def _notify_flush(self) -> None:
         """Notify clients that a range of keys was flushed: they must drop all keys.
@@ -270,15 +349,16 @@ class TrackingTable:
 
         self.server.after(_QUIET_S, look)
 
-    def _send(self, ids: Iterable[int], keys: bytes | None, author: int) -> None:
+    def _send(self, ids: Iterable[int], keys: list[bytes] | None, author: int) -> None:
+        packed = None if keys is None else bulk_array(keys)
         for number in list(ids):
             session = self.server.sessions.get(number)
             tracking = None if session is None else session.tracking
             if session is None or tracking is None or (tracking.no_loop and number == author):
                 continue
-            self._send_to(session, keys)
+            self._send_to(session, keys, packed)
 
-    def _send_to(self, session: Session, keys: bytes | None) -> None:
+    def _send_to(self, session: Session, keys: list[bytes] | None, packed: bytes | None) -> None:
         tracking = session.tracking
         assert tracking is not None
         target: Session | None = session
@@ -289,6 +369,10 @@ class TrackingTable:
             if session.resp == 3:
                 session.push(b">2\r\n$21\r\ntracking-redir-broken\r\n:%d\r\n" % tracking.redirect)
         elif target.resp == 3:
-            target.push(b">2\r\n$10\r\ninvalidate\r\n" + (NULL[3] if keys is None else keys))
+            message = b">2\r\n$10\r\ninvalidate\r\n" + (packed or NULL[3])
+            if target is session and session.is_overtaken and tracking.concerns_last(keys):
+                # The reply may be older than this write, and the key is no longer remembered.
+                session.push_after_reply(message)
+            target.push(message)
         elif target is not session and target.modes & SUBSCRIBED:
-            target.push(b"*3\r\n$7\r\nmessage\r\n" + bulk(CHANNEL) + (NULL[2] if keys is None else keys))
+            target.push(b"*3\r\n$7\r\nmessage\r\n" + bulk(CHANNEL) + (packed or NULL[2]))

@@ -6,7 +6,8 @@ effect at all, and their replies are inserted. A command on all keys (FLUSHALL, 
 because its keys are on all nodes. It runs in its turn, between two atomic units. SELECT applies to the
 commands queued after it, and to the session once EXEC has run. EVALSHA gets its script from an earlier
 SCRIPT LOAD of the transaction, although that runs later. A change of functions that an FCALL follows runs
-before the unit of that FCALL.
+before the unit of that FCALL. CLIENT CACHING applies to the reads behind it, although it runs later. CLIENT
+TRACKING ON cannot, so it invalidates what they have read.
 """
 
 from __future__ import annotations
@@ -27,12 +28,13 @@ from trio_dynomite.commands.table import lookup
 from trio_dynomite.coordinator.multi_key import atomic
 from trio_dynomite.errors import CommandError
 from trio_dynomite.protocol.arrays import elements
-from trio_dynomite.protocol.replies import array, error, is_error
+from trio_dynomite.protocol.replies import OK, array, error, is_error
 from trio_dynomite.protocol.requests import ARGUMENT_BYTES
 from trio_dynomite.server import permission
 from trio_dynomite.server.deferred import intercept, reply_of
 from trio_dynomite.server.lua import for_nodes
 from trio_dynomite.server.modes import GATED, MULTI
+from trio_dynomite.server.tracking import end_caching, may_read
 
 if TYPE_CHECKING:
     from trio_dynomite.server.outbox import Place
@@ -114,27 +116,33 @@ def run(session: Session, requests: list[Request], watched: list[tuple[bytes, in
     Raises CommandError if they cannot run in their order."""
     if all([row.spread not in (Spread.SESSION, Spread.KEYSPACE) for row, _ in requests]) and requests:
         if not session.modes & GATED:
-            return _submit(session, requests, [session.database] * len(requests), watched)
+            databases = [session.database] * len(requests)
+            return _submit(session, requests, databases, watched, is_tracked=_is_tracked(session))
     elif not requests and not watched:
         return array([])
     return Execution(session, requests, watched).start()
 
 
+def _is_tracked(session: Session) -> bool:
+    return session.tracking is not None and session.tracking.remembers
+
+
 def _submit(
-    session: Session, requests: list[Request], databases: list[int], watched: list[tuple[bytes, int]]
+    session: Session,
+    requests: list[Request],
+    databases: list[int],
+    watched: list[tuple[bytes, int]],
+    *,
+    is_tracked: bool,
 ) -> bytes | None:
-    if session.tracking is not None and session.tracking.remembers:
-        for row, args in requests:
-            session.server.tracking.remember(session, row, args)
     started = perf_counter()
     commands = [
         _for_nodes(session, *one, shares=not watched) for one in zip(requests, databases, strict=True)
     ]
     submit = partial(atomic.submit_transaction, session.server.engine, commands, watched, session)
     if watched and (new := [args for row, args in requests if session.server.scripts.is_new(row.name, args)]):
-        reply = reply_of(session, partial(_share_after, session, submit, new), stalls=True)
-    else:
-        reply = submit()
+        submit = partial(reply_of, session, partial(_share_after, session, submit, new), stalls=True)
+    reply = session.server.tracking.submit_transaction(session, requests, submit) if is_tracked else submit()
     if reply is None:
         session.unanswered.add_requests(session.server.engine, requests)
     _count(session, requests, perf_counter() - started)
@@ -194,6 +202,16 @@ class Execution:
     _place: Place | None = None
     _databases: list[int] = field(init=False)
     """The database of each request."""
+    _tracked_from: int = field(init=False)
+    """With OPTIN, the index from which CLIENT CACHING applies. The session forgets it after the first
+    wait."""
+
+    @_tracked_from.default
+    def _find_caching(self) -> int:
+        if _is_tracked(self.session):
+            return 0
+        names = [row.name for row, _ in self.requests]
+        return names.index("client|caching") if "client|caching" in names else len(names)
 
     @cached_property
     def _loads(self) -> dict[bytes, tuple[int, bytes]]:
@@ -231,6 +249,7 @@ class Execution:
                 return None
             if (ended := self._take(step, reply)) is not None:
                 return ended
+        end_caching(self.session)
         return array([self._replies[at] for at in range(len(self.requests))])
 
     def _run(self, step: list[int]) -> bytes | None:
@@ -258,7 +277,14 @@ class Execution:
         requests = [
             self._with_source(at) if queued[at][0].name in _WITH_SOURCE else queued[at] for at in step
         ]
-        return lambda: _submit(session, requests, databases, watched)
+        return lambda: _submit(session, requests, databases, watched, is_tracked=self._tracks(step))
+
+    def _tracks(self, step: list[int]) -> bool:
+        """Whether the reads of a step are remembered: all of them, if the client may cache one."""
+        tracking = self.session.tracking
+        if tracking is None or tracking.prefixes is not None or not step:
+            return False
+        return tracking.remembers or step[-1] >= self._tracked_from
 
     def _with_source(self, at: int) -> Request:
         """Return an EVALSHA; as EVAL if its script is yet to be loaded."""
@@ -296,6 +322,8 @@ class Execution:
         """Note the reply to a step; the reply to the whole when it ends with this one."""
         if len(step) == 1 and not _is_on_keys(self.requests[step[0]][0]):
             self._replies[step[0]] = reply
+            if reply == OK and self._has_missed_reads(step[0]):
+                self.session.server.tracking.invalidate_all(self.session)
             return None
         if is_error(reply) or reply in _NULLS:
             if not self._has_done_something():
@@ -305,6 +333,13 @@ class Execution:
             return None
         self._replies.update(zip(step, elements(reply), strict=True))
         return None
+
+    def _has_missed_reads(self, at: int) -> bool:
+        """Whether this is a CLIENT TRACKING, and a read behind it has run already."""
+        requests = self.requests
+        if requests[at][0].name != "client|tracking":
+            return False
+        return any(later > at and may_read(requests[later][0]) for later in self._replies)
 
     def _has_done_something(self) -> bool:
         return any(not is_error(reply) for reply in self._replies.values())

@@ -223,6 +223,56 @@ def test_a_script_that_reads_reads_all_the_keys_that_it_names(
     assert told(subject, client) == invalid("{t}a") + invalid("{t}b") + invalid("{t}c")
 
 
+def test_a_script_in_a_transaction_reads_undeclared_keys(
+    subject: Subject, client: Client, writer: Client
+) -> None:
+    client("CLIENT", "TRACKING", "ON")
+    client("MULTI")
+    client("EVAL", "return redis.call('get', 'k')", "0")
+    client("EXEC")
+    writer("SET", "k", "1")
+    assert told(subject, client) == invalid("k")
+
+
+def test_noloop_tracks_what_a_script_reads_after_writing_it(
+    subject: Subject, client: Client, writer: Client
+) -> None:
+    client("CLIENT", "TRACKING", "ON", "NOLOOP")
+    client("EVAL", "redis.call('set', KEYS[1], '1') return redis.call('get', KEYS[1])", "1", "k")
+    assert told(subject, client) == b""
+    writer("SET", "k", "2")
+    assert told(subject, client) == invalid("k")
+
+
+def test_noloop_reports_the_writes_of_a_command_that_it_wakes(
+    subject: Subject, client: Client, writer: Client
+) -> None:
+    client("CLIENT", "TRACKING", "ON", "NOLOOP")
+    client("LLEN", "target")
+    writer.raw("BLMOVE", "source", "target", "LEFT", "LEFT", "0")
+    client("RPUSH", "source", "a")
+    assert told(subject, client) == invalid("target")
+
+
+def test_tracking_that_begins_in_a_transaction_invalidates_its_reads(client: Client) -> None:
+    client("MULTI")
+    client("CLIENT", "TRACKING", "ON")
+    client("GET", "k")
+    assert client.raw("EXEC") == b"*2\r\n+OK\r\n_\r\n" + FLUSH
+
+
+def test_an_invalidation_that_overtakes_a_read_is_repeated(
+    subject: Subject, client: Client, writer: Client
+) -> None:
+    client("CLIENT", "TRACKING", "ON")
+    client.raw("XREAD", "BLOCK", "0", "STREAMS", "k", "5")
+    writer("XADD", "k", "1", "f", "v")
+    assert told(subject, client) == invalid("k")
+    writer("XADD", "k", "6", "f", "v")
+    turn(subject)
+    assert heard(client).endswith(b"v\r\n" + invalid("k"))
+
+
 def test_a_flush_is_sent_to_every_tracking_client(subject: Subject, client: Client, writer: Client) -> None:
     client("CLIENT", "TRACKING", "ON")
     client("GET", "k")

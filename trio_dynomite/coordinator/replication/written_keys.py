@@ -19,6 +19,9 @@ if TYPE_CHECKING:
     from trio_dynomite.coordinator.blocking.blocking import Blocking
     from trio_dynomite.storage.store import Store
 
+Mark = tuple[int, int]
+"""A moment within a turn: how many keys were written, and how many writes of others had begun."""
+
 
 @define(eq=False)
 class WrittenKeys:
@@ -33,6 +36,10 @@ class WrittenKeys:
     """Called immediately with the keys that a held request has written, and who gets its reply."""
     on_flushed: Callable[[], None] = lambda: None
     """Called at the end of a turn in which slots were flushed."""
+    evicted: Callable[[], int] = lambda: 0
+    """Returns the number of evicted keys."""
+    _others: int = 0
+    """Counts the writes that a request can cause although they are not its own."""
     _noticed: int = 0
     """How many of this turn's keys were handled already; -1 while commands are being called."""
     _read_elsewhere: list[bytes] = field(factory=list)
@@ -52,26 +59,44 @@ class WrittenKeys:
         if self._noticed < 0:
             return
         at, self._noticed = self._noticed if self.blocking.room.queues else len(written), -1
+        before = len(written)
         while at < len(written):
             key = written[at]
             at += 1
             self.blocking.wake([key])
         self._noticed = at
+        self._others += len(written) > before
 
     def call_again(self, keys: list[bytes], after: int) -> None:
         """Like `notice`, for keys that are free again: call the commands behind the number `after`."""
         at, self._noticed = self._noticed, -1
+        self._others += 1
         self.blocking.wake(keys, after)
         self._noticed = at
         if self.store.written is not None:
             self.notice()
 
+    def note_expiry(self) -> None:
+        """Note that a key or field has expired, perhaps because a request has looked at it."""
+        self._others += 1
+
+    def mark(self) -> Mark:
+        """Return the moment before a request, for `own_since`."""
+        return len(self.store.written or ()), self._others + self.evicted()
+
+    def own_since(self, mark: Mark) -> list[bytes]:
+        """Return the keys that a request has written. Return none if they are mixed with others: those of
+        blocked commands that it has woken, expired or evicted ones, or those of a request within it."""
+        before, others = mark
+        own = (self.store.written or [])[before:] if others == self.mark()[1] else []
+        self._others += bool(own)
+        return own
+
     def run_late(self, waiter: Waiter, run: Callable[[], None]) -> None:
         """Run a request that was held, and report its writes as those of `waiter`."""
-        before = len(self.store.written or ())
+        mark = self.mark()
         run()
-        own = (self.store.written or [])[before:]
-        if own and self.on_own is not None:
+        if self.on_own is not None and (own := self.own_since(mark)):
             self.on_own(waiter, own)
 
     def read_elsewhere(self, row: Row, args: list[bytes]) -> None:
