@@ -597,6 +597,25 @@ def test_blocked_moves_are_served_in_their_order() -> None:
     assert client("SET $c text", "BLMOVE $b $c LEFT LEFT 0").startswith("WRONGTYPE")
 
 
+@pytest.mark.parametrize("database", [0, 1])
+def test_blocked_move_hears_the_type_of_its_destination_but_not_of_its_source(database: int) -> None:
+    cluster = started()
+    for name in cluster.names:
+        client, mover, popper = cluster.client(), cluster.client(name), cluster.client()
+        for one in (client, mover, popper):
+            one(f"SELECT {database}")
+        client("SET $b text")
+        moved = mover.send("BLMOVE $a $b LEFT LEFT 0")
+        cluster.simulation.run_for(0.3)
+        popped = popper.send("BLPOP $a 0")
+        for write in ("PING", "SET $a text", "DEL $a", "RPUSH $a x"):
+            assert (moved, popped) == ([], [])
+            client(write)
+            cluster.simulation.run_for(0.3)
+        assert [reply[:9] for reply in moved] == ["WRONGTYPE"]
+        assert popped == [[cluster.keys["$a"], b"x"]]
+
+
 def test_blocked_move_does_not_pass_an_earlier_pop_while_their_key_is_on_loan() -> None:
     cluster = started()
     client, waiting = cluster.client(), []

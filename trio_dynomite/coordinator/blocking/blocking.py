@@ -362,7 +362,7 @@ class Blocked(Request):
     def _replied(self, stake: Stake, reply: bytes) -> None:
         """Take the reply of a stake. That of streams is kept until the others were tried."""
         if self.move is not None and not is_error(reply):  # its source has elements
-            self.move.is_due, self.move.has_waited = True, False
+            self.move.is_due = True
             self._make_due(stake)
         elif self.row.name in STREAMS and len(self.stakes) > 1 and not is_error(reply):
             stake.reply = reply

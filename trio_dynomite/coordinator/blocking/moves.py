@@ -12,12 +12,16 @@ from typing import TYPE_CHECKING
 
 from attrs import define
 
+from trio_dynomite.coordinator.requests.internal_commands import TRANSACTION, pack_transaction
 from trio_dynomite.coordinator.requests.request import ReplyTo, Request
-from trio_dynomite.protocol.replies import NULL, NULL_ARRAY
+from trio_dynomite.protocol.replies import NULL, NULL_ARRAY, is_error
 
 if TYPE_CHECKING:
     from trio_dynomite.commands.row import Row
     from trio_dynomite.coordinator.requests.router import Router
+
+_FROM_LIST = b"*2\r\n+list\r\n"
+"""Begins the reply to a transaction of TYPE and a move, if the source is a list."""
 
 
 @define(eq=False)
@@ -35,10 +39,28 @@ class Move:
         """Try it. `then` gets the reply, or None if there was nothing to move."""
 
         def replied(reply: bytes) -> None:
-            is_null = reply in (NULL[blocked.resp], NULL_ARRAY[blocked.resp])
-            then(None if is_null or (self.has_waited and reply.startswith(b"-WRONGTYPE")) else reply)
+            if self.has_waited and reply.startswith(b"-WRONGTYPE"):
+                # The error does not name its key. Finding that out in the queue would cost the place there.
+                packed = pack_transaction([], [[b"TYPE", self.args[1]], self.args])
+                submit(TRANSACTION, [TRANSACTION.name.encode(), packed, *self.args[1:3]], replied_with_type)
+            else:
+                end(reply)
+
+        def replied_with_type(reply: bytes) -> None:
+            if is_error(reply):
+                then(reply)
+            elif reply.startswith(_FROM_LIST):
+                end(reply.removeprefix(_FROM_LIST))
+            else:
+                then(None)
+
+        def end(reply: bytes) -> None:
+            then(None if reply in (NULL[blocked.resp], NULL_ARRAY[blocked.resp]) else reply)
+
+        def submit(row: Row, args: list[bytes], on_reply: Callable[[bytes], None]) -> None:
+            attempt = Request.of(blocked, row, args, ReplyTo(on_reply))
+            if (reply := router.submit_joint(row, args, attempt, b"")) is not None:
+                on_reply(reply)
 
         self.is_due = False
-        attempt = Request.of(blocked, self.row, self.args, ReplyTo(replied))
-        if (reply := router.submit_joint(self.row, self.args, attempt, b"")) is not None:
-            replied(reply)
+        submit(self.row, self.args, replied)
