@@ -193,15 +193,15 @@ def test_busy_borrower_keeps_the_deadline_of_the_client(left_s: float, runs: int
     assert cluster.client(cluster.borrower, QUORUM)("EXISTS $c") == runs
 
 
-@pytest.mark.parametrize("request_", [CLEAN, ["MSETNX", *map(str, range(4 * JOBS))]])
-def test_request_on_too_many_keys_is_refused_before_it_borrows_them(
-    request_: list[str], monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(("request_", "loans"), [(CLEAN, JOBS), (["MSETNX", *map(str, range(4 * JOBS))], 0)])
+def test_request_on_too_many_keys_is_refused_before_it_exceeds_the_limit(
+    request_: list[str], loans: int, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for module in (borrower, copies):
         monkeypatch.setattr(module, "KEYS_MAX", JOBS)
     cluster, client = with_jobs([1, 1, 1])
     assert "needs more; nothing was written" in client(request_)
-    assert cluster.count("borrowed") <= 2
+    assert cluster.count("borrowed") <= loans
     assert client.all(EXISTS, "DBSIZE") == [JOBS + 1] * 2
 
 

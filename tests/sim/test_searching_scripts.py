@@ -3,6 +3,7 @@
 import pytest
 
 from tests.sim.spanning import QUORUM, Client, Cluster, started
+from trio_dynomite.coordinator.loans import borrower, copies
 
 SUMS = {
     "index": """for _, id in ipairs(redis.call('SMEMBERS', KEYS[1])) do
@@ -34,6 +35,26 @@ def test_script_that_uses_each_value_needs_few_trials(name: str) -> None:
     assert client.all(["EVAL", script, "1", "ids"], "GET total") == [200, b"200"]
     assert cluster.count("trials") < 12
     assert cluster.count("borrowed") < 1000
+
+
+@pytest.mark.parametrize("first", [1200, 2300, 3100])
+def test_search_for_the_first_existing_key_fails_only_beyond_the_limit(
+    first: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    for module in (borrower, copies):
+        monkeypatch.setattr(module, "KEYS_MAX", 3000)
+    cluster = started()
+    client = far_client(cluster)
+    for node in cluster.simulation.nodes.values():
+        node.front.scripts.clock = lambda: 0.0
+    script = """local at = 1
+    while redis.call('EXISTS', 'id:' .. at) == 0 do at = at + 1 end
+    return redis.call('INCRBY', 'found', at)"""
+
+    reply = client(f"SET id:{first} 1", ["EVAL", script, "0"])
+    assert reply == first if first < 3000 else "can borrow" in reply
+    assert client("GET found") == (b"%d" % first if first < 3000 else None)
+    assert cluster.count("trials") < 20
 
 
 def with_chain(delay_s: float) -> tuple[Cluster, Client]:

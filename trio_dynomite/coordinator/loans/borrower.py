@@ -175,6 +175,20 @@ class Job(Request):
             partial(ledger.lacking, number=self.number), (KEYS_MAX - len(self.keys)) // 2
         )
 
+    def add_keys(self, keys: Iterable[bytes], known: int) -> bool:
+        """Add the keys of a run, before which it had `known` keys. Return whether it has all of them now.
+
+        A trial that finds too many proves nothing, since a search may end at a key that counted as absent.
+        So only the first of them are added, until it has all that it may borrow. They double its keys at
+        most, and leave room for those that it needs after the search."""
+        new = [key for key in keys if key not in self.keys]
+        is_cut = known < KEYS_MAX < len(self.keys) + len(new)
+        if is_cut:
+            more = max(SAMPLE.start, min(known, (KEYS_MAX - known) // 2))
+            del new[max(0, min(KEYS_MAX, known + more) - len(self.keys)) :]
+        self.keys |= dict.fromkeys(new)
+        return not is_cut
+
     def borrow(self, ledger: Ledger) -> list[bytes]:
         """Borrow the keys that it lacks, or begin to collect them. Return the first ones."""
         lacking = ledger.lacking(self.keys, self.number)
@@ -447,10 +461,10 @@ class Borrower:
             return True
 
         def are_lent(keys: Iterable[bytes]) -> bool:
-            job.keys |= dict.fromkeys(keys)
+            has_all = job.add_keys(keys, known)
             self._stay_alive(job)
             is_as_before = len(job.keys) == known and not ledger.copies.overdue
-            return is_as_before or (len(job.keys) <= KEYS_MAX and not job.borrow(ledger))
+            return (is_as_before or (len(job.keys) <= KEYS_MAX and not job.borrow(ledger))) and has_all
 
         known, look_ahead = len(job.keys), partial(self._look_ahead, ledger, job, later)
         eviction.lenders_are_full = is_full
@@ -459,7 +473,7 @@ class Borrower:
             (row, args), job.resp, job.draw, are_lent, look_ahead, wants_sample=is_small, stand_ins=stand_ins
         )
         if run is None:
-            run = self._run_at_earlier_time(ledger, job)
+            run = self._run_at_earlier_time(ledger, job, known)
         eviction.lenders_are_full = None
         self._stay_alive(job)
         if run is None:
@@ -475,7 +489,7 @@ class Borrower:
         job.args, job.keys = [], {}  # its deadline keeps this object for a while
         return True
 
-    def _run_at_earlier_time(self, ledger: Ledger, job: Job) -> Run | bytes | None:
+    def _run_at_earlier_time(self, ledger: Ledger, job: Job, known: int) -> Run | bytes | None:
         """Run a script again whose keys may depend on the time: at the present, it might always lack some."""
         draw = job.draw
         if draw is None or draw.before_time is None or ledger.lacking(draw.before_time, job.number):
@@ -484,11 +498,11 @@ class Borrower:
             return None
 
         def are_lent(keys: Iterable[bytes]) -> bool:
-            job.keys |= dict.fromkeys(keys)
+            has_all = job.add_keys(keys, known)
             self._stay_alive(job)
             if (lacks := bool(ledger.lacking(keys, job.number))) and len(job.keys) <= KEYS_MAX:
                 job.borrow(ledger)
-            return not lacks
+            return has_all and not lacks
 
         self.load.counters.trials += 1
         earlier = evolve(draw, is_time_fixed=True)

@@ -5,7 +5,8 @@ script may use keys that it has not declared. Those that are not borrowed count 
 **trial**: it is undone, and has found the keys to borrow. Without their values it might never end, so it is
 stopped when it finds no more. It may also search until it finds a key that exists, such as the first job
 that was not deleted. So the first trial with very many keys is stopped at a **sample**, which is borrowed.
-A script that keeps finding keys gets stand-ins for them (`search.py`).
+So is the beginning of a later trial that exceeds `KEYS_MAX`. A script that keeps finding keys gets stand-ins
+for them (`search.py`).
 """
 
 from __future__ import annotations
