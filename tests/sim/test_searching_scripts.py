@@ -12,6 +12,9 @@ SUMS = {
     "two kinds of values": """for id = 1, redis.call('SCARD', KEYS[1]) do
         sum = sum + cjson.decode(redis.call('GET', 'job:' .. id)).n * redis.call('GET', 'job:' .. id .. ':n')
     end""",
+    "values that name keys": """for id = 1, redis.call('SCARD', KEYS[1]) do
+        sum = sum + redis.call('HGET', 'user:' .. cjson.decode(redis.call('GET', 'job:' .. id)).user, 'n')
+    end""",
     "until one is absent": "while redis.call('EXISTS', 'job:' .. sum + 1) == 1 do sum = sum + 1 end",
 }
 CHAIN = """local at = redis.call('GET', KEYS[1])
@@ -29,7 +32,8 @@ def test_script_that_uses_each_value_needs_few_trials(name: str) -> None:
     client = far_client(cluster)
     for node in cluster.simulation.nodes.values():
         node.front.scripts.clock = lambda: 0.0
-    client(["SADD", "ids", *ids], *[f'MSET job:{at} {{"n":1}} job:{at}:n 1' for at in ids])
+    client(["SADD", "ids", *ids], *[f'MSET job:{at} {{"n":1,"user":{at}}} job:{at}:n 1' for at in ids])
+    client(*[f"HSET user:{at} n 1" for at in ids])
     script = f"local sum = 0 {SUMS[name]} return redis.call('INCRBY', 'total', sum)"
 
     assert client.all(["EVAL", script, "1", "ids"], "GET total") == [200, b"200"]

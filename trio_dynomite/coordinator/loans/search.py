@@ -46,7 +46,8 @@ class StandIns:
     depth: int | None = None
     """How many keys the run had used when it first lacked one; None: it has lacked none."""
     _lacked: set[bytes] = field(factory=set)
-    _answered: set[tuple[bytes, ...]] = field(factory=set)
+    _answered: dict[tuple[bytes, ...], int] = field(factory=dict)
+    """For each command that got a stand-in, how many keys the run had lacked by then."""
     _examples: defaultdict[tuple[bytes, int], deque[Example]] = field(
         factory=lambda: defaultdict(lambda: deque(maxlen=_EXAMPLES))
     )
@@ -65,10 +66,12 @@ class StandIns:
         if self.depth is None:
             self.depth = used
         self._lacked.update(lacking)
-        # A command gets one only once, or a loop that empties a list would never end.
-        if not examples or len(self._lacked) > self.room(self.depth) or tuple(args) in self._answered:
+        # Equal stand-ins lead to equal commands. These get one again only after a new key, or a loop that
+        # empties a list would never end.
+        lacked = len(self._lacked)
+        if not examples or lacked > self.room(self.depth) or self._answered.get(tuple(args)) == lacked:
             return real
-        self._answered.add(tuple(args))
+        self._answered[tuple(args)] = lacked
         return min(examples, key=lambda one: (one[0] ^ head).bit_length() + (one[1] ^ tail).bit_length())[2]
 
 
