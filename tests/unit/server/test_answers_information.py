@@ -25,6 +25,11 @@ def settings(client: Client, *patterns: str) -> dict[bytes, bytes]:
     return dict(zip(flat[::2], flat[1::2], strict=True))
 
 
+def test_config_get_returns_a_literal_name_as_it_was_first_asked_for(client: Client) -> None:
+    assert settings(client, "MaxMemory", "maxmemory", "maxmemor?") == {b"MaxMemory": b"0"}
+    assert settings(client, "MAXMEMOR?", "MaxMemory") == {b"maxmemory": b"0"}
+
+
 def test_info_has_what_clients_look_for(client: Client) -> None:
     told = facts(client.text("INFO"))
     assert told["redis_mode"] == "cluster"
@@ -94,7 +99,7 @@ def test_info_dynomite_lists_every_peer_and_its_hints(subject: Subject, client: 
 
 def test_config_get_finds_by_patterns_each_name_once(client: Client) -> None:
     assert settings(client, "maxmemory-p*", "MAXMEMORY", "maxmemory") == {
-        b"maxmemory": b"0",
+        b"MAXMEMORY": b"0",
         b"maxmemory-policy": b"noeviction",
     }
     assert settings(client, "nosuch") == {}

@@ -35,15 +35,19 @@ _FAILED = "ERR CONFIG SET failed (possibly related to argument "
 
 
 def config_get(session: Session, args: list[bytes]) -> bytes:
-    """CONFIG GET pattern [pattern…]."""
+    """CONFIG GET pattern [pattern…]. As in Valkey, a literal name comes back in the client's spelling."""
     values = {name.encode(): value for name, value in parameters(session.server).items()}
-    wanted: set[bytes] = set()
-    for pattern in {pattern_argument(word).lower() for word in args[2:]}:  # as all names are
+    patterns: dict[bytes, bytes] = {}
+    for word in args[2:]:
+        patterns.setdefault(pattern_argument(word).lower(), word)  # as all names are
+    wanted: dict[bytes, bytes] = {}
+    for pattern, word in patterns.items():
         if is_literal(pattern):
-            wanted.add(pattern)
+            wanted.setdefault(pattern, word)
         else:
-            wanted.update(filter(compile_glob(pattern), values))
-    pairs = [(bulk(name), bulk(value)) for name, value in values.items() if name in wanted]
+            for name in filter(compile_glob(pattern), values):
+                wanted.setdefault(name, name)
+    pairs = [(bulk(wanted[name]), bulk(value)) for name, value in values.items() if name in wanted]
     return mapping(pairs, session.resp)
 
 
