@@ -37,6 +37,11 @@ class NoRoomError(DynomiteError):
 class UnreadableError(DynomiteError):
     """A part of a node's data on disk is damaged, or the disk does not deliver it."""
 
+    is_in_body = False
+    """Whether it is among the elements of a large collection."""
+    is_body_changed = False
+    """Whether this turn has changed some of these, so that the change may be half done."""
+
 
 class TakenError(DynomiteError):
     """Another process has this node's ports, data or name."""

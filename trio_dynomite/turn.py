@@ -52,14 +52,6 @@ class Turn:
         """Call `act` in the next turn. Long work is done in slices this way."""
         self._soon.append(act)
 
-    def end_node(self, error: Exception) -> None:
-        """Raise `error` in the next turn, outside any handler: there, it would only close one connection."""
-
-        def fail() -> None:
-            raise error
-
-        self.soon(fail)
-
     def run_waiting(self) -> None:
         """Do what the last turn has left."""
         for _ in range(len(self._soon)):

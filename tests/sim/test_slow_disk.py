@@ -413,7 +413,66 @@ def test_a_sync_that_cannot_merge_its_page_ends_the_node() -> None:
     with pytest.raises(UnreadableError) as raised:
         simulation.run_for(1)
 
-    assert "run_waiting" in [entry.name for entry in raised.traceback]
+    assert "commit" in [entry.name for entry in raised.traceback]
+
+
+@pytest.mark.parametrize(
+    "words", ["LPOP {0}list 150", "SMOVE {0}small {0}set new", "MSETNX {0}ok 1 {0}list 2"]
+)
+def test_a_write_that_damage_interrupts_is_neither_stored_nor_sent(
+    has_core: bool, monkeypatch: pytest.MonkeyPatch, words: str
+) -> None:
+    simulation = a_cluster([1, 1, 1], has_core)
+    tag, many = "{" + key_of_home(simulation) + "}", " ".join(map(str, range(300)))
+    fill = f"RPUSH {tag}list {many}", f"SADD {tag}set {many}", f"SADD {tag}small new"
+    sent(simulation, *fill, level=Level.DC_QUORUM)
+    simulation.run_for(1)
+    store, get = store_of(simulation), Area.get
+    keys = [f"{tag}{name}".encode() for name in ("list", "set", "small", "ok")]
+    others = [node.engine.replica for name, node in simulation.nodes.items() if name != HOME]
+    digests = [replica.digest_of(keys) for replica in others]
+
+    def get_or_fail(area: Area, key: bytes) -> bytes | None:
+        if area._disk is store.disk and key[:1] == b"B" and (len(area.pending) > 100 or "SMOVE" in words):
+            raise store.disk.unreadable(key, OSError("Corruption"))
+        return get(area, key)
+
+    monkeypatch.setattr(Area, "get", get_or_fail)
+    if "MSET" in words:
+        make_unreadable(monkeypatch, store, keys[0])
+    stored = store.disk.pairs(b"B", b"S", 1000)  # bodies and headers
+    sent(simulation, words.format(tag))
+    with pytest.raises(UnreadableError):
+        simulation.run_for(1)
+
+    assert store.disk.pairs(b"B", b"S", 1000) == stored
+    assert [replica.digest_of(keys) for replica in others] == digests
+
+
+def test_a_replica_that_cannot_merge_a_write_ends(has_core: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise it would get the hint again and again, and acknowledge nothing behind it."""
+    simulation = a_cluster([1, 1, 1], has_core)
+    key, replica = key_of_home(simulation), store_of(simulation, "d1r2n1")
+    make_unreadable(monkeypatch, replica, key.encode())
+
+    sent(simulation, f"SET {key} v")
+    with pytest.raises(UnreadableError):
+        simulation.run_for(1)
+
+    assert replica.disk.abandoned is not None
+
+
+def test_a_node_whose_compaction_meets_damage_stops_writing() -> None:
+    simulation = a_cluster([1], has_core=True)
+    disk = store_of(simulation).disk
+    disk.error = "Corruption: block checksum mismatch"
+
+    simulation.run_for(3)
+    replies = sent(simulation, "SET k v", "GET k")
+    simulation.run_for(1)
+
+    assert (disk.reopened, "MISCONF" in str(replies[0]), replies[1]) == (0, True, None)
+    assert troubles(simulation) >= {"disk_damaged", "storage_fails"}
 
 
 def test_a_stall_delays_writes_but_neither_reads_nor_heartbeats(

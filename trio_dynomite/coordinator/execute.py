@@ -90,7 +90,7 @@ class Executor:
                     keyspace.expire_if_due(key, keyspace.now_ms)
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
-            return self.failed(row, error)
+            return self.failed(row, error, args)
         finally:
             if not (self._is_nested or self.is_in_transaction):
                 self.keep_time()
@@ -157,12 +157,16 @@ class Executor:
         finally:
             self.keyspace.may_block = False
 
-    def failed(self, row: Row, error: Exception) -> bytes:
-        """Return the error reply for a refused command, or for an exception in our code."""
+    def failed(self, row: Row, error: Exception, args: list[bytes] | None = None) -> bytes:
+        """Return the error reply for a refused command, or for an exception in our code.
+
+        `args` is None if it has read all its records before it has changed one."""
         if isinstance(error, CommandError):
             if not self._is_nested:
                 self.on_failed(row, str(error))
             return replies.error(str(error))
+        if isinstance(error, UnreadableError) and _may_be_half_done(row, error, args):
+            self.keyspace.store.abandon_turn(error)
         if self._is_nested or isinstance(error, LongReply):
             raise error  # it ends the whole script or transaction, or is for `read`
         return self.report_bug(row.name, error)
@@ -175,3 +179,10 @@ class Executor:
         self.counters.internal_errors += 1
         self.log("command.failed", command=command, error=repr(error))
         return _INTERNAL
+
+
+def _may_be_half_done(row: Row, error: UnreadableError, args: list[bytes] | None) -> bool:
+    """Whether a command may have changed something before it met damage. A script is undone."""
+    if not row.write or "scripting" in row.categories:
+        return error.is_body_changed
+    return error.is_in_body or (args is not None and len(row.keys(args)) > 1)

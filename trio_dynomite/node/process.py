@@ -285,7 +285,7 @@ class NodeProcess:
 
         def failed(error: Exception) -> None:
             if isinstance(error, UnreadableError):  # as if it had not waited; else it would never go on
-                self.engine.turn.end_node(error)
+                self.engine.store.abandon_turn(error)
             else:
                 self._on_error(error)
 

@@ -41,7 +41,7 @@ def expire_keys(
         try:
             removed, due_ms = expire_key(store, key, now_ms, max(fields, FIELDS_A_SLICE) if fields > 0 else 0)
         except UnreadableError as error:
-            store.on_unreadable(error)
+            store.met_damage(error)
             continue
         fields -= removed
         if 0 < due_ms <= now_ms:

@@ -240,8 +240,19 @@ class Store(Listing):
         try:
             yield
         except UnreadableError as error:
-            self.on_unreadable(error)
+            self.met_damage(error)
             give_up()
+
+    def met_damage(self, error: UnreadableError) -> None:
+        """Report damage that has interrupted background work."""
+        self.on_unreadable(error)
+        if error.is_body_changed:
+            self.abandon_turn(error)
+
+    def abandon_turn(self, error: UnreadableError) -> None:
+        """Let `commit` raise `error`, which ends the node: a change is half done, and must be neither stored
+        nor sent."""
+        raise error
 
     def figures(self) -> dict[str, object]:
         """Return the engine's fields for INFO."""

@@ -9,6 +9,7 @@ import pytest
 from tests.engines import folder
 from tests.rocks import keyspace, opened
 from tests.writes import NOW
+from trio_dynomite.data.record import VALUE
 from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.expiry import expire
 from trio_dynomite.storage.rocksdb.opening import Tuning
@@ -69,6 +70,13 @@ def test_background_work_reports_damage_and_goes_on(store: RocksStore) -> None:
 def test_a_flush_deletes_damaged_records_too(store: RocksStore) -> None:
     keyspace(store).flush(SLOT, SLOT)
     assert [store.records[SLOT].get(key) for key in (KEYS[0], KEYS[450], KEYS[-1])] == [None] * 3
+
+
+def test_a_damaged_list_can_be_replaced(store: RocksStore) -> None:
+    slot = store.slot_of(b"list")
+    store.put(slot, b"list", keyspace(store).clock.next() + (1 << 60), b"new", 0)
+    store.commit()
+    assert (store.get(slot, b"list")[VALUE], store.disk.pairs(b"B", b"C", 1)) == (b"new", [])
 
 
 def test_a_record_whose_index_is_on_disk_is_left_to_a_thread() -> None:

@@ -20,7 +20,7 @@ from trio_dynomite.cluster.peers.parts import Parts
 from trio_dynomite.cluster.peers.sync_pages import SyncPage, parts_asked, shorten
 from trio_dynomite.data.stamp import NODE_BITS
 from trio_dynomite.data.uses import Uses
-from trio_dynomite.errors import ProtocolError
+from trio_dynomite.errors import ProtocolError, UnreadableError
 from trio_dynomite.membership.member import decode_member
 from trio_dynomite.protocol.frames import (
     FRAME_MAX,
@@ -367,7 +367,11 @@ class Acceptor:
 
     def _fill(self, sent: Deltas) -> None:
         assert self.peer is not None
-        self._ask(self._gaps.fill(sent.deltas, partial(self.roster.delivery.pass_on, self.peer)))
+        try:
+            self._ask(self._gaps.fill(sent.deltas, partial(self.roster.delivery.pass_on, self.peer)))
+        except UnreadableError as error:  # as in `Replica.merge_effects`
+            self.roster.store.abandon_turn(error)
+            raise
         self.roster.unflushed_acceptors.append(self)
 
     def _ask(self, gap: Gap | None) -> None:

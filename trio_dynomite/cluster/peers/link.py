@@ -375,7 +375,7 @@ class Link:
         try:
             self._asked.pop(answered.number, _NOBODY).answer(answered)
         except UnreadableError as error:  # the question is gone, so whoever has asked would wait for ever
-            self.roster.turn.end_node(error)
+            self.roster.store.abandon_turn(error)
 
     def _on_gap(self, gap: Gap) -> None:
         self.roster.coordinator.fill_gaps(self, gap)

@@ -72,9 +72,13 @@ class Replica:
         keyspace = self.keyspace
         if effects:
             keyspace.clock.hear(newest_clock(effects) << NODE_BITS | origin)
-        if "x" in keyspace.event_classes and len(self.own.view.owning_datacenters) > 1:
-            self._expire_overwritten(effects)
-        return keyspace.store.apply(origin, effects)
+        try:
+            if "x" in keyspace.event_classes and len(self.own.view.owning_datacenters) > 1:
+                self._expire_overwritten(effects)
+            return keyspace.store.apply(origin, effects)
+        except UnreadableError as error:  # they are merged in part, and would come again and again
+            keyspace.store.abandon_turn(error)
+            raise
 
     def _expire_overwritten(self, effects: Flat) -> None:
         """Let the keys expire that the writer has found expired. It has published that only in its

@@ -80,6 +80,8 @@ class Disk:
         """Whether writers should wait for a backup, whose thread sets this."""
         self.error: str | None = None
         """The error of the last commit. While it is set, nothing is committed, and changes stay pending."""
+        self.abandoned: UnreadableError | None = None
+        """The damage that has interrupted a change. Nothing is committed any more."""
         self._lasting: dict[bytes, Area] = {}
         """Areas that do not belong to one body."""
         self._wiped: list[tuple[bytes, bytes]] = []
@@ -106,6 +108,22 @@ class Disk:
     def is_pending(self) -> bool:
         """Whether there is anything to commit."""
         return bool(self.written or self.doomed or self._wiped or self.gone)
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether `error` is damage, which reopening does not end: compaction would meet it again."""
+        return self.abandoned is not None or (self.error or "").startswith("Corruption")
+
+    def abandon(self, error: UnreadableError) -> None:
+        """As `Store.abandon_turn`."""
+        self.abandoned, self.error = error, str(error)
+
+    def unreadable(self, key: bytes, why: Exception) -> UnreadableError:
+        """Return the error for a failed read at `key`."""
+        error = UnreadableError(str(why))
+        error.is_in_body = key.startswith(b"B")
+        error.is_body_changed = any([key.startswith(prefix[:-1]) for prefix in self.written if prefix[1:]])
+        return error
 
     def commit(self, put_more: Callable[[WriteBatch], None] | None = None) -> bool:
         """Write all pending changes, and what `put_more` adds, as one batch. Return whether it succeeded."""
@@ -183,7 +201,7 @@ class Disk:
                     cursor.next()
             cursor.status()
         except Exception as why:  # RocksDB's errors have no type of their own
-            raise UnreadableError(str(why)) from None
+            raise self.unreadable(lower, why) from None
         finally:
             del cursor  # or an exception would keep it
         if len(self.at_hand) < _AT_HAND_MAX:
@@ -312,7 +330,7 @@ class Area:
         try:
             found: bytes | None = get(key)
         except Exception as why:  # RocksDB's errors have no type of their own
-            raise UnreadableError(str(why)) from None
+            raise self._disk.unreadable(key, why) from None
         return found
 
     def unchanged(self, keys: list[bytes]) -> list[bytes]:
@@ -407,10 +425,11 @@ class Area:
     def drop(self, size: int, lower: bytes = b"", upper: bytes | None = None) -> None:
         """Delete a range with about `size` keys. The caller must not use them before the next commit."""
         lower, upper = max(lower, self.prefix), self.upper if upper is None else upper
-        if size >= _RANGE_FROM:
-            self._disk.doomed.append((lower, upper))
-            if size >= _HOLLOW_FROM:
-                self._disk.hollow.append((lower, upper))
-        elif size:
-            for key, _ in self.walk(lower, upper):
-                self.put(key, None)
+        if size < _RANGE_FROM:
+            with suppress(UnreadableError):  # a range can be deleted without reading it
+                for key, _ in self.walk(lower, upper) if size else ():
+                    self.put(key, None)
+                return
+        self._disk.doomed.append((lower, upper))
+        if size >= _HOLLOW_FROM:
+            self._disk.hollow.append((lower, upper))

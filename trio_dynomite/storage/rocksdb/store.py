@@ -27,7 +27,7 @@ from trio_dynomite.data.databases import MARK, is_hidden
 from trio_dynomite.data.record import COUNTS, STAMP, VALUE, Record
 from trio_dynomite.data.stamp import pack, unpack
 from trio_dynomite.data.uses import Uses
-from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError
+from trio_dynomite.errors import ConfigError, ConfigProblem, NoRoomError, UnreadableError
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.native import why_missing
 from trio_dynomite.storage.contract import KEYS_A_STEP, SLOTS
@@ -323,6 +323,8 @@ class RocksStore(Store):
         """Write the changes of the turn in one batch, without syncing, and begin to fetch what it lacked."""
         self._book.fetcher.end_turn()
         self._commit()
+        if self.disk.abandoned is not None:
+            raise self.disk.abandoned
         self._book.fetcher.send()
         if self.disk.commits != self._looked_at:
             self._looked_at = self.disk.commits
@@ -331,16 +333,27 @@ class RocksStore(Store):
             self.failure, self.has_unstored = self.disk.error, True
             if self._refused_at != self.disk.commits:
                 self._refused_at = self.disk.commits
+                if self.disk.is_damaged:
+                    self.on_unreadable(UnreadableError(self.disk.error))
                 self.on_refused()
         elif self.gate is not None and self.gate.made != self.disk.commits:
             self.gate.made = self.disk.commits
             self.on_commit()
 
+    def abandon_turn(self, error: UnreadableError) -> None:
+        """As in `Store`."""
+        self.disk.abandon(error)
+
     def _commit(self) -> None:
+        if self.disk.abandoned is not None:
+            return
         if not self._has_numbered and self.is_numbered:
             self._has_numbered = True
             self.disk.area(_DATABASES).put(_DATABASES, b"")
-        self._book.commit()
+        try:
+            self._book.commit()
+        except UnreadableError as error:
+            self.disk.abandon(error)
         self.writes = self._book.writes
 
     def unsynced(self) -> int | None:
@@ -371,7 +384,7 @@ class RocksStore(Store):
         free = self.room()
         if (
             self.disk.error is not None
-            and not self.disk.users
+            and not (self.disk.users or self.disk.is_damaged)
             and free >= max(self.reserve, _REOPENING_TAKES)
         ):
             self.disk.recover()
