@@ -101,6 +101,25 @@ def test_copy_of_another_nodes_disk_is_not_taken_for_a_swap() -> None:
     assert values(simulation, A) == {VALUE, ABSENT}
 
 
+def test_range_that_has_moved_between_two_backups_needs_an_accepted_loss() -> None:
+    simulation = filled(2)
+    disk = simulation.nodes[A].disk
+    backup = disk.back_up()
+    stop_all(simulation)
+    edit(simulation, simulation.settings.nodes[::-1])
+    start(simulation)
+    simulation.run_for(10.0)
+    stop_all(simulation)
+    disk.restore(backup)
+
+    start(simulation)
+    simulation.run_for(5.0)
+
+    assert reason(simulation, A).endswith(f"older than their move, and their former nodes have none ({B})")
+    accept_loss(simulation, A)
+    assert values(simulation, A) == {VALUE, ABSENT}
+
+
 def test_moved_range_waits_for_its_former_owner_also_after_a_restart() -> None:
     simulation = filled(2)
     stop_all(simulation)

@@ -150,7 +150,7 @@ def _why_missing(roster: Roster, part: Missing) -> str:
             formers -= {part.guessed}
         if not formers:
             return f"this node has the data of {part.guessed}, which has no records of them"
-        return "" if formers & read else _why_moved(roster, sorted(formers))
+        return _why_shed(roster, formers & read) if formers & read else _why_moved(roster, sorted(formers))
     if roster.store.other_data:
         return f"{roster.store.other_data}, and no replica serves them"
     if awaited := _elders(roster, part):
@@ -191,6 +191,21 @@ def _was_swapped(roster: Roster) -> bool:
     """Whether records of this node's former ranges have arrived. One is enough: a range can be empty."""
     parts = [part for part in roster.holdings.missing(roster.own.view) if part.guessed]
     return any(len(roster.store.records[slot]) for part in parts for slot in part.slots)
+
+
+def _why_shed(roster: Roster, formers: frozenset[str]) -> str:
+    """Why the former owners of a range do not help, although they were read.
+
+    They delete a range when its new owners have it. If these return to older backups, nobody has it. Ranges
+    without keys look the same, so snapshots and storage servers are trusted: any kill leaves them behind."""
+    store, missing = roster.store, roster.holdings.missing(roster.own.view)
+    is_often_behind = roster.unsaved.save is not None or store.capabilities.is_remote
+    if not store.may_lack_writes or is_often_behind or roster.has_served:
+        return ""
+    if any(len(store.records[slot]) for part in missing for slot in part.slots) or not any(store.records):
+        return ""
+    names = ", ".join(sorted(formers))
+    return f"this node's data is older than their move, and their former nodes have none ({names})"
 
 
 def _why_moved(roster: Roster, formers: list[str]) -> str:
