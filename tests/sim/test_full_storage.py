@@ -68,6 +68,28 @@ def test_quorum_write_is_refused_early_if_replicas_cannot_write() -> None:
     assert outcomes(simulation, Level.DC_ONE) == {b"+OK"}
 
 
+def test_node_that_cannot_write_does_not_count_itself() -> None:
+    simulation = started()
+    become(simulation, "failing", [A])
+    simulation.crash(C)
+    simulation.run_for(2.5)
+    assert all(route.write_shortfall[Level.DC_QUORUM] for route in simulation.nodes[A].engine.table.routes)
+
+
+def test_replica_restarts_under_quorum_writes_while_another_cannot_write() -> None:
+    simulation = started()
+    become(simulation, "failing", [A])
+    simulation.crash(C)
+    simulation.run_for(2.5)
+    simulation.network.slow[C], replies = 0.02, []
+    simulation.restart(C)
+    for at in range(200):
+        simulation.call(B, Level.DC_QUORUM, [b"SET", b"k%d" % at, b"v"], replies.append)
+        simulation.run_for(0.02)
+    assert {reply.split()[0] for reply in replies} == {b"-NOREPLICAS", b"+OK"}
+    assert outcomes(simulation) == {b"+OK"}
+
+
 def test_full_node_stays_primary_beside_an_older_version() -> None:
     simulation = started()
     simulation.nodes[C].engine.own.abilities &= ~int(Ability.PASSES_OVER)

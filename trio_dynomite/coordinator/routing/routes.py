@@ -171,8 +171,9 @@ class Route:
         others = {
             dc: [p for p in peers if p.counts_for_quorums] for dc, peers in self._by_datacenter().items()
         }
-        here = {self.local: int(self.is_replica)}
-        writable = {dc: sum(p.acknowledges for p in open_) + here.get(dc, 0) for dc, open_ in others.items()}
+        # A primary that cannot store says so itself.
+        here = {self.local: int(self.is_primary or (self.is_replica and own.handicap != Ability.NO_ACKS))}
+        writable = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
         readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         self.write_shortfall = [self._shortfall(level, writable, own) for level in Level]
@@ -211,6 +212,8 @@ class Route:
         records. Then no other node can have writes acknowledged, and no acknowledged write is unknown here.
         After a change of the ring, the same holds for the former replicas."""
         reachable = [peer for peer in self.copies if peer.counts_for_quorums]
+        if len(writers := _writers(reachable)) >= self.others_needed:
+            reachable = writers  # quorum writes go only to those that agree
         has_majority = len(reachable) >= self.others_needed  # with fewer, it can only write at DC_ONE
         agreeing = sum([(peer.agrees if has_majority else peer.accepts)(self.number) for peer in reachable])
         enough = min(len(reachable), quorum(self.racks[self.local]) - 1) if self.is_primary else 0
@@ -390,3 +393,12 @@ class Route:
         if self.is_read_at_primary and self.primary is not None and self.primary.is_presumed:
             return None  # until it is connected
         return min(ready, key=lambda peer: peer.node.rack != rack, default=None)
+
+
+def _writers(replicas: list[Peer]) -> list[Peer]:
+    """Return the replicas that may acknowledge quorum writes.
+
+    One that is still copying gets none, so they wait until the primary is ready. But a replica that stores
+    nothing keeps the primary ready: the writes would time out, and their doubts would hold up the copy."""
+    storing = [peer for peer in replicas if peer.acknowledges]
+    return storing if storing == replicas else [peer for peer in storing if not peer.state.is_warming]
