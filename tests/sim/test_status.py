@@ -7,6 +7,7 @@ import pytest
 import trio
 import trio.testing
 from attrs import evolve
+from msgspec import json
 from msgspec.structs import replace
 
 from tests.sim.test_full_storage import NAMES, A, B, C, become, started
@@ -282,6 +283,30 @@ def test_push_of_a_minority_at_dc_one_conflicts_with_one_of_the_quorum(is_first:
     simulation.network.heal()
     simulation.run_for(2.0)
     assert "writes_discarded" in problems(simulation)
+
+
+def test_conflict_is_counted_if_the_writer_at_dc_one_has_restarted() -> None:
+    simulation = Simulation(layout([1, 1, 1]), 1)
+    simulation.give_disks()
+    simulation.start()
+    simulation.isolate([A])
+    simulation.run_for(3.0)
+    for name, level in [(B, Level.DC_QUORUM), (A, Level.DC_ONE)]:
+        assert simulation.ask(name, level, b"RPUSH", b"k", name.encode()) == b":1\r\n"
+        simulation.run_for(0.5)
+    simulation.crash(A)
+    simulation.restart(A)
+    simulation.run_for(4.0)
+    simulation.network.heal()
+    simulation.run_for(2.0)
+    assert "writes_discarded" in problems(simulation)
+
+
+def test_document_can_be_encoded_after_a_connection_was_reset() -> None:
+    simulation = started()
+    simulation.isolate([B])
+    simulation.reset_connections(A, B)
+    assert b"connection reset" in json.encode(document(simulation))
 
 
 def test_effects_that_a_new_borrower_repeats_are_no_conflict() -> None:

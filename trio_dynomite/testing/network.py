@@ -15,6 +15,7 @@ from typing import Any
 
 from attrs import define, field
 
+from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.storage.gate import Gate
 
 
@@ -140,9 +141,9 @@ class SimPipe:
         data = self._under_way.popleft()
         if far.is_closed or (self.is_dead and data is not None):
             if far.is_reset and not is_cut and not self.is_closed:
-                self.turn(lambda: self.lose("connection reset"))
+                self.turn(lambda: self.lose(Lost("connection reset")))
         elif data is None:
-            far.turn(lambda: far.lose("closed by the other side"))
+            far.turn(lambda: far.lose(Lost("closed by the other side")))
         else:
             far.turn(lambda: far.take(data))
 

@@ -21,6 +21,7 @@ from trio_dynomite.coordinator.requests.lanes import Lanes
 from trio_dynomite.errors import CommandError
 from trio_dynomite.membership.seeds import ListedSeeds
 from trio_dynomite.model import Level, NodeState
+from trio_dynomite.protocol.pipe import Lost
 from trio_dynomite.protocol.replies import error
 from trio_dynomite.testing.client import Client, OnReply
 from trio_dynomite.testing.disk import SimDisk
@@ -190,5 +191,5 @@ class Simulation:
                 self._break(pipe)
 
     def _break(self, pipe: SimPipe) -> None:
-        pipe.turn(lambda: pipe.lose("connection reset"))
-        pipe.far.turn(lambda: pipe.far.lose("connection reset"))
+        pipe.turn(lambda: pipe.lose(Lost("connection reset")))
+        pipe.far.turn(lambda: pipe.far.lose(Lost("connection reset")))

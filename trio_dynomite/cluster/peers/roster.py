@@ -274,7 +274,7 @@ class Roster:
     def connect_failed(self, peer: Peer, reason: str, *, refused: bool, unnamed: bool = False) -> None:
         """Note a failed attempt to connect. `refused`: nothing listens there. `unnamed`: the host does not
         exist."""
-        peer.reason, peer.was_refused, peer.is_unnamed = reason, refused, unnamed
+        peer.reason, peer.was_refused, peer.is_unnamed = str(reason), refused, unnamed
         peer.refusal = "" if refused or unnamed else peer.refusal
         if refused:
             peer.fail_unanswered(self.turn.mono_s, is_gone=True)
@@ -460,7 +460,7 @@ class Roster:
         self.on_down(peer)
 
     def _become(self, peer: Peer, liveness: Liveness, reason: str) -> None:
-        peer.reason = reason
+        peer.reason = str(reason)  # a `Lost` cannot be encoded
         peer.since_s = self.turn.mono_s
         if peer.liveness is not liveness:
             peer.liveness, peer.changed_ms = liveness, self.turn.now_ms

@@ -105,6 +105,8 @@ class Unsettled:
     _has_stored_keys: bool = False
     _unsent: list[tuple[Batch, int]] = field(factory=list)
     """The batches behind `_pending` at the end of the last turn, with their sizes."""
+    _has_written_alone: bool = False
+    """Whether this run has made a write at `DC_ONE`. It is stored: the conflict may come after a restart."""
     _is_open: bool = False
 
     def __attrs_post_init__(self) -> None:
@@ -123,7 +125,9 @@ class Unsettled:
     def takes(self, route: Route, batch: Batch, spread: Callable[[Pending], None]) -> bool:
         """Send a batch to the agreeing replicas, and leave the others to `spread`. False: it needs no
         guard."""
-        if not (batch.is_all_guarded or batch.origin):  # a majority has the journal's effects already
+        # A majority has the journal's effects already.
+        if not (self._has_written_alone or batch.is_all_guarded or batch.origin):
+            self._has_written_alone = self.doubts.has_changed = True
             self.roster.own.abilities &= _NOT_ONLY_QUORUMS
         queue = self._pending.get(route)
         if queue is None and not (batch.guarded and route.is_guarded):
@@ -323,7 +327,9 @@ class Unsettled:
             return
         store, self._is_open = self.roster.store, True
         if stored := store.unsettled():
-            doubts, terms, *_ = decode_body(stored)
+            doubts, terms, *more = decode_body(stored)
+            if more and more[0]:
+                self.roster.own.abilities &= _NOT_ONLY_QUORUMS
             self.doubts.terms.load(terms)
             for packed in doubts:
                 self.doubts.add(Doubt.read(packed))
@@ -365,7 +371,8 @@ class Unsettled:
                 since = queue[0].since if queue else self._since(route)
                 last = [one.effects for one in unsent] or [queue[-1].effects]
                 doubts.append(Doubt.on(route, _doubtful(queue, unsent), since, max(map(newest_clock, last))))
-        return encode_body([[doubt.packed() for doubt in doubts], self.doubts.terms.packed()])
+        packed = [doubt.packed() for doubt in doubts]
+        return encode_body([packed, self.doubts.terms.packed(), self._has_written_alone])
 
 
 def _agrees(peer: Peer, route: Route) -> bool:
