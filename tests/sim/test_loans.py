@@ -248,6 +248,33 @@ def test_evalsha_finds_the_script_of_an_eval_in_its_pipeline(
         assert cluster.client(name).all(["EVAL", source, "1", "$a"], *by_sha) == [run] * 3
 
 
+def test_restarted_node_gets_the_scripts_of_eval_unless_they_were_flushed() -> None:
+    cluster = started()
+    simulation, (first, second, *_) = cluster.simulation, cluster.names
+    shas = [sha1(source).hexdigest() for source in (b"return(1)", b"return(2)")]
+    cluster.client(first)("EVAL return(1) 0")
+    simulation.isolate([first])
+    simulation.run_for(3.0)
+    cluster.client(second)("SCRIPT FLUSH", "EVAL return(2) 0")
+    simulation.network.heal()
+    simulation.run_for(2.0)
+    for name in cluster.names:
+        simulation.crash(name)
+        simulation.restart(name)
+        simulation.run_for(2.0)
+    assert all(cluster.client(name)(["SCRIPT", "EXISTS", *shas]) == [0, 1] for name in cluster.names)
+
+
+def test_skipped_script_is_kept() -> None:
+    cluster = started([1, 1, 1])
+    for name in cluster.names[1:]:
+        cluster.simulation.crash(name)
+    cluster.simulation.run_for(3.0)
+    client, source = cluster.client(cluster.names[0], QUORUM), "redis.call('RPUSH', KEYS[1], 1)"
+    assert client("SET $a 1", ["EVAL", source, "1", "$b"]).startswith("SKIPPED")
+    assert client(["SCRIPT", "EXISTS", sha1(source.encode()).hexdigest()]) == [1]
+
+
 @pytest.mark.parametrize("more", [[], ["PING"]])
 def test_script_of_a_watching_transaction_is_kept_only_if_it_runs(more: list[str]) -> None:
     cluster = started()

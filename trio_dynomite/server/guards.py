@@ -58,6 +58,10 @@ def stands_in_the_way(session: Session, row: Row, args: list[bytes], modes: int)
         queued = session.transaction
         requests = queued.requests if queued is not None and row.name == "exec" else [(row, args)]
         if depends(of_requests(session.server.engine, requests), skipping.kinds):
+            # Some clients send a script only once.
+            for skipped, its_args in requests:
+                if session.server.scripts.is_new(skipped.name, its_args):
+                    session.server.scripts.add(its_args)
             return refuse(session, row, skipping.refusal)
     return None
 

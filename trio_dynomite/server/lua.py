@@ -105,7 +105,7 @@ def host_scripts(server: Server) -> ScriptHost:
         on_libraries=lambda: _keep_libraries(server),
     )
     engine.keyspace.scripts = host
-    everything = lambda: _packed(host.shared.entries)  # noqa: E731 - half of a topic
+    everything = lambda: _packed(host.everything())  # noqa: E731 - half of a topic
     engine.common.topics[SCRIPTS] = Topic(everything, partial(_merge, server))
     return host
 

@@ -217,7 +217,7 @@ class ScriptHost:
             self._recall(name, stamp, value)
 
     def merge(self, entries: Mapping[bytes, tuple[int, bytes | None]]) -> list[bytes]:
-        """Merge the entries of another node (its `shared.entries`). Return the names that were newer."""
+        """Merge the entries of another node (its `everything`). Return the names that were newer."""
         self._changed(changed := self.shared.merge(entries))
         for name, (stamp, value) in entries.items():
             self._recall(name, stamp, value)
@@ -225,8 +225,14 @@ class ScriptHost:
 
     def _recall(self, name: bytes, stamp: int, value: bytes | None) -> None:
         """Add a script that another node ran, if `name` is one's."""
-        if name.startswith(RECENT) and value is not None and not self.shared.is_flushed(SCRIPT, stamp):
-            self.scripts.recall(name.removeprefix(RECENT), value)
+        flushed = self.shared.flushed_at(SCRIPT)
+        if name.startswith(RECENT) and value is not None and stamp >= flushed:
+            self.scripts.recall(name.removeprefix(RECENT), value, is_old=stamp == flushed)
+
+    def everything(self) -> dict[bytes, tuple[int, bytes | None]]:
+        """Return the entries for a node that connects. Those of EVAL are as old as they can be."""
+        flushed = self.shared.flushed_at(SCRIPT)
+        return self.shared.entries | {RECENT + sha: (flushed, code) for sha, code in self.scripts.latest()}
 
     def _changed(self, names: list[bytes]) -> None:
         self._apply(names)

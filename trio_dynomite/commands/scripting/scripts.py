@@ -3,7 +3,7 @@
 A script is compiled on its first run, and stays compiled in the machine.
 """
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from hashlib import sha1
 
 from attrs import define, field, frozen
@@ -17,6 +17,7 @@ RECENT_MAX = 500
 
 NO_SCRIPT = "NOSCRIPT No matching script."
 _SHA_SIZE = 40
+_SENT_BYTES = 4 << 20
 _PLACE = b"@user_script"
 
 
@@ -112,9 +113,17 @@ class Scripts:
             self.sources.pop(sha, None)
             self._forget(sha)
 
-    def recall(self, sha: bytes, source: bytes) -> None:
-        """Add a script that another node ran, as a recent one."""
-        if sha not in self.sources:
+    def latest(self) -> Iterator[tuple[bytes, bytes]]:
+        """Iterate over the SHA-1 and source of EVAL's scripts that are worth sending, the latest first."""
+        room = _SENT_BYTES
+        for sha in reversed(self._recent):
+            if len(source := self.sources[sha]) <= room:
+                room -= len(source)
+                yield sha, source
+
+    def recall(self, sha: bytes, source: bytes, *, is_old: bool = False) -> None:
+        """Add a script that another node ran, as a recent one. An old one displaces none."""
+        if sha not in self.sources and not (is_old and len(self._recent) >= RECENT_MAX):
             self.sources[sha] = source
             self._remember(sha)
 

@@ -57,9 +57,9 @@ class Shared:
         """Return the entries of libraries, with their deletions and their last flush."""
         return {name: entry for name, entry in self.entries.items() if is_of_libraries(name)}
 
-    def is_flushed(self, kind: bytes, stamp: int) -> bool:
-        """Whether all names with the prefix `kind` were flushed after `stamp`."""
-        return stamp < self.entries.get(FLUSH + kind, (0, None))[0]
+    def flushed_at(self, kind: bytes) -> int:
+        """Return the timestamp of the last flush of the names with the prefix `kind`; 0 without one."""
+        return self.entries.get(FLUSH + kind, (0, None))[0]
 
     def _newest(self, name: bytes) -> int:
         """Return the timestamp of `name`, or of a flush of it. A flush precedes other changes with the same
