@@ -617,3 +617,20 @@ def test_increments_of_two_datacenters_add_up_after_an_expiry(before: str, incre
         cluster.write(name, increment)
     cluster.heal()
     assert [parsed(cluster.ask(name, read)) for name in (east, west)] == [b"5", b"5"]
+
+
+def test_node_that_is_back_lets_the_other_primary_finish_its_writes() -> None:
+    """The third replica drops them once the node has read it."""
+    simulation, replies = Simulation(layout([1, 1, 1]), 1), []
+    simulation.start()
+    first, second, third = simulation.nodes
+    simulation.crash(first)
+    simulation.run_for(2.5)
+    simulation.network.distances[second, third] = 0.08
+    simulation.restart(first)
+    for at in range(300):
+        simulation.call(second, Level.DC_QUORUM, [b"SET", b"k%d" % at, b"v"], replies.append)
+        simulation.run_for(0.005)
+    simulation.run_for(2.5)
+    assert replies == [b"+OK\r\n"] * 300
+    assert first in simulation.nodes[second].engine.own.primaries

@@ -483,7 +483,7 @@ class Engine:
     def _primaries_changed(self, primaries: list[str]) -> None:
         is_new_view = self._ends_agreements(primaries)
         self.own.view_number += is_new_view
-        self.own.primaries = primaries
+        formers, self.own.primaries = self.own.primaries, primaries
         for route, primary in zip(self.table.routes, primaries, strict=True):
             route.note_primary(primary, self.own.view_number)
         self.unconfirmed.ask()
@@ -492,6 +492,9 @@ class Engine:
                 peer.synced = False
             self.synced()
             self.roster.report_state()
+        for route, former in zip(self.table.routes, formers, strict=False):
+            if route.is_primary and route.is_guarded and former in self.roster.peers:
+                self.roster.syncs.let_settle(self.roster.peers[former], route.spans)
 
     def _ends_agreements(self, primaries: list[str]) -> bool:
         """Whether a node may rely on a primary that this node no longer accepts, or wait for a new one.

@@ -543,6 +543,13 @@ class Confirm(NodeCall):
     since: int
 
 
+class Settle(NodeCall):
+    """Tells a former primary to answer when its last writes are settled or in doubt."""
+
+    name = b"settle"
+    spans: tuple[tuple[int, int], ...]
+
+
 class KeepWrites(NodeCall):
     """Offers the writes of a doubt. The answer is True if they were merged, False if records are needed
     instead of `effects`."""

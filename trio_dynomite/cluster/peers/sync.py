@@ -21,6 +21,7 @@ from trio_dynomite.cluster.peers.sync_pages import SYNC_PAGE_KEYS, known_keys, k
 from trio_dynomite.data.effect import FIELDS, unpack_record
 from trio_dynomite.data.stamp import is_partial, unpack
 from trio_dynomite.model import NodeState
+from trio_dynomite.protocol.calls import Settle
 from trio_dynomite.protocol.messages import KnownKeys, NamedSlot, Slots
 from trio_dynomite.storage.contract import SLOTS_OPEN, hash_of
 from trio_dynomite.storage.store import OUTDATED
@@ -29,12 +30,13 @@ from trio_dynomite.storage.tombstones import copy_afresh, drop_until
 if TYPE_CHECKING:
     from trio_dynomite.cluster.peers.peer import Peer
     from trio_dynomite.cluster.peers.roster import Roster
+    from trio_dynomite.topology.spans import Spans
 
 SLOTS_A_PAGE = 2048
 _AGAIN_S = 1.0
 """Between two syncs with a peer that withholds keys which this node waits for."""
 _LAST_WRITES_S = 0.5
-"""The longest wait for a former primary to hear of a new ring."""
+"""The longest wait for the last writes of a former primary."""
 
 
 @define(eq=False)
@@ -312,6 +314,8 @@ class Syncs:
     """By the name of the peer."""
     _again_s: float = 0.0
     _former_primaries: list[Peer] = field(factory=list)
+    _unanswered: list[Peer] = field(factory=list)
+    """The former primaries that were asked to settle their writes."""
     _held_until_s: float = 0.0
 
     def __iter__(self) -> Iterator[Sync]:
@@ -334,17 +338,30 @@ class Syncs:
         """Begin no sync until these primaries of the former ring use the new one, or a moment has passed.
 
         A replica that a new primary has read drops their last writes, whose clients would get UNKNOWN."""
-        wait_s = min(_LAST_WRITES_S, self.roster.settings.request_s / 4)
-        self._former_primaries, self._held_until_s = primaries, self.roster.turn.mono_s + wait_s
+        self._former_primaries = primaries
+        self._hold()
+
+    def let_settle(self, primary: Peer, spans: Spans) -> None:
+        """Like `let_finish`, until a primary from which this node takes over has settled its last writes."""
+        if primary.is_serving and primary.may_guard:
+            self._unanswered.append(primary)
+            self.roster.broadcasts.send(primary, Settle(spans), lambda _: self._unanswered.remove(primary))
+            self._hold()
+
+    def _hold(self) -> None:
+        self._held_until_s = self.roster.turn.mono_s + min(_LAST_WRITES_S, self.roster.settings.request_s / 4)
 
     @property
-    def _is_held(self) -> bool:
-        is_early = self.roster.turn.mono_s < self._held_until_s
-        return is_early and any([one.is_serving and not one.has_same_ring for one in self._former_primaries])
+    def is_held(self) -> bool:
+        """Whether no sync may begin."""
+        return self.roster.turn.mono_s < self._held_until_s and (
+            bool(self._unanswered)
+            or any([one.is_serving and not one.has_same_ring for one in self._former_primaries])
+        )
 
     def tick(self) -> None:
         """Start a sync with every serving neighbour that this node is not in sync with."""
-        if self._is_held:
+        if self.is_held:
             return
         roster, wanted = self.roster, self._wanted()
         if roster.own.state.is_warming:

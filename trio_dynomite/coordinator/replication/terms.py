@@ -224,6 +224,8 @@ class Terms:
         """Begin the copies that are wanted.
 
         A copy proves nothing while one of the two nodes may lack writes that it has acknowledged."""
+        if self.roster.syncs.is_held:
+            return
         for route, peer in list(self._to_copy.items()):
             is_free = route not in self._copying and peer.is_open and peer.has_same_ring
             if route.is_retired:

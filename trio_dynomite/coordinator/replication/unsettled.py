@@ -25,7 +25,7 @@ from trio_dynomite.cluster.peers.frame_queue import keys_of
 from trio_dynomite.cluster.peers.packed import encode_effects
 from trio_dynomite.coordinator.replication.doubt import RACKS, Doubt
 from trio_dynomite.data.effect import FIELDS, Flat, newest_clock, selected
-from trio_dynomite.protocol.calls import Confirm
+from trio_dynomite.protocol.calls import Confirm, Settle
 from trio_dynomite.protocol.frames import GUARDED, JOINT, Ability, decode_body, encode_body
 from trio_dynomite.protocol.messages import Gap, Guard, Slots
 
@@ -114,6 +114,7 @@ class Unsettled:
         if able.can_list and able.has_stamps:  # caches cannot copy a primary's records
             self.roster.own.abilities |= int(Ability.GUARDS)
         self.roster.broadcasts.listen_late(Confirm, self._on_confirm)
+        self.roster.broadcasts.listen_late(Settle, self._on_settle)
 
     def guard(self, batch: Batch, first: int) -> None:
         """Note that the effects of `batch` from `first` on belong to a quorum write."""
@@ -199,6 +200,9 @@ class Unsettled:
             answer(None)
         else:
             self._hold(routes, [], partial(answer, True), partial(answer, None))
+
+    def _on_settle(self, acceptor: Acceptor, call: Settle, answer: Reply) -> None:
+        self._hold(self.table.of_spans(call.spans), [], partial(answer, True), partial(answer, None))
 
     def spare(self, effects: Flat, acks: int) -> None:
         """Never withdraw the keys of these writes at `DC_ONE`, which came before the unsettled ones, unless
