@@ -110,6 +110,33 @@ def test_keys_are_counted_again_if_the_server_has_evicted(tmp_path: Path) -> Non
         assert whole_keys(server) == {b"kept"}
 
 
+@pytest.mark.parametrize("expiry", [[], ["EX", 1000]])
+def test_delete_reaches_the_replica_if_the_primarys_server_has_lost_the_key(
+    tmp_path: Path, expiry: list[Any]
+) -> None:
+    with started(REDIS, tmp_path) as path, redis.Redis(unix_socket_path=path) as server:
+        server.config_set("maxmemory", 8 * LIMIT)
+        server.config_set("maxmemory-policy", "allkeys-lru")
+        section = settings(tmp_path / "data", append_only="no") | {"cluster": {"primaries": "one rack"}}
+        section["storage"]["cache"] = "1mb"
+        cluster = PatientCluster({"dc1": [1, 1]}, section)
+        named = 'name = "node1"\n'
+        text = (
+            (cluster.directory / "cluster.toml")
+            .read_text()
+            .replace(named, f'{named}storage_address = "unix:{path}"\n')
+        )
+        (cluster.directory / "cluster.toml").write_text(text)
+        with cluster:
+            cluster.wait_stable()
+            primary, replica = cluster
+            primary.command("SET", "k", "old", *expiry)
+            fill(primary)  # displaces it from the node's cache
+            assert (server.delete("k"), replica.command("GET", "k")) == (1, b"old")
+            assert primary.command("DEL", "k") == 0
+            wait_until(lambda: replica.command("GET", "k") is None, "the replica has deleted it")
+
+
 def test_a_volatile_policy_refuses_writes_without_a_key_to_evict(tmp_path: Path) -> None:
     section = settings(tmp_path, memory=LIMIT, memory_policy="volatile-lfu", append_only="no")
     with PatientCluster({"dc1": [1]}, section) as cluster, redis.Redis(port=cluster["node1"].port) as client:

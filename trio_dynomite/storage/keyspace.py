@@ -424,8 +424,10 @@ class StoreKeyspace(Reads):
 
         A key that has just expired is deleted, too, since it may still exist by another node's clock."""
         is_there, slot = self._live(key) is not None, self.store.slot_of(key)
-        expires_ms = self.store.get(slot, key)[EXPIRES]
-        if is_there or 0 < expires_ms <= self.clock.now_ms < expires_ms + CLOCKS_MS:
+        record, now_ms = self.store.get(slot, key), self.clock.now_ms
+        expires_ms = record[EXPIRES]
+        may_be_lost = self.store.may_forget and (record == self.store.absent(slot) or expires_ms > now_ms)
+        if is_there or may_be_lost or 0 < expires_ms <= now_ms < expires_ms + CLOCKS_MS:
             stamp = self.clock.next()
             self.store.put(slot, key, stamp, None, 0)
             self.add_effect(PUT, slot, key, stamp >> NODE_BITS, None, 0)

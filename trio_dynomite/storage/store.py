@@ -138,6 +138,8 @@ class Store(Listing):
     """Whether these records may be older than the last write that the node acknowledged."""
     was_damaged: bool = False
     """Whether this run or an earlier one has set aside a snapshot that it could not read."""
+    may_forget: bool = False
+    """Whether a key that is absent may have been evicted by the server, and still exist on other replicas."""
     may_lack_cutoffs: bool = False
     """Whether a replica may have a partial cutoff that is unknown here. It would delete the counts on an
     absent key or element, so the first increment writes a value instead."""
