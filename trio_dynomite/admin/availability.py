@@ -38,6 +38,8 @@ class Availability:
     levels: Levels
     standings: Mapping[int, Standing]
     """By number of the route."""
+    full: frozenset[str] = frozenset()
+    """The nodes that would refuse writes as primaries."""
 
     _states: dict[tuple[tuple[str, ...], Standing], dict[str, Any]] = field(factory=dict)
     """What ranges have in common whose replicas here stand alike: with many tokens there are thousands."""
@@ -94,7 +96,7 @@ class Availability:
         )
         ranges, wanted = self.ranges(), max(read_needed, write_needed)
         sizes = [one["last"] - one["first"] + 1 for one in ranges]
-        spare = [one["serving"] - wanted for one in ranges]
+        spare = [min(one["serving"] - wanted, len(set(one["replicas"]) - self.full) - 1) for one in ranges]
 
         def part_of(marks: Iterable[object]) -> float:
             marked = sum([size for size, is_marked in zip(sizes, marks, strict=True) if is_marked])
@@ -146,6 +148,7 @@ def availability_of(
             route.number: _stopped(now) if route.number in unready else now
             for route, now in zip(table.routes, found, strict=True)
         },
+        frozenset([name for name, report in reports.items() if report.has_full_storage]),
     )
 
 

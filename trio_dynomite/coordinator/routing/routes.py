@@ -171,8 +171,11 @@ class Route:
         others = {
             dc: [p for p in peers if p.counts_for_quorums] for dc, peers in self._by_datacenter().items()
         }
-        # A primary that cannot store says so itself.
-        here = {self.local: int(self.is_primary or (self.is_replica and own.handicap != Ability.NO_ACKS))}
+        # If the primary cannot store either, its error says more.
+        is_left_out = (
+            own.handicap == Ability.NO_ACKS and self.primary is not None and self.primary.acknowledges
+        )
+        here = {self.local: int(self.is_replica and not is_left_out)}
         writable = {dc: len(_writers(open_)) + here.get(dc, 0) for dc, open_ in others.items()}
         here = {self.local: int(self.serves)}
         readable = {dc: sum(map(self.may_know, open_)) + here.get(dc, 0) for dc, open_ in others.items()}
@@ -212,7 +215,7 @@ class Route:
         records. Then no other node can have writes acknowledged, and no acknowledged write is unknown here.
         After a change of the ring, the same holds for the former replicas."""
         reachable = [peer for peer in self.copies if peer.counts_for_quorums]
-        if len(writers := _writers(reachable)) >= self.others_needed:
+        if may_reach_quorum := len(writers := _writers(reachable)) >= self.others_needed:
             reachable = writers  # quorum writes go only to those that agree
         has_majority = len(reachable) >= self.others_needed  # with fewer, it can only write at DC_ONE
         agreeing = sum([(peer.agrees if has_majority else peer.accepts)(self.number) for peer in reachable])
@@ -220,7 +223,7 @@ class Route:
         before, self.is_ready = self.is_ready, self.is_primary and agreeing >= enough
         if self.formers and self.is_ready:
             self.is_ready = all([former.agrees(self.number) for former in self.formers])
-        if (self.is_in_doubt or self.has_unconfirmed) and has_majority:
+        if (self.is_in_doubt or self.has_unconfirmed) and may_reach_quorum:
             self.is_ready = False
         if self.is_ready and not before:
             self.term, self.has_acted, self.ready_clock = self.term + 1, True, self.clock.last >> NODE_BITS

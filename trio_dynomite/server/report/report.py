@@ -127,7 +127,12 @@ class Report(msgspec.Struct, array_like=True, kw_only=True):
     @property
     def hides_full_storage(self) -> bool:
         """Whether it is of an older node that refuses writes. Its `unready` does not show that."""
-        return self.peers is None and any(one.kind in ("disk_full", "storage_fails") for one in self.troubles)
+        return self.peers is None and self.has_full_storage
+
+    @property
+    def has_full_storage(self) -> bool:
+        """Whether its node refuses writes as a primary."""
+        return any(one.kind in ("disk_full", "storage_fails") for one in self.troubles)
 
 
 def listen(server: Server) -> None:
