@@ -61,11 +61,31 @@ def test_primary_says_why_if_no_replica_can_write() -> None:
     assert simulation.ask(A, Level.DC_QUORUM, b"DEL", b"k1") == b":0\r\n"
 
 
+def test_flush_is_refused_if_it_cannot_be_stored() -> None:
+    simulation = started()
+    become(simulation, "failing", NAMES)
+    assert simulation.ask(A, Level.DC_ONE, b"FLUSHALL").startswith(b"-MISCONF")
+    become(simulation, "full", NAMES)
+    assert simulation.ask(A, Level.DC_ONE, b"FLUSHALL") == b"+OK\r\n"
+
+
 def test_quorum_write_is_refused_early_if_replicas_cannot_write() -> None:
     simulation = started()
     become(simulation, "failing", [A, B])
     assert outcomes(simulation) == {b"-NOREPLICAS"}
     assert outcomes(simulation, Level.DC_ONE) == {b"+OK"}
+
+
+def test_doubt_that_full_replicas_cannot_end_stops_no_write_at_dc_one() -> None:
+    simulation = started()
+    become(simulation, "failing", [A])
+    simulation.network.distances[B, C] = 0.1  # so that the writes begin before its report arrives
+    become(simulation, "failing", [B], 0.0)
+    for at in range(40):
+        simulation.call(C, Level.DC_QUORUM, [b"SET", b"k%d" % at, b"v"], lambda reply: None)
+    simulation.run_for(5.0)
+    key, *_ = simulation.nodes[C].engine.doubts.open[0].keys
+    assert simulation.ask(A, Level.DC_ONE, b"SET", b"{%b}other" % key, b"v") == b"+OK\r\n"
 
 
 def test_node_that_cannot_write_does_not_count_itself() -> None:

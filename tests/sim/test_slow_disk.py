@@ -462,6 +462,24 @@ def test_a_replica_that_cannot_merge_a_write_ends(has_core: bool, monkeypatch: p
     assert replica.disk.abandoned is not None
 
 
+def test_expiry_goes_on_behind_a_damaged_block_of_the_calendar(monkeypatch: pytest.MonkeyPatch) -> None:
+    simulation = a_cluster([1], has_core=True)
+    sent(simulation, "SET early v PX 500", "SET late v PX 2000")
+    simulation.run_for(0.3)
+    store, pairs = store_of(simulation), Disk.pairs
+    ((damaged, _),) = store.disk.pairs(b"E", b"F", 1)
+
+    def fail(disk: Disk, lower: bytes, upper: bytes, *more: Any, **options: Any) -> Any:
+        if lower <= damaged < upper:
+            raise UnreadableError("Corruption")
+        return pairs(disk, lower, upper, *more, **options)
+
+    monkeypatch.setattr(Disk, "pairs", fail)
+    simulation.run_for(3)
+
+    assert (len(store.expiry_index), troubles(simulation)) == (1, {"disk_damaged"})
+
+
 def test_a_node_whose_compaction_meets_damage_stops_writing() -> None:
     simulation = a_cluster([1], has_core=True)
     disk = store_of(simulation).disk

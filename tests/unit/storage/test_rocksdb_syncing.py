@@ -3,6 +3,7 @@
 from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 import trio
@@ -111,10 +112,12 @@ async def test_a_sync_that_fails_is_a_disk_that_fails(path: str) -> None:
         assert "Input/output error" in str(store.failure)
         assert store.has_unstored
         assert store.gate.safe < number
+        store.gate.held.append(waiting := Mock())
         later = keyspace(store)
         later.put(b"b", b"v")
         store.commit()
-        assert store.gate.safe < number
+        assert [call[0] for call in waiting.method_calls] == ["refuse", "release"]
+        assert not store.gate.is_shut  # or the node could answer nothing
         store.recover(1.0)
         assert (store.failure, store.has_unstored) == (None, False)
         await until(lambda: store.gate is not None and not store.gate.is_shut)

@@ -45,7 +45,9 @@ class Expiry:
             return
         strings_max = 0 if "x" in self.keyspace.event_classes else _STRINGS_A_SLICE + more
         keys_max = max(1, _A_SLICE + more - len(self._unfinished))
-        stripped, keys = store.strip_expired(now_ms, strings_max, keys_max)
+        stripped, keys = 0, list[bytes]()
+        with store.beside_damage():
+            stripped, keys = store.strip_expired(now_ms, strings_max, keys_max)
         self.expired += stripped
         is_left = store.capabilities.is_in_memory or len(keys) == keys_max
         self._planned = len(store.expiry_index)

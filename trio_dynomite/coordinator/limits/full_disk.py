@@ -167,7 +167,7 @@ class FullDisk:
     def refusal_of_flush(self) -> bytes | None:
         """Return the error for a flush that would only be kept in memory, and be undone by a crash."""
         store = self.roster.store
-        if not (store.has_unstored and store.capabilities.is_remote):
+        if not store.has_unstored:
             return None
         return self._misconfigured(f": {store.failure or 'it catches up'}")
 

@@ -79,7 +79,7 @@ class Backups(Saver):
     max_age_s: float = 0.0
     """0: no backup is too old."""
     is_complete: Callable[[], bool] = lambda: True
-    """Whether the node has all its data. Until then, its backups must not replace better ones."""
+    """Whether the node has all its data, undamaged. If not, its backups must not replace better ones."""
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
@@ -117,14 +117,20 @@ class Backups(Saver):
     def _make(self, database: Any, time_ms: int) -> Path:
         self.folder.mkdir(parents=True, exist_ok=True)
         beside, path = Path(database.path() + _BESIDE), next_backup(self.folder, time_ms)
-        for left in (beside, Path(f"{beside}{_UNFINISHED}"), *self.folder.glob(f"*Z{_UNFINISHED}")):
-            shutil.rmtree(left, ignore_errors=True)
-        self._checkpoint(database, beside)
-        write_last_run(beside, "rocksdb", BEHIND)
-        _move(beside, path)
-        for old in backups_in(self.folder)[: -self.kept]:
+        self._remove_unfinished(beside)
+        try:
+            self._checkpoint(database, beside)
+            write_last_run(beside, "rocksdb", BEHIND)
+            _move(beside, path)
+        finally:
+            self._remove_unfinished(beside)
+        for old in backups_in(self.folder)[: -self.kept] if self.is_complete() else ():
             shutil.rmtree(old)
         return path
+
+    def _remove_unfinished(self, beside: Path) -> None:
+        for left in (beside, Path(f"{beside}{_UNFINISHED}"), *self.folder.glob(f"*Z{_UNFINISHED}")):
+            shutil.rmtree(left, ignore_errors=True)
 
     def _checkpoint(self, database: Any, path: Path) -> None:
         database.flush()

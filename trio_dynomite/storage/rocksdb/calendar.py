@@ -10,10 +10,12 @@ Deleting whole slots leaves their entries. Each is found to be outdated when its
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from itertools import islice
 
 from trio_dynomite.data.cells import Cells
 from trio_dynomite.data.record import COUNTS, EXPIRES, VALUE, Record
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.codec import unsigned, unsigned_in
 from trio_dynomite.storage.rocksdb.disk import Disk
 
@@ -82,12 +84,15 @@ class DiskExpiryIndex:
         """Return up to `limit` keys that are due. For a crash, their entries stay until `drop_taken`."""
         if now_ms < self._first_ms:
             return iter(())
-        end = DATES + unsigned(now_ms + 1)
-        names = [name for name, _ in islice(self._area.walk(self._low, end, first=limit), limit)]
-        self._low = names[-1] + b"\0" if len(names) == limit else end
+        low, end = self._low, DATES + unsigned(now_ms + 1)
+        self._low = end  # a damaged block is passed
+        names = [name for name, _ in islice(self._area.walk(low, end, first=limit), limit)]
+        if len(names) == limit:
+            self._low = names[-1] + b"\0"
         self._taken.update(names)
-        following = next(self._area.walk(self._low, first=1), None)
-        self._first_ms = unsigned_in(following[0][1:_TIME_END]) if following else _NEVER
+        with suppress(UnreadableError):  # the next call reports it
+            following = next(self._area.walk(self._low, first=1), None)
+            self._first_ms = unsigned_in(following[0][1:_TIME_END]) if following else _NEVER
         return (name[_KEY_AT:] for name in names)
 
     def drop_taken(self) -> None:

@@ -21,6 +21,7 @@ from trio_dynomite.data.databases import MARK
 from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import COUNTS, EXPIRY, STAMP, Record, has_body, newest
 from trio_dynomite.data.shelf import MEMORY
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.codec import decode_record, encode_record
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.rocksdb import bodies
@@ -133,7 +134,10 @@ class Book:
         header = record[COUNTS]
         if type(header) is not list:
             return record
-        return (*record[:COUNTS], bodies.body_of(self._disk, key_in(name)[0], name, header))
+        try:
+            return (*record[:COUNTS], bodies.body_of(self._disk, key_in(name)[0], name, header))
+        except UnreadableError as error:  # of a stream's groups, without which there is no record to change
+            raise UnreadableError(str(error)) from None
 
     def _adopted(self, name: bytes, record: Record) -> Record:
         """Return `record` with a body that it may keep: a small one in memory, or one on its shelf."""

@@ -336,6 +336,9 @@ class RocksStore(Store):
                 if self.disk.is_damaged:
                     self.on_unreadable(UnreadableError(self.disk.error))
                 self.on_refused()
+            if self.gate is not None and self.gate.is_shut:  # no sync will open it
+                self.gate.refuse(self.gate.safe + 1)
+                self.gate.confirm(self.gate.made)
         elif self.gate is not None and self.gate.made != self.disk.commits:
             self.gate.made = self.disk.commits
             self.on_commit()
