@@ -265,6 +265,17 @@ def test_restarted_node_gets_the_scripts_of_eval_unless_they_were_flushed() -> N
     assert all(cluster.client(name)(["SCRIPT", "EXISTS", *shas]) == [0, 1] for name in cluster.names)
 
 
+def test_restarted_node_keeps_the_order_in_which_scripts_are_evicted() -> None:
+    cluster = started()
+    simulation, (first, second, *_) = cluster.simulation, cluster.names
+    cluster.client(first)("EVAL return(1) 0", "EVAL return(2) 0")
+    simulation.crash(second)
+    simulation.restart(second)
+    simulation.run_for(2.0)
+    latest = simulation.nodes[second].front.scripts.scripts.latest()
+    assert [source for _, source in latest] == [b"return(1)", b"return(2)"]
+
+
 def test_skipped_script_is_kept() -> None:
     cluster = started([1, 1, 1])
     for name in cluster.names[1:]:

@@ -3,7 +3,7 @@
 A script is compiled on its first run, and stays compiled in the machine.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from hashlib import sha1
 
 from attrs import define, field, frozen
@@ -113,13 +113,14 @@ class Scripts:
             self.sources.pop(sha, None)
             self._forget(sha)
 
-    def latest(self) -> Iterator[tuple[bytes, bytes]]:
-        """Iterate over the SHA-1 and source of EVAL's scripts that are worth sending, the latest first."""
-        room = _SENT_BYTES
+    def latest(self) -> list[tuple[bytes, bytes]]:
+        """Return the SHA-1 and source of EVAL's scripts that are worth sending, the latest last."""
+        room, latest = _SENT_BYTES, []
         for sha in reversed(self._recent):
             if len(source := self.sources[sha]) <= room:
                 room -= len(source)
-                yield sha, source
+                latest.append((sha, source))
+        return latest[::-1]
 
     def recall(self, sha: bytes, source: bytes, *, is_old: bool = False) -> None:
         """Add a script that another node ran, as a recent one. An old one displaces none."""
