@@ -619,6 +619,25 @@ def test_increments_of_two_datacenters_add_up_after_an_expiry(before: str, incre
     assert [parsed(cluster.ask(name, read)) for name in (east, west)] == [b"5", b"5"]
 
 
+@pytest.mark.parametrize(
+    ("increment", "read"), [(b"HINCRBY k f 1", b"HGET k f"), (b"ZINCRBY k 1 f", b"ZSCORE k f")]
+)
+def test_increments_after_an_expiry_add_up_if_one_before_it_was_unseen(increment: bytes, read: bytes) -> None:
+    simulation = Simulation(layout([1], [1]), 1)
+    simulation.start()
+    first, second = simulation.nodes
+    for request in (increment, b"PEXPIRE k 1000"):
+        simulation.ask(first, Level.DC_EACH_SAFE_QUORUM, *request.split())
+    simulation.isolate([first])
+    simulation.ask(first, Level.DC_ONE, *increment.split())
+    simulation.run_for(1.5)
+    for name in (first, second, second):
+        simulation.ask(name, Level.DC_ONE, *increment.split())
+    simulation.network.heal()
+    simulation.run_for(2.0)
+    assert {simulation.ask(name, Level.DC_ONE, *read.split()) for name in (first, second)} == {b"$1\r\n3\r\n"}
+
+
 def test_node_that_is_back_lets_the_other_primary_finish_its_writes() -> None:
     """The third replica drops them once the node has read it."""
     simulation, replies = Simulation(layout([1, 1, 1]), 1), []

@@ -50,7 +50,7 @@ from trio_dynomite.data.record import (
     written,
 )
 from trio_dynomite.data.sequence import LIST
-from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, milliseconds, pack
+from trio_dynomite.data.stamp import CLOCKS_MS, NODE_BITS, TICK, HybridClock, cutoff_at, milliseconds, pack
 from trio_dynomite.errors import CommandError
 from trio_dynomite.storage.copies import copied
 from trio_dynomite.storage.expiry import FIELDS_A_SLICE, expire_key, strip
@@ -204,8 +204,9 @@ class StoreKeyspace(Reads):
             return body.overdue(now_ms) == body.live
         return record[VALUE] is None
 
-    def opened(self, slot: int, key: bytes) -> Record:
-        """Return the record at `key` for writing. An expired one is reset, on all replicas.
+    def opened(self, slot: int, key: bytes, *, to_count: bool = False) -> Record:
+        """Return the record at `key` for writing, or `to_count` an element. An expired one is reset, on all
+        replicas.
 
         If the last element of a collection was removed, its expiry time is removed, too: the next write makes
         a new key."""
@@ -213,18 +214,21 @@ class StoreKeyspace(Reads):
         if not record[EXPIRES] and type(record[COUNTS]) is not int:
             return record  # an int: it was stripped, and a flush has taken its expiry time since
         if record[EXPIRES] <= self.clock.now_ms or is_stripped(record):
-            record = self.reset(slot, key, record)
+            record = self.reset(slot, key, record, record[EXPIRES] if to_count else 0)
         elif self._is_empty(record):
             self._move_expiry(key, 0)
             record = self.store.get(slot, key)
         return record
 
-    def reset(self, slot: int, key: bytes, record: Record) -> Record:
+    def reset(self, slot: int, key: bytes, record: Record, ended_ms: int = 0) -> Record:
         """Replace a record that has expired, or has no elements, by a tombstone, and return that.
 
         Its timestamp follows from the record. So datacenters that do this concurrently count on the same
-        base, and their counts add up."""
-        record = tombstone(newest(record) + 1)
+        base, and their counts add up. But each increment of an element changes the record's newest
+        timestamp, so these need the time at which it has `ended_ms`. Other writes do without it, since it
+        also deletes what another datacenter has added before that time."""
+        ended = cutoff_at(ended_ms) - TICK + 1
+        record = tombstone(max(newest(record) + 1, ended if ended < self.clock.last else 0))
         self.store.set(slot, key, record)
         self.add_effect(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
         return record

@@ -117,7 +117,7 @@ class CellsView:
     def _cell(self, element: bytes) -> Record:
         """Return the cell to count on: the live one, or a tombstone."""
         ks, slot, key = self._ks, self._slot, self._key
-        record = ks.opened(slot, key)
+        record = ks.opened(slot, key, to_count=True)
         body = record[COUNTS]
         if isinstance(body, Cells) and body.kind == self.kind:
             cell = body.cells.get(element)
