@@ -170,10 +170,18 @@ def test_an_older_write_wipes_no_increments(reset: str) -> None:
 @pytest.mark.parametrize(
     "storage", [Simulation.give_disks, Simulation.give_servers], ids=["disks", "servers"]
 )
-def test_a_doubt_and_its_verdict_survive_a_crash_of_all_nodes(storage: Callable[[Simulation], None]) -> None:
+@pytest.mark.parametrize("is_in_core", [False, True])
+def test_a_doubt_and_its_verdict_survive_a_crash_of_all_nodes(
+    storage: Callable[[Simulation], None], is_in_core: bool
+) -> None:
     cluster = started(prepare=storage)
+    client = Connection.open(cluster.simulation.nodes[cluster.names[0]], QUORUM)
+    cluster.simulation.run_for(1.0)  # until nothing else is left to store
     cluster.simulation.isolate(cluster.names[:1])
-    cluster.send(cluster.names[0], TRANSFER)
+    if is_in_core:
+        client.send([one.encode().split() for one in f"MULTI; {TRANSFER}; EXEC".split(";")], [print] * 4)
+    else:
+        cluster.send(cluster.names[0], TRANSFER)
     cluster.simulation.run_for(0.1)
     cluster.simulation.crash(cluster.names[0])
     cluster.simulation.run_for(1.5)

@@ -25,6 +25,7 @@ cdef class Route:
     cdef int[LEVELS] asks
     cdef int[LEVELS] acks
     cdef object owner
+    cdef object unsettled
     cdef Effects effects  # those of the batch for the next write; None if unknown
     cdef bint is_dirty  # there are unsent writes
     cdef list bundles  # those that wait for the acknowledgements of that batch

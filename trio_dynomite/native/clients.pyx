@@ -30,8 +30,8 @@ cdef class Route:
     """The fields of a `coordinator.routing.routes.Route` that the core needs. The route keeps them up to
     date."""
 
-    def __init__(self, owner) -> None:
-        self.owner, self.bundles = owner, []
+    def __init__(self, owner, unsettled=None) -> None:
+        self.owner, self.unsettled, self.bundles = owner, unsettled, []
         self.set(False, False, False, False, [-1] * LEVELS, [-1] * LEVELS)
 
     def set(self, bint is_alone, bint is_away, bint takes_all, bint has_reader, list asks, list acks) -> None:
@@ -60,9 +60,10 @@ cdef class Route:
         return len(self.owner.batch.effects) if self.effects is None else self.effects.count
 
     cdef int guard(self, Py_ssize_t first) except -1:
-        """As `Batch.guard`."""
+        """As `Unsettled.guard`."""
         if self.effects is None or self.effects.count == first:
             return 0
+        self.unsettled.has_changed = True
         if self.guarded is None:
             self.guarded = self.owner.batch.guarded
         if self.guarded and <Py_ssize_t>self.guarded[-1] == first:

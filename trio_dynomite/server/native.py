@@ -53,6 +53,7 @@ from trio_dynomite.storage.reads import NOT_READ
 
 if TYPE_CHECKING:
     from trio_dynomite.access.user import User
+    from trio_dynomite.coordinator.replication.unsettled import Unsettled
     from trio_dynomite.coordinator.routing.table import RouteTable
     from trio_dynomite.native.clients import Client, Rights
     from trio_dynomite.native.core import Core
@@ -263,7 +264,7 @@ class NativeServer:
         table = self.server.engine.table
         if table.view is not self._view:
             self._view = table.view
-            _set_ring(self.core, table)
+            _set_ring(self.core, table, self.server.engine.unsettled)
             self.core.is_wide = self.server.engine.spanning.is_wide
 
     def catch_up(self) -> None:
@@ -343,7 +344,7 @@ def _log_slow(server: Server, session: Session, slow: bytes | list[bytes], secon
         server.statistics.tallies.on_slow(session, name, shown, seconds / len(requests))
 
 
-def _set_ring(core: Core, table: RouteTable) -> None:
+def _set_ring(core: Core, table: RouteTable, unsettled: Unsettled) -> None:
     from trio_dynomite.native.clients import Route  # compiled, or not
     from trio_dynomite.native.effects import Effects  # compiled, or not
     from trio_dynomite.native.ring import Ring  # compiled, or not
@@ -351,7 +352,7 @@ def _set_ring(core: Core, table: RouteTable) -> None:
     natives = []
     for route in table.routes:
         if route.native is None:
-            route.native, route.new_effects = Route(route), Effects
+            route.native, route.new_effects = Route(route, unsettled), Effects
             written, route.batch.effects = route.batch.effects, Effects()
             route.batch.effects.extend(written)
             route.note()
