@@ -177,6 +177,8 @@ class Store(Listing):
     """Whether some writes are only in memory, because storage refused them."""
     on_refused: Callable[[], None] = lambda: None
     """Called when storage refuses writes that have run."""
+    on_unsettled: Callable[[], None] = lambda: None
+    """Called by `keep_unsettled`, for a simulated disk."""
     on_unreadable: Callable[[UnreadableError], None] = lambda error: None
     """Called by background work that leaves out damaged records."""
     gate: Gate | None = None
@@ -219,6 +221,7 @@ class Store(Listing):
 
     def keep_unsettled(self) -> None:
         """Store what `unsettled` returns with the records of this turn, if this engine writes."""
+        self.on_unsettled()
 
     def list_unsaved(self) -> None:
         """Collect the written keys in `watched.unsaved`, until that is set to None. Call it in a turn."""

@@ -74,6 +74,11 @@ class Connection:
         data = b"".join([_packed(request) for request in requests])
         self.node.receive(self.session, data)
 
+    def transact(self, requests: Sequence[Sequence[bytes]], on_reply: OnReply) -> None:
+        """Send a transaction on a raw connection. `on_reply` gets the reply of EXEC."""
+        self._reader.skipped = b"+OK\r\n" + b"+QUEUED\r\n" * len(requests)
+        self.send([[b"MULTI"], *requests, [b"EXEC"]], [on_reply])
+
     def leave(self) -> None:
         """Close the connection. The node still reads what was sent."""
         self.has_left = True
@@ -125,7 +130,15 @@ class Connection:
 class _Unparsed(deque[bytes]):
     """A reader that takes each piece from the node for one reply."""
 
-    feed = deque.append
+    skipped = b""
+    """What must come before the next reply."""
+
+    def feed(self, data: bytes) -> None:
+        size = min(len(data), len(self.skipped))
+        assert data[:size] == self.skipped[:size], data
+        self.skipped = self.skipped[size:]
+        if data[size:]:
+            self.append(data[size:])
 
     def gets(self) -> bytes | bool:
         return self.popleft() if self else False

@@ -9,6 +9,7 @@ from __future__ import annotations
 import io
 import random
 from collections.abc import Callable, Iterable
+from functools import partial
 
 from attrs import define, field
 
@@ -70,6 +71,8 @@ class SimDisk:
     is_gentle: bool = False
     """Whether a crash leaves the logs undamaged."""
     _store: Store | None = None
+    _unsettled: bytes = b""
+    """As they were last stored. The store itself would ask the former run, which knows more."""
     _backup: bytes | None = None
     """What the next run starts from."""
     _keeper: HintKeeper | None = None
@@ -81,16 +84,24 @@ class SimDisk:
         store = self._store
         if store is None:
             self._store = store = make(partitioner)
+        else:
+            store.unsettled = partial(bytes, self._unsettled)
         store.may_lack_writes = False
         if self._backup is not None:
             snapshot.load(io.BytesIO(self._backup).read, store, "")
             self._backup = None
+        self._keep_unsettled()
+        store.on_unsettled = self._keep_unsettled
         store.written = store.on_new = store.usage = None
         store.watched = Watched()
         stamps = [newest(record) for records in store.records for record in records.values()]
         store.newest = max([*store.absent_at, *stamps])
         store.is_restored = bool(stamps)
         return store
+
+    def _keep_unsettled(self) -> None:
+        assert self._store is not None
+        self._unsettled = self._store.unsettled()
 
     def back_up(self, *, is_last: bool = False) -> bytes:
         """Return a snapshot of the records. With `is_last`, nothing in it shows that later writes exist."""

@@ -208,13 +208,19 @@ class Workload:
         Errors are faults, except those in `refusals` and those of the consistency levels."""
 
         def send(on_answer: Callable[[bytes], None]) -> Client | None:
+            def heard(reply: Any) -> None:
+                if reply is not LOST:
+                    on_answer(reply)
+
             if not isinstance(request[0], bytes):
-                return self.simulation.transact(name, level, request, on_answer, watched, Lanes())
+                if watched or not sent.node.is_serving or max(map(max, request)) >= MARK:
+                    return self.simulation.transact(name, level, request, on_answer, watched, Lanes())
+                self._idle_connection(sent.node, level).transact(request, heard)
+                return None
             # A session takes no names of numbered databases. Consumers end a blocked call through `client`.
             if not sent.node.is_serving or max(request) >= MARK or lookup(request).blocking is not None:
                 return self.simulation.call(name, level, request, on_answer, Lanes())
-            connection = self._idle_connection(sent.node, level)
-            connection.send([request], [lambda reply: None if reply is LOST else on_answer(reply)])
+            self._idle_connection(sent.node, level).send([request], [heard])
             return None
 
         sent = SentRequest(self.simulation.nodes[name], request, on_reply)
