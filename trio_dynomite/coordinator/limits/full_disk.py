@@ -53,8 +53,6 @@ class FullDisk:
     """Number of writes refused."""
     behind_bytes: int = 0
     """Approximate bytes of effects from peers that are not written yet."""
-    damage: str = ""
-    """The last error of reading records. It stays, since nothing repairs a damaged block."""
     on_unstored: Callable[[], None] = lambda: None
     """Called when the replies of this turn must not leave, because its writes are only in memory."""
     _logs_damage_s: float = 0.0
@@ -67,7 +65,7 @@ class FullDisk:
         self.roster.store.on_unreadable = self._unreadable
 
     def _unreadable(self, error: Exception) -> None:
-        self.damage = str(error) or repr(error)
+        self.roster.store.keep_damage(str(error) or repr(error))
         if (now_s := self.roster.turn.mono_s) >= self._logs_damage_s:
             self._logs_damage_s = now_s + _LOG_EVERY_S
             self.roster.log("disk.damaged", reason=str(error))

@@ -153,8 +153,8 @@ def _of_storage(engine: Engine) -> Iterator[Trouble]:
         yield Trouble("disk_full" if is_full else "storage_fails", reason=store.failure)
     elif store.capabilities.is_remote and engine.own.state is NodeState.INIT:
         yield Trouble("storage_fails", reason="it has not read its storage server yet")
-    if engine.disk.damage:
-        yield Trouble("disk_damaged", reason=engine.disk.damage)
+    if store.damage:
+        yield Trouble("disk_damaged", reason=store.damage)
     if store.members_failure:
         yield Trouble("members_unstored", reason=store.members_failure)
     if store.shortage is not None:
