@@ -646,6 +646,39 @@ def test_increments_after_an_expiry_add_up_if_one_before_it_was_unseen(increment
     assert {simulation.ask(name, Level.DC_ONE, *read.split()) for name in (first, second)} == {b"$1\r\n3\r\n"}
 
 
+@pytest.mark.parametrize(
+    ("steps", "end", "read"),
+    [
+        ("INCR k; EXPIRE k 600", "DEL k", "GET k"),
+        ("INCR k; PEXPIREAT k {at}", "", "GET k"),
+        ("HINCRBY k f 1; HEXPIRE k 600 FIELDS 1 f", "HDEL k f", "HGET k f"),
+        ("HINCRBY k f 1; HPEXPIREAT k {at} FIELDS 1 f", "", "HGET k f"),
+        ("HSET k {node} 1; HINCRBY k f 1; PEXPIREAT k {at}", "", "HGET k f"),
+    ],
+)
+def test_limiter_in_two_datacenters_counts_after_its_window_ends(steps: str, end: str, read: str) -> None:
+    """A deletion replaces the increments of one round trip. An expiry replaces none."""
+    cluster = started([1], [1])
+    simulation = cluster.simulation
+    east, west = simulation.nodes
+    simulation.network.distances[east, west] = simulation.network.distances[west, east] = 0.05
+
+    def hit(times: int, at_ms: int) -> None:
+        for name in [east, west] * times:
+            cluster.send(name, steps.format(node=name, at=at_ms), ONE)
+            simulation.run_for(0.01)
+
+    at_ms = simulation.nodes[east].wall_ms() + 505
+    hit(25, at_ms)
+    simulation.run_for(0.01)
+    if end:
+        cluster.send(east, end, ONE)
+    hit(50, at_ms + 60_000)
+    simulation.run_for(0.5)
+    (count,) = {int(parsed(cluster.ask(name, read))) for name in (east, west)}
+    assert 85 <= count <= 100 if end else count == 100
+
+
 def test_node_that_is_back_lets_the_other_primary_finish_its_writes() -> None:
     """The third replica drops them once the node has read it."""
     simulation, replies = Simulation(layout([1, 1, 1]), 1), []

@@ -141,9 +141,9 @@ def tell_a_transaction_in_two_frames(patch: pytest.MonkeyPatch) -> None:
     honest = Sender._replicate
 
     def replicate(self: Sender, route: Route, batch: Batch) -> None:
-        honest(self, route, Batch(batch.effects[: effect.FIELDS]))
-        batch.effects = batch.effects[effect.FIELDS :]
-        if batch.effects:
+        if len(batch.effects) > effect.FIELDS:
+            honest(self, route, Batch(batch.effects[: effect.FIELDS]))
+            batch.effects = batch.effects[effect.FIELDS :]
             self.turn.soon(lambda: honest(self, route, batch))
         else:
             honest(self, route, batch)

@@ -204,9 +204,8 @@ class StoreKeyspace(Reads):
             return body.overdue(now_ms) == body.live
         return record[VALUE] is None
 
-    def opened(self, slot: int, key: bytes, *, to_count: bool = False) -> Record:
-        """Return the record at `key` for writing, or `to_count` an element. An expired one is reset, on all
-        replicas.
+    def opened(self, slot: int, key: bytes) -> Record:
+        """Return the record at `key` for writing. An expired one is reset, on all replicas.
 
         If the last element of a collection was removed, its expiry time is removed, too: the next write makes
         a new key."""
@@ -214,24 +213,26 @@ class StoreKeyspace(Reads):
         if not record[EXPIRES] and type(record[COUNTS]) is not int:
             return record  # an int: it was stripped, and a flush has taken its expiry time since
         if record[EXPIRES] <= self.clock.now_ms or is_stripped(record):
-            record = self.reset(slot, key, record, record[EXPIRES] if to_count else 0)
+            record = self.reset(slot, key, record)
         elif self._is_empty(record):
             self._move_expiry(key, 0)
             record = self.store.get(slot, key)
         return record
 
-    def reset(self, slot: int, key: bytes, record: Record, ended_ms: int = 0) -> Record:
-        """Replace a record that has expired, or has no elements, by a tombstone, and return that.
-
-        Its timestamp follows from the record. So datacenters that do this concurrently count on the same
-        base, and their counts add up. But each increment of an element changes the record's newest
-        timestamp, so these need the time at which it has `ended_ms`. Other writes do without it, since it
-        also deletes what another datacenter has added before that time."""
-        ended = cutoff_at(ended_ms) - TICK + 1
-        record = tombstone(max(newest(record) + 1, ended if ended < self.clock.last else 0))
+    def reset(self, slot: int, key: bytes, record: Record) -> Record:
+        """Replace a record that has expired, or has no elements, by a tombstone, and return that."""
+        record = self.end_of(record)
         self.store.set(slot, key, record)
         self.add_effect(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
         return record
+
+    def end_of(self, record: Record) -> Record:
+        """Return the tombstone for a record or cell that is gone: as of its expiry time, if that has come.
+
+        So datacenters that reset it concurrently count on the same base, and their counts add up. Its own
+        timestamps would not do: a last write may still be on its way."""
+        expired = cutoff_at(record[EXPIRES]) - TICK + 1
+        return tombstone(max(newest(record) + 1, expired if expired < self.clock.last else 0))
 
     def end_expiry(self, key: bytes, cutoff: int) -> None:
         """Remove the expiry time of a collection that was empty at `cutoff`, so that it can be collected.
@@ -391,10 +392,11 @@ class StoreKeyspace(Reads):
     def count(self, key: bytes, delta: int) -> int:
         """Add to the integer at `key`."""
         slot = self.store.slot_of(key)
-        record = self.store.get(slot, key)
+        record, is_reset = self.store.get(slot, key), False
         if not is_live(record, self.clock.now_ms) or self._is_empty(record):
             if record[EXPIRES] or (record[COUNTS] is not None and type(record[COUNTS]) is not tuple):
-                record = self.reset(slot, key, record)  # else the count would expire, or have another type
+                # Else the count would expire, or have another type.
+                record, is_reset = self.reset(slot, key, record), True
             if not self.store.may_count_on(slot, record):
                 self.put(key, b"%d" % delta)
                 return delta
@@ -411,7 +413,11 @@ class StoreKeyspace(Reads):
             # The sum fits, this origin's share of it does not: begin a new base.
             self.put_item(key, b"%d" % number, record[EXPIRES], client_flags(record))
             return number
-        self.store.set(slot, key, effect.counted(record, self.origin, sequence, running))
+        self.store.set(slot, key, record := effect.counted(record, self.origin, sequence, running))
+        if is_reset:
+            # Under a later EXPIRE of another datacenter, the tombstone alone looks expired. That would take
+            # no count on it, but reset the key in turn, and so on for ever.
+            self.add_effect(*effect.record_effect(slot, key, record))
         payload = [pack(record[STAMP]), pack(self.origin), sequence, running]
         self.add_effect(COUNT, slot, key, self.clock.next() >> NODE_BITS, payload, 0)
         return number

@@ -19,13 +19,13 @@ from trio_dynomite.data.cells import HASH, SET, SORTED_SET, Cells, ShelvedCells,
 from trio_dynomite.data.effect import record_effect
 from trio_dynomite.data.elements import CELLS, DATES, GONE, TALLY
 from trio_dynomite.data.record import (
+    ABSENT,
     COUNTS,
     EXPIRES,
     STAMP,
     VALUE,
     Record,
     is_stripped,
-    newest,
     text,
     tombstone,
 )
@@ -117,7 +117,7 @@ class CellsView:
     def _cell(self, element: bytes) -> Record:
         """Return the cell to count on: the live one, or a tombstone."""
         ks, slot, key = self._ks, self._slot, self._key
-        record = ks.opened(slot, key, to_count=True)
+        record = ks.opened(slot, key)
         body = record[COUNTS]
         if isinstance(body, Cells) and body.kind == self.kind:
             cell = body.cells.get(element)
@@ -132,7 +132,7 @@ class CellsView:
         ks, slot, key, body = self._ks, self._slot, self._key, record[COUNTS]
         if ks.replaced is not None:
             ks.replaced[key].before_cells(body, (field,))
-        before, cell = ks.store.digest_here(slot, key), tombstone(newest(cell) + 1)
+        before, cell = ks.store.digest_here(slot, key), ks.end_of(cell)
         body.put(field, cell)
         ks.store.set(slot, key, record, before)
         ks.add_effect(*record_effect(slot, key, record, (field,)))
@@ -219,8 +219,13 @@ class HashView(CellsView):
             raise CommandError("ERR hash value is not an integer")
         if not INT64_MIN <= number + delta <= INT64_MAX:
             raise CommandError(OVERFLOW)
+        ks, slot, key = self._ks, self._slot, self._key
+        body = ks.store.get(slot, key)[COUNTS] if value is None else None
+        has_expired = isinstance(body, Cells) and (body.cells.get(field) or ABSENT)[EXPIRES]
         if not self._tally(field, delta, self._cell(field)):
             self.put([(field, b"%d" % (number + delta))], None)
+        elif has_expired:  # as in `StoreKeyspace.count`
+            ks.add_effect(*record_effect(slot, key, ks.store.get(slot, key), (field,)))
         return number + delta
 
     def expire(self, fields: Sequence[bytes], expires_ms: int) -> None:
