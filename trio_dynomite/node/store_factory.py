@@ -32,7 +32,7 @@ from trio_dynomite.node.engine_factory import in_memory
 from trio_dynomite.node.events import log_event
 from trio_dynomite.node.leftovers import check_leftovers, directory_engine, is_cache, leftovers_of, uses_files
 from trio_dynomite.storage import last_run
-from trio_dynomite.storage.folder import EXTERNAL
+from trio_dynomite.storage.folder import EXTERNAL, read_damage, write_damage
 from trio_dynomite.storage.store import Store
 from trio_dynomite.topology.partitioner import Partitioner
 
@@ -67,6 +67,8 @@ def store_maker(settings: Settings, name: str) -> Callable[[Partitioner], Store]
     def make_store(partitioner: Partitioner) -> Store:
         store = make(partitioner)
         store.other_data, store.is_superseded = files.text, files.are_newer
+        if engine == kinds.ROCKSDB:
+            store.damage, store.keep_damage = read_damage(path), partial(write_damage, path)
         if last is not None and not is_cache(settings):
             store.may_lack_writes |= last.may_lack_writes(engine, last_run.boot_id())
         return store

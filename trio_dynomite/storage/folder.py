@@ -1,5 +1,6 @@
 """What the files in a node's directory show, without opening them."""
 
+from contextlib import suppress
 from pathlib import Path
 from types import MappingProxyType
 
@@ -8,6 +9,7 @@ from trio_dynomite.storage.files import is_being_written
 SNAPSHOT = "snapshot"
 EXTERNAL = "external-redis"
 """Stands for the engine of a node whose Redis runs already. It does not read the files of a managed one."""
+_DAMAGED = "damaged"
 _MARKS = MappingProxyType(
     {
         "memory": (SNAPSHOT, "a snapshot"),
@@ -21,6 +23,19 @@ _MARKS = MappingProxyType(
 def is_saving(path: str, node: str) -> bool:
     """Whether a process is writing the snapshot of `node`. `path` is the setting `storage.path`."""
     return is_being_written(Path(path, node, SNAPSHOT))
+
+
+def read_damage(folder: Path) -> str:
+    """Return what `write_damage` has stored in a node's directory; "" if nothing."""
+    with suppress(OSError):
+        return (folder / _DAMAGED).read_text("utf-8", "replace")
+    return ""
+
+
+def write_damage(folder: Path, reason: str) -> None:
+    """Store the error of a damaged database beside it, since it may take no writes."""
+    with suppress(OSError):
+        (folder / _DAMAGED).write_text(reason, "utf-8", "replace")
 
 
 def has_data(folder: Path, engine: str) -> bool:

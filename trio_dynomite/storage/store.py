@@ -140,6 +140,8 @@ class Store(Listing):
     """Whether this run or an earlier one has set aside a snapshot that it could not read."""
     damage: str = ""
     """Why it could not read a part of its data, in this run or an earlier one."""
+    keep_damage: Callable[[str], None] = lambda reason: None
+    """Stores that for later runs."""
     may_forget: bool = False
     """Whether a key that is absent may have been evicted by the server, and still exist on other replicas."""
     may_lack_cutoffs: bool = False
@@ -255,10 +257,6 @@ class Store(Listing):
         self.on_unreadable(error)
         if error.is_body_changed:
             self.abandon_turn(error)
-
-    def keep_damage(self, reason: str) -> None:
-        """Set `damage`, also for later runs if this engine has a disk."""
-        self.damage = reason
 
     def abandon_turn(self, error: UnreadableError) -> None:
         """Let `commit` raise `error`, which ends the node: a change is half done, and must be neither stored

@@ -156,3 +156,13 @@ def test_a_redis_that_is_killed_with_its_node_may_have_lost_writes(
     note_run(settings, NODE, has_stopped=False)
 
     assert store_maker(settings, NODE)(SLOTS).may_lack_writes is may_lack_writes
+
+
+def test_damage_of_a_rocksdb_is_remembered_after_a_restart(tmp_path: Path) -> None:
+    settings, found = with_storage(1, Storage(engine="rocksdb", path=str(tmp_path))), []
+    for _ in range(2):
+        store = store_maker(settings, NODE)(SLOTS)
+        found.append(store.damage)
+        store.keep_damage("Corruption")
+        store.close()
+    assert found == ["", "Corruption"]

@@ -72,16 +72,6 @@ def test_a_flush_deletes_damaged_records_too(store: RocksStore) -> None:
     assert [store.records[SLOT].get(key) for key in (KEYS[0], KEYS[450], KEYS[-1])] == [None] * 3
 
 
-def test_damage_is_remembered_after_a_restart() -> None:
-    with folder() as path:
-        store = opened(path, PLAIN)
-        store.keep_damage("Corruption")
-        store.close()
-        store = opened(path, PLAIN)
-        store.close()
-    assert store.damage == "Corruption"
-
-
 def test_a_damaged_list_can_be_replaced(store: RocksStore) -> None:
     slot = store.slot_of(b"list")
     store.put(slot, b"list", keyspace(store).clock.next() + (1 << 60), b"new", 0)

@@ -65,7 +65,10 @@ class FullDisk:
         self.roster.store.on_unreadable = self._unreadable
 
     def _unreadable(self, error: Exception) -> None:
-        self.roster.store.keep_damage(str(error) or repr(error))
+        store, reason = self.roster.store, str(error) or repr(error)
+        if not store.damage:
+            store.keep_damage(reason)
+        store.damage = reason
         if (now_s := self.roster.turn.mono_s) >= self._logs_damage_s:
             self._logs_damage_s = now_s + _LOG_EVERY_S
             self.roster.log("disk.damaged", reason=str(error))

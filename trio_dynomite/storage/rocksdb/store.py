@@ -17,10 +17,8 @@ survives the end of the process in every case. `syncing.py` describes which writ
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from functools import partial
 from math import inf
-from pathlib import Path
 from typing import ClassVar
 
 from attrs import define, field
@@ -55,8 +53,6 @@ from trio_dynomite.wording import quoted_text, reason_of
 _FLOORS, _CUTOFFS, _DATABASES, _IDENTITY, ORIGIN, _MEMBERS = b"F", b"C", b"D", b"I", b"M", b"P"
 _LIBRARIES, _UNSETTLED, _HIDDEN = b"L", b"U", b"H"
 FORMAT = 4
-_DAMAGED = "damaged"
-"""The file with the first error of a damaged database."""
 _LOOK_EVERY_S = 0.5
 _STALL_MAX_S = 0.01
 """For so long, RocksDB may delay a turn."""
@@ -104,8 +100,6 @@ class RocksStore(Store):
         super().__attrs_post_init__()
         if self.disk.tuning.durability == ALWAYS:
             self.gate = Gate(self.disk.commits, self.disk.commits)
-        with suppress(OSError):
-            self.damage = Path(self.disk.database.path(), _DAMAGED).read_text("utf-8", "replace")
         self.expiry_index = self._calendar = DiskExpiryIndex(self.disk)
         self.patches.is_on_disk = True
         self._book = self._make_book()
@@ -348,13 +342,6 @@ class RocksStore(Store):
         elif self.gate is not None and self.gate.made != self.disk.commits:
             self.gate.made = self.disk.commits
             self.on_commit()
-
-    def keep_damage(self, reason: str) -> None:
-        """As in `Store`. The database may take no writes, so it has a file of its own."""
-        if not self.damage:
-            with suppress(OSError):
-                Path(self.disk.database.path(), _DAMAGED).write_text(reason, "utf-8", "replace")
-        self.damage = reason
 
     def abandon_turn(self, error: UnreadableError) -> None:
         """As in `Store`."""
