@@ -40,5 +40,7 @@ if __name__ == "__main__":
     before, start_s = len(finished), time.monotonic()
     with get_context("fork").Pool(each) as workers:
         workers.starmap(work, [(*ports, count // each)] * each)
+        workers.close()  # rq's handler of SIGTERM can leave the pool's lock taken
+        workers.join()
     sys.stdout.write(f"{time.monotonic() - start_s}\n")
     assert len(finished) - before == count // each * each
