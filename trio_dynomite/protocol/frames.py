@@ -83,9 +83,7 @@ class Ability(enum.IntEnum):
     STAMPS = 1 << 15  # heartbeats with the time of the sender's timestamps
     UNSAVED = 1 << 14  # the node has copied slots that are in no snapshot yet (`peers/unsaved.py`)
     SENTINEL = 1 << 23  # the node answers SENTINEL; no frame depends on it
-    ONLY_QUORUMS = (
-        1 << 26
-    )  # the node has made no write at DC_ONE in this run or the last (`peers/conflicts.py`)
+    ONLY_QUORUMS = 1 << 26  # the node has made no write at DC_ONE in this run or the last
 
 
 HANDICAPS = int(Ability.LOW_MEMORY | Ability.NO_WRITES | Ability.NO_ACKS)
