@@ -679,6 +679,30 @@ def test_limiter_in_two_datacenters_counts_after_its_window_ends(steps: str, end
     assert 85 <= count <= 100 if end else count == 100
 
 
+@pytest.mark.parametrize(
+    ("delete", "expire", "write", "read"),
+    [
+        ("DEL k", "EXPIRE k 600", "INCR k", "GET k"),
+        ("DEL k", "EXPIRE k 600", "HINCRBY k f 1", "HGET k f"),
+        ("HDEL k f", "HEXPIRE k 600 FIELDS 1 f", "HINCRBY k f 1", "HGET k f"),
+        ("DEL k", "EXPIRE k 600", "SADD k {node}", "SCARD k"),
+    ],
+)
+def test_expire_that_crosses_a_deletion_deletes_nothing_later(
+    delete: str, expire: str, write: str, read: str
+) -> None:
+    cluster = started([1], [1])
+    simulation = cluster.simulation
+    east, west = simulation.nodes
+    cluster.write(east, write.format(node="old"))
+    simulation.network.distances[east, west] = simulation.network.distances[west, east] = 0.1
+    steps = [(east, delete, 0.05), (east, write, 0.01), (west, expire, 0.06), (west, write, 1.0)]
+    for name, text, then_s in steps:
+        cluster.send(name, text.format(node=name), ONE)
+        simulation.run_for(then_s)
+    assert [int(parsed(cluster.ask(name, read))) for name in (east, west)] == [2, 2]
+
+
 def test_node_that_is_back_lets_the_other_primary_finish_its_writes() -> None:
     """The third replica drops them once the node has read it."""
     simulation, replies = Simulation(layout([1, 1, 1]), 1), []

@@ -29,6 +29,7 @@ from trio_dynomite.data.opaque import OpaqueBody
 from trio_dynomite.data.record import (
     COUNTS,
     EXPIRES,
+    EXPIRY,
     FLAGS_ORIGIN,
     STAMP,
     VALUE,
@@ -223,14 +224,23 @@ class StoreKeyspace(Reads):
         """Replace a record that has expired, or has no elements, by a tombstone, and return that."""
         record = self.end_of(record)
         self.store.set(slot, key, record)
-        self.add_effect(RECORD, slot, key, record[STAMP] >> NODE_BITS, pack_record(record), 0)
+        self.add_effect(*effect.record_effect(slot, key, record))
         return record
 
     def end_of(self, record: Record) -> Record:
         """Return the tombstone for a record or cell that is gone: as of its expiry time, if that has come.
 
         So datacenters that reset it concurrently count on the same base, and their counts add up. Its own
-        timestamps would not do: a last write may still be on its way."""
+        timestamps would not do: a last write may still be on its way.
+
+        One that has expired by no node's clock is a deletion under another datacenter's later EXPIRE. It only
+        loses that time: a second tombstone would delete what was written after the first."""
+        is_deletion = record[VALUE] is None and record[COUNTS] is None and record[EXPIRY] > record[STAMP]
+        if (
+            is_deletion
+            and record[EXPIRES] > max(self.clock.now_ms, milliseconds(self.clock.last)) + CLOCKS_MS
+        ):
+            return with_expiry(record, self.clock.next(), 0)
         expired = cutoff_at(record[EXPIRES]) - TICK + 1
         return tombstone(max(newest(record) + 1, expired if expired < self.clock.last else 0))
 
