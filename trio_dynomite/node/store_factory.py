@@ -248,7 +248,7 @@ def make_disk_tasks(
         kept=settings.rocksdb.backups,
         every_s=settings.rocksdb.backup_every or math.inf,
         max_age_s=settings.rocksdb.backup_max_age,
-        is_complete=lambda: engine.roster.has_served and engine.own.has_all_data and not store.damage,
+        is_complete=lambda: engine.roster.has_served and engine.own.has_all_data,
         turn=turn,
         log=log_event,
     )

@@ -11,6 +11,7 @@ import pytest
 import trio
 from rocksdict import Checkpoint
 
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.backup_names import backups_in
 from trio_dynomite.storage.rocksdb.backups import Backups
 from trio_dynomite.storage.rocksdb.store import open_store
@@ -81,10 +82,11 @@ async def test_backup_of_damaged_data_replaces_no_other(tmp_path: Path, folder: 
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
     backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
     await backups.make(0)
-    backups.is_complete = lambda: False
-    await backups.make(1)
+    good, store.damage = backups_in(folder), "Corruption"
+    with pytest.raises(UnreadableError, match="is damaged"):
+        await backups.make(1)
     store.close()
-    assert len(backups_in(folder)) == 2
+    assert backups_in(folder) == good
 
 
 def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path: Path) -> None:

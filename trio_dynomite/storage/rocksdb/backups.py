@@ -28,6 +28,7 @@ import trio
 from attrs import define
 from rocksdict import Checkpoint
 
+from trio_dynomite.errors import UnreadableError
 from trio_dynomite.storage.backup_names import backups_in, next_backup, time_in
 from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.storage.last_run import BEHIND, write_last_run
@@ -79,7 +80,7 @@ class Backups(Saver):
     max_age_s: float = 0.0
     """0: no backup is too old."""
     is_complete: Callable[[], bool] = lambda: True
-    """Whether the node has all its data, undamaged. If not, its backups must not replace better ones."""
+    """Whether the node has all its data. Until then, its backups must not replace better ones."""
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
@@ -110,6 +111,8 @@ class Backups(Saver):
 
     async def make(self, time_ms: int) -> dict[str, Any]:
         """Make a checkpoint in a thread."""
+        if self.store.damage:  # it would replace the good ones, and be restored as the newest
+            raise UnreadableError(f"the database is damaged: {self.store.damage}")
         with self.store.disk.held() as database:
             path = await trio.to_thread.run_sync(self._make, database, time_ms)
         return {"path": str(path)}
@@ -124,7 +127,7 @@ class Backups(Saver):
             _move(beside, path)
         finally:
             self._remove_unfinished(beside)
-        for old in backups_in(self.folder)[: -self.kept] if self.is_complete() else ():
+        for old in backups_in(self.folder)[: -self.kept]:
             shutil.rmtree(old)
         return path
 
