@@ -89,6 +89,16 @@ async def test_backup_of_damaged_data_replaces_no_other(tmp_path: Path, folder: 
     assert backups_in(folder) == good
 
 
+async def test_backup_of_a_node_without_its_data_replaces_no_other(tmp_path: Path, folder: Path) -> None:
+    store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
+    backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
+    await backups.make(0)
+    backups.is_complete = lambda: False
+    await backups.make(1)
+    store.close()
+    assert len(backups_in(folder)) == 2
+
+
 def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path: Path) -> None:
     store = open_store(str(tmp_path / "node"), lambda key: 7, "slots")
     backups = Backups(store=store, folder=tmp_path / "none", kept=2, every_s=100, turn=print, log=print)

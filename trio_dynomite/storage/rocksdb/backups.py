@@ -127,7 +127,7 @@ class Backups(Saver):
             _move(beside, path)
         finally:
             self._remove_unfinished(beside)
-        for old in backups_in(self.folder)[: -self.kept]:
+        for old in backups_in(self.folder)[: -self.kept] if self.is_complete() else ():
             shutil.rmtree(old)
         return path
 
