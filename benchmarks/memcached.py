@@ -117,8 +117,8 @@ def memcached() -> Iterator[Server]:
 
 
 def _await(port: int) -> None:
-    expires_ms = time.monotonic() + START_S
-    while time.monotonic() < expires_ms:
+    deadline_s = time.monotonic() + START_S
+    while time.monotonic() < deadline_s:
         with contextlib.suppress(OSError):
             exchange(port, b"")
             return

@@ -142,9 +142,9 @@ def _running_in(directory: Path, commands: Sequence[Command]) -> Iterator[list[S
     try:
         for command in commands:
             processes.append(_start(command, directory))
-        expires_ms = time.monotonic() + START_S
+        deadline_s = time.monotonic() + START_S
         for command, process in zip(commands, processes, strict=True):
-            _await_service(command, process, expires_ms)
+            _await_service(command, process, deadline_s)
         yield [
             Server(name=command.name, pid=process.pid, port=command.port)
             for command, process in zip(commands, processes, strict=True)
@@ -164,10 +164,10 @@ def _start(command: Command, directory: Path) -> subprocess.Popen[bytes]:
         )
 
 
-def _await_service(command: Command, process: subprocess.Popen[bytes], expires_ms: float) -> None:
+def _await_service(command: Command, process: subprocess.Popen[bytes], deadline_s: float) -> None:
     """Wait until the server answers PING."""
     trouble = "no connection"
-    while time.monotonic() < expires_ms:
+    while time.monotonic() < deadline_s:
         if process.poll() is not None:
             trouble = f"it ended with status {process.returncode}"
             break
@@ -195,10 +195,10 @@ def _log(command: Command, directory: Path) -> Path:
 def _stop(processes: Sequence[subprocess.Popen[bytes]]) -> None:
     for process in processes:
         process.terminate()
-    expires_ms = time.monotonic() + STOP_S
+    deadline_s = time.monotonic() + STOP_S
     for process in processes:
         try:
-            process.wait(max(0.0, expires_ms - time.monotonic()))
+            process.wait(max(0.0, deadline_s - time.monotonic()))
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
