@@ -703,6 +703,27 @@ def test_expire_that_crosses_a_deletion_deletes_nothing_later(
     assert [int(parsed(cluster.ask(name, read))) for name in (east, west)] == [2, 2]
 
 
+def test_member_that_was_added_after_a_deletion_outlives_the_expiry_before_it() -> None:
+    cluster = started([1], [1])
+    simulation = cluster.simulation
+    east, west = simulation.nodes
+    cluster.write(east, "SADD k old")
+    simulation.network.distances[east, west] = simulation.network.distances[west, east] = 0.3
+    steps = [
+        (west, "PEXPIRE k 30", 0.2),
+        (west, "DEL k", 0.05),
+        (east, "SADD k a", 0.5),
+        (east, "SADD k b", 1),
+    ]
+    for name, text, then_s in steps:
+        cluster.send(name, text, ONE)
+        simulation.run_for(then_s)
+    assert [parsed(cluster.ask(name, "SCARD k", Level.DC_EACH_SAFE_QUORUM)) for name in (east, west)] == [
+        2,
+        2,
+    ]
+
+
 def test_node_that_is_back_lets_the_other_primary_finish_its_writes() -> None:
     """The third replica drops them once the node has read it."""
     simulation, replies = Simulation(layout([1, 1, 1]), 1), []

@@ -211,8 +211,13 @@ class StoreKeyspace(Reads):
         If the last element of a collection was removed, its expiry time is removed, too: the next write makes
         a new key."""
         record = self.store.get(slot, key)
-        if not record[EXPIRES] and type(record[COUNTS]) is not int:
-            return record  # an int: it was stripped, and a flush has taken its expiry time since
+        if not record[EXPIRES]:
+            if type(record[COUNTS]) is int:
+                # It was stripped before a deletion or flush took its expiry time. Other replicas may have
+                # elements that are newer than that, which a reset would delete.
+                record = (record[STAMP], None, record[EXPIRY], 0, None)
+                self.store.set(slot, key, record)
+            return record
         if record[EXPIRES] <= self.clock.now_ms or is_stripped(record):
             record = self.reset(slot, key, record)
         elif self._is_empty(record):
