@@ -1,11 +1,17 @@
 """The names of a node's backups: times such as 20261124T160844.123Z, in the order in which they were made.
 
-Whatever else is in their directory belongs to the operator.
+Whatever else is in their directory belongs to the operator. So do the backups of other data: a node that was
+wiped must not replace them by empty ones. A file in each backup has the ids of its data and of its cluster's
+founders (`cluster/peers/identity.py`), and backups with a common id continue each other.
 """
 
+from collections.abc import Iterable
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
+from trio_dynomite.storage.files import write_whole
+
+_IDS = "ids"
 _FORMAT = "%Y%m%dT%H%M%S.%fZ"
 _EPOCH, _MS = datetime.fromtimestamp(0, UTC), timedelta(milliseconds=1)
 
@@ -21,6 +27,37 @@ def time_in(name: str) -> int | None:
 def backups_in(folder: Path) -> list[Path]:
     """Return the complete backups, the oldest first."""
     return sorted([path for path in folder.glob("*") if time_in(path.name) is not None and path.is_dir()])
+
+
+def write_ids(backup: Path, ids: Iterable[int]) -> None:
+    """Note whose data a backup has. Raises OSError."""
+    write_whole(backup / _IDS, [b"%016x\n" % one for one in sorted(ids)])
+
+
+def _read_ids(backup: Path) -> set[bytes]:
+    try:
+        return set((backup / _IDS).read_bytes().split())
+    except OSError:  # older versions wrote none
+        return set()
+
+
+def series_in(folder: Path) -> list[Path]:
+    """Return the newest backup with those that it continues, the oldest first."""
+    series, known = list[Path](), set[bytes]()
+    for path in reversed(backups_in(folder)):
+        ids = _read_ids(path)
+        if not (ids and known and ids.isdisjoint(known)):
+            series.insert(0, path)
+            known |= ids
+    return series
+
+
+def why_no_newest(folder: Path) -> str | None:
+    """Why the newest backup may not be the wanted one; None if it continues all others."""
+    series = series_in(folder)
+    if others := [path for path in backups_in(folder) if path not in series]:
+        return f"{series[-1]} does not continue {others[-1]}: the node has started with other or no data"
+    return None
 
 
 def next_backup(folder: Path, now_ms: int) -> Path:

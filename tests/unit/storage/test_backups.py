@@ -12,7 +12,7 @@ import trio
 from rocksdict import Checkpoint
 
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.backup_names import backups_in
+from trio_dynomite.storage.backup_names import backups_in, why_no_newest
 from trio_dynomite.storage.rocksdb.backups import Backups
 from trio_dynomite.storage.rocksdb.store import open_store
 
@@ -97,6 +97,25 @@ async def test_backup_of_a_node_without_its_data_replaces_no_other(tmp_path: Pat
     await backups.make(1)
     store.close()
     assert len(backups_in(folder)) == 2
+
+
+async def test_backups_of_a_wiped_node_replace_the_former_ones_only_when_it_has_rejoined(
+    tmp_path: Path,
+) -> None:
+    store, folder = open_store(str(tmp_path / "node"), lambda key: 7, "slots"), tmp_path / "backups"
+    backups = Backups(store=store, folder=folder, kept=1, turn=print, log=print)
+    former, wiped, founder = 1, 2, 3
+
+    async def back_up(*ids: int) -> Path:
+        backups.ids = lambda: ids
+        return Path((await backups.make(0))["path"])
+
+    good, _, empty = await back_up(former, founder), await back_up(wiped), await back_up(wiped)
+    assert backups_in(folder) == [good, empty]
+    assert f"{empty} does not continue {good}" in why_no_newest(folder)
+    assert [await back_up(wiped, founder)] == backups_in(folder)
+    assert why_no_newest(folder) is None
+    store.close()
 
 
 def test_a_backup_is_due_once_in_each_interval_if_the_node_has_its_data(tmp_path: Path) -> None:

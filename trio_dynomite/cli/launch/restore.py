@@ -12,7 +12,7 @@ from pathlib import Path
 from trio_dynomite.config import Settings, kinds
 from trio_dynomite.errors import ConfigError, ConfigProblem
 from trio_dynomite.node import store_factory
-from trio_dynomite.storage.backup_names import backups_in
+from trio_dynomite.storage.backup_names import backups_in, why_no_newest
 from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.storage.last_run import BEHIND, write_last_run
 
@@ -47,6 +47,8 @@ def _newest(settings: Settings, node: str) -> Path:
     found = backups_in(folder)
     if not found:
         raise _refused("rocksdb.backup_path", f"there is no backup of {node} in {folder}")
+    if (why := why_no_newest(folder)) is not None:
+        raise _refused("rocksdb.backup_path", f"{why}; choose one with --from")
     return found[-1]
 
 

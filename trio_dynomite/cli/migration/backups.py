@@ -28,7 +28,7 @@ from trio_dynomite.data.sequence import LIST
 from trio_dynomite.data.stamp import HybridClock, unpack
 from trio_dynomite.errors import MigrationError
 from trio_dynomite.membership.member import decode_member
-from trio_dynomite.storage.backup_names import backups_in
+from trio_dynomite.storage.backup_names import backups_in, why_no_newest
 from trio_dynomite.storage.contract import SLOTS
 from trio_dynomite.storage.keyspace import StoreKeyspace
 from trio_dynomite.storage.memory import MemoryStore
@@ -58,6 +58,8 @@ def backups_at(path: Path, depth: int = _DEPTH) -> list[Path]:
     """The backup at `path`, or the newest one of each node below it."""
     if os.path.isfile(path / "CURRENT"):  # no error in a directory of another user
         return [path]
+    if depth and os.path.isdir(path) and (why := why_no_newest(path)) is not None:
+        raise MigrationError(f"{why}; move the unwanted ones away")
     inner = (backups_in(path)[-1:] or sorted(path.glob("*"))) if depth and os.path.isdir(path) else []
     return [found for one in inner if one.suffix != ".tmp" for found in backups_at(one, depth - 1)]
 

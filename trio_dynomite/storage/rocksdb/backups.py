@@ -19,7 +19,7 @@ import os
 import shutil
 import tempfile
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, ClassVar
@@ -29,7 +29,7 @@ from attrs import define
 from rocksdict import Checkpoint
 
 from trio_dynomite.errors import UnreadableError
-from trio_dynomite.storage.backup_names import backups_in, next_backup, time_in
+from trio_dynomite.storage.backup_names import backups_in, next_backup, series_in, time_in, write_ids
 from trio_dynomite.storage.files import sync_folder
 from trio_dynomite.storage.last_run import BEHIND, write_last_run
 from trio_dynomite.storage.rocksdb.disk import Disk
@@ -81,6 +81,8 @@ class Backups(Saver):
     """0: no backup is too old."""
     is_complete: Callable[[], bool] = lambda: True
     """Whether the node has all its data. Until then, its backups must not replace better ones."""
+    ids: Callable[[], Iterable[int]] = tuple
+    """The ids of the node's data and of its cluster."""
 
     def __attrs_post_init__(self) -> None:
         for path in backups_in(self.folder)[-1:]:
@@ -114,20 +116,21 @@ class Backups(Saver):
         if self.store.damage:  # it would replace the good ones, and be restored as the newest
             raise UnreadableError(f"the database is damaged: {self.store.damage}")
         with self.store.disk.held() as database:
-            path = await trio.to_thread.run_sync(self._make, database, time_ms)
+            path = await trio.to_thread.run_sync(self._make, database, time_ms, self.ids())
         return {"path": str(path)}
 
-    def _make(self, database: Any, time_ms: int) -> Path:
+    def _make(self, database: Any, time_ms: int, ids: Iterable[int]) -> Path:
         self.folder.mkdir(parents=True, exist_ok=True)
         beside, path = Path(database.path() + _BESIDE), next_backup(self.folder, time_ms)
         self._remove_unfinished(beside)
         try:
             self._checkpoint(database, beside)
             write_last_run(beside, "rocksdb", BEHIND)
+            write_ids(beside, ids)
             _move(beside, path)
         finally:
             self._remove_unfinished(beside)
-        for old in backups_in(self.folder)[: -self.kept] if self.is_complete() else ():
+        for old in series_in(self.folder)[: -self.kept] if self.is_complete() else ():
             shutil.rmtree(old)
         return path
 
