@@ -110,31 +110,67 @@ def test_keys_are_counted_again_if_the_server_has_evicted(tmp_path: Path) -> Non
         assert whole_keys(server) == {b"kept"}
 
 
-@pytest.mark.parametrize("expiry", [[], ["EX", 1000]])
-def test_delete_reaches_the_replica_if_the_primarys_server_has_lost_the_key(
-    tmp_path: Path, expiry: list[Any]
-) -> None:
+@pytest.mark.parametrize("policy", ["allkeys-lru", "volatile-lru"])
+def test_a_write_makes_an_eviction_by_the_primarys_server_final(tmp_path: Path, policy: str) -> None:
+    """Otherwise the replica merges it with the old value, which later returns to the primary."""
+    script = "return redis.call('INCR', KEYS[1])"
+    cases: dict[str, tuple[list[Any], list[Any], list[Any], Any]] = {  # before, the write, a read, its reply
+        "del": (["SET", 7], ["DEL", "del"], ["GET"], None),
+        "incr": (["SET", 7], ["INCR", "incr"], ["GET"], b"1"),
+        "eval": (["SET", 7], ["EVAL", script, 1, "eval"], ["GET"], b"1"),
+        "expire": (["SET", 7], ["EXPIRE", "expire", 100], ["GET"], None),
+        "hset": (["HSET", "a", 1], ["HSET", "hset", "b", 2], ["HKEYS"], [b"b"]),
+        "srem": (["SADD", "a"], ["SREM", "srem", "a"], ["SCARD"], 0),
+        "lpop": (["RPUSH", "a"], ["LPOP", "lpop"], ["LLEN"], 0),
+        "cells": (["HSET", "a", 7], ["HINCRBY", "cells", "a", 1], ["HGET", "a"], b"1"),
+        "head": (["SET", 7], ["INCR", "head"], ["GET"], b"1" if policy == "allkeys-lru" else b"8"),
+        "both": (["SET", 7], ["INCR", "both"], ["GET"], b"1" if policy == "allkeys-lru" else b"8"),
+        "whole": (["SET", 7], ["INCR", "whole"], ["GET"], b"8"),
+    }
     with started(REDIS, tmp_path) as path, redis.Redis(unix_socket_path=path) as server:
-        server.config_set("maxmemory", 8 * LIMIT)
-        server.config_set("maxmemory-policy", "allkeys-lru")
+        server.config_set("maxmemory", 32 * LIMIT)
+        server.config_set("maxmemory-policy", policy)
         section = settings(tmp_path / "data", append_only="no") | {"cluster": {"primaries": "one rack"}}
         section["storage"]["cache"] = "1mb"
         cluster = PatientCluster({"dc1": [1, 1]}, section)
-        named = 'name = "node1"\n'
-        text = (
-            (cluster.directory / "cluster.toml")
-            .read_text()
-            .replace(named, f'{named}storage_address = "unix:{path}"\n')
-        )
-        (cluster.directory / "cluster.toml").write_text(text)
-        with cluster:
+        named, file = 'name = "node1"\n', cluster.directory / "cluster.toml"
+        file.write_text(file.read_text().replace(named, f'{named}storage_address = "unix:{path}"\n'))
+        with cluster, redis.Redis(port=cluster["node1"].port) as client:
             cluster.wait_stable()
             primary, replica = cluster
-            primary.command("SET", "k", "old", *expiry)
-            fill(primary)  # displaces it from the node's cache
-            assert (server.delete("k"), replica.command("GET", "k")) == (1, b"old")
-            assert primary.command("DEL", "k") == 0
-            wait_until(lambda: replica.command("GET", "k") is None, "the replica has deleted it")
+            for key, ((name, *words), *_) in cases.items():
+                primary.command(name, key, *words)
+            for key in [*cases][:-3]:
+                primary.command("EXPIRE", key, 1000)
+            fill(primary)  # displaces them from the node's cache
+            with client.pipeline() as watching:  # so far, an absent key is known to be absent
+                watching.watch("absent")
+                primary.command("DEL", "absent")
+                watching.multi()
+                assert watching.ping().execute() == [True]
+
+            # The node cannot make room, so its session goes on.
+            server.execute_command("ACL", "SETUSER", "default", "-eval_ro")
+            server.setrange("ballast", 8 * LIMIT, "x")
+            tight = server.info("memory")["used_memory"] * 11 // 10
+            with server.pipeline(transaction=False) as squeeze:
+                squeeze.persist("cells").config_set("maxmemory-policy", "volatile-lru")
+                squeeze.config_set("maxmemory", 1).config_set("maxmemory", tight)
+                squeeze.config_set("maxmemory-policy", policy).expire("cells", 1000)
+                squeeze.delete(cells_at(b"cells"))
+                for heads in server.keys(OWN + b"t:*") if policy == "allkeys-lru" else ():
+                    squeeze.hdel(heads, "head", "both").delete("both")
+                squeeze.execute()
+
+            for _, write, *_ in cases.values():
+                primary.command(*write)
+            primary.command("SET", "last", 1)
+            wait_until(lambda: replica.command("GET", "last"), "the replica has the writes")
+            for node in cluster:
+                found = {
+                    key: node.command(name, key, *words) for key, (_, _, (name, *words), _) in cases.items()
+                }
+                assert found == {key: case[-1] for key, case in cases.items()}
 
 
 def test_a_volatile_policy_refuses_writes_without_a_key_to_evict(tmp_path: Path) -> None:

@@ -88,6 +88,8 @@ class Executor:
             if keyspace.wants_events and row.write and not (row.is_module or self._is_inner_script(row)):
                 for key in row.own_keys(args):
                     keyspace.expire_if_due(key, keyspace.now_ms)
+            if keyspace.store.may_forget and row.write and route is not None and not _only_calls(row):
+                keyspace.evict_lost(row.keys(args))
             return row.handler(keyspace, args)  # type: ignore[misc]
         except Exception as error:
             return self.failed(row, error, args)
@@ -179,6 +181,11 @@ class Executor:
         self.counters.internal_errors += 1
         self.log("command.failed", command=command, error=repr(error))
         return _INTERNAL
+
+
+def _only_calls(row: Row) -> bool:
+    """Whether a request is a script or an internal one. Its keys may be only read or watched."""
+    return "scripting" in row.categories or row.name.startswith("\0")
 
 
 def _may_be_half_done(row: Row, error: UnreadableError, args: list[bytes] | None) -> bool:

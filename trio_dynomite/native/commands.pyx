@@ -301,8 +301,7 @@ cdef int _delete(Keyspace ks, int slot, Request* request) except -1:
     cdef Entry* entry = ks.table.find(slot, request.args[1], request.sizes[1])
     cdef bint is_there = is_live(entry, ks.now_ms)
     cdef int64_t expires_ms = 0 if entry == NULL else date_of(entry).expires_ms
-    cdef bint may_be_lost = ks.may_forget and (entry == NULL or expires_ms > ks.now_ms)
-    if is_there or may_be_lost or (0 < expires_ms <= ks.now_ms and ks.now_ms - expires_ms < _CLOCKS_MS):
+    if is_there or (0 < expires_ms <= ks.now_ms and ks.now_ms - expires_ms < _CLOCKS_MS):
         ks.put(slot, request.args[1], request.sizes[1], NULL, 0, 0)
     if is_there:
         _event(ks, GENERIC, "del", request)

@@ -154,7 +154,7 @@ cdef class Keyspace:
         """Read which keys are watched, and who counts their uses. Only Python code changes that."""
         watched, self.usage = store.watched, store.usage
         self.written, self.lent = store.written, watched.lent
-        self.may_lack_cutoffs, self.may_forget = store.may_lack_cutoffs, store.may_forget
+        self.may_lack_cutoffs = store.may_lack_cutoffs
         if self.written is not None:
             self.awaited, self.tracked, self.prefixes = watched.awaited, watched.tracked, watched.prefixes
             self.is_followed = watched.wants_all

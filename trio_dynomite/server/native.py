@@ -208,11 +208,10 @@ class NativeServer:
             self.server.monitors.show(session, lookup(args), args, session.database)
 
     def _has_trouble(self) -> bool:
-        """Whether storage may refuse writes."""
-        engine, store = self.server.engine, self.server.engine.store
-        return engine.eviction.is_limited and bool(
-            not engine.eviction.limit or store.failure or store.shortage
-        )
+        """Whether storage may refuse writes, or has lost keys."""
+        eviction, store = self.server.engine.eviction, self.server.engine.store
+        may_refuse = eviction.is_limited and bool(not eviction.limit or store.failure or store.shortage)
+        return may_refuse or store.may_forget
 
     # Turns
 

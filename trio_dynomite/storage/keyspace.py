@@ -444,14 +444,20 @@ class StoreKeyspace(Reads):
             return
         self._move_expiry(key, expires_ms)
 
+    def evict_lost(self, keys: list[bytes]) -> None:
+        """Delete on all replicas what the server has evicted of these keys, before they are written.
+
+        Otherwise the replicas would merge the write with the old value, which would return or undo it."""
+        for key in filter(self.store.is_lost, keys):
+            self.delete(key)
+
     def delete(self, key: bytes) -> bool:
         """Delete `key`, and return whether it existed.
 
         A key that has just expired is deleted, too, since it may still exist by another node's clock."""
         is_there, slot = self._live(key) is not None, self.store.slot_of(key)
-        record, now_ms = self.store.get(slot, key), self.clock.now_ms
-        expires_ms = record[EXPIRES]
-        may_be_lost = self.store.may_forget and (record == self.store.absent(slot) or expires_ms > now_ms)
+        expires_ms, now_ms = self.store.get(slot, key)[EXPIRES], self.clock.now_ms
+        may_be_lost = self.store.may_forget and self.store.is_lost(key)
         if is_there or may_be_lost or 0 < expires_ms <= now_ms < expires_ms + CLOCKS_MS:
             stamp = self.clock.next()
             self.store.put(slot, key, stamp, None, 0)

@@ -143,7 +143,7 @@ class Store(Listing):
     keep_damage: Callable[[str], None] = lambda reason: None
     """Stores that for later runs."""
     may_forget: bool = False
-    """Whether a key that is absent may have been evicted by the server, and still exist on other replicas."""
+    """Whether the server has evicted keys that other replicas may still have; see `is_lost`."""
     may_lack_cutoffs: bool = False
     """Whether a replica may have a partial cutoff that is unknown here. It would delete the counts on an
     absent key or element, so the first increment writes a value instead."""
@@ -295,6 +295,10 @@ class Store(Listing):
         """Whether these records are in memory, with the elements that `uses` names. If not, they are fetched,
         and `then` is called in a later turn. `uses` is only read if a record has its elements on disk."""
         return True
+
+    def is_lost(self, key: bytes) -> bool:
+        """Whether the server may have evicted a fetched key or a part of it, and no write has followed."""
+        return False
 
     def is_wary(self) -> bool:
         """Whether reads have waited for a disk lately. If not, `when_here` reads no ranges ahead."""

@@ -95,6 +95,7 @@ class Lender:
         lent = Lent(b"", self.disk.makes_no_room(), [])
 
         def change() -> None:
+            keyspace.evict_lost(call.keys)
             for key, kept in zip(call.keys, call.digests, strict=True):
                 slot = store.slot_of(key)
                 expire_before_loan(store, key, keyspace.now_ms)

@@ -98,7 +98,7 @@ class ServerEviction:
     def tick(self) -> None:
         """Follow the server's limit and policy, and end the session if it has evicted keys itself."""
         room, collection = self.room, self.engine.eviction.garbage
-        self.store.may_forget = room.evicts and room.managed is None and bool(self.engine.roster.peers)
+        self.store.has_peers = bool(self.engine.roster.peers)
         if room.evicts and (collection.limit, collection.policy) != (room.target, room.policy):
             collection.configure(room.target, room.policy)
         elif not room.evicts and collection.limit:

@@ -29,7 +29,7 @@ from trio_dynomite.storage.redis.layout import (
     heads_at,
 )
 from trio_dynomite.storage.redis.library import NAME
-from trio_dynomite.storage.redis.reads import record_in, string_in
+from trio_dynomite.storage.redis.reads import lacks_cells, record_in, string_in
 from trio_dynomite.storage.redis.shelf import NATIVE_CELLS
 from trio_dynomite.storage.redis.writes import Held
 from trio_dynomite.storage.remote.cache import Entry
@@ -76,6 +76,7 @@ class RedisDriver:
         if head and answer[1] == b"none" and (record is None or record[VALUE] is None):
             listed = listed_head(head)
             entry.vanished = None if listed.kind is None else listed
+        entry.is_partial = record is None or not head or lacks_cells(answer)
         return entry
 
     def read_strings(self, keys: list[bytes]) -> tuple[bytes, int]:

@@ -48,6 +48,13 @@ def record_in(key: bytes, answer: list[Any], new_cells: NewCells = ShelvedCells)
     return record if value is not True else (record[STAMP], native, *record[VALUE + 1 :])
 
 
+def lacks_cells(answer: list[Any]) -> bool:
+    """Whether these replies, with a head, have more elements than cells."""
+    _, kind, native, *beside = answer
+    words_each = {HASH: 2, SORTED_SET: 2, SET: 1}.get(kind.decode())
+    return bool(words_each and native and beside and len(native) // words_each > len(beside[0]) // 2)
+
+
 def string_in(head: bytes, native: object) -> Record | None:
     """Return a string or a tombstone from the replies to HGET and GET; None if the key needs a full read."""
     stamp, value, expiry, expires_ms, extra = decode_head(head)

@@ -11,6 +11,7 @@ node evicts instead (`coordinator/remote/eviction.py`). A managed server then ne
 an external one is kept well below it. Keys that may not be evicted can fill it as with noeviction.
 """
 
+import re
 from collections.abc import Callable
 from math import inf
 
@@ -30,7 +31,8 @@ _WRITTEN = 64
 """While keys may be evicted, the server is measured whenever this part of the limit was written."""
 _DATE_BYTES = 110
 """A member of a sorted set, without its name."""
-_MEMORY = packed("INFO", "memory", "stats")
+_MEMORY, _STATISTICS = packed("INFO", "memory", "stats"), packed("INFO", "stats")
+_EVICTED = re.compile(rb"\nevicted_keys:(\d+)")
 
 
 @define(eq=False)
@@ -44,6 +46,7 @@ class Room:
     managed: tuple[int, str] | None = None
     """The limit and policy of a managed server that is not told this limit, so that it never evicts."""
     on_measured: Callable[[], None] = lambda: None
+    on_lost: Callable[[], None] = lambda: None
     used: int = 0
     counted: int = 0
     """The part of it that counts for eviction."""
@@ -73,6 +76,8 @@ class Room:
     _next_s: float = 0.0
     _is_asked: bool = False
     _is_known: bool = False
+    _is_loss_measured: bool = False
+    """Whether the memory was measured since the server has evicted keys."""
     _written: int = 0
     """Bytes since the last request."""
 
@@ -100,7 +105,7 @@ class Room:
     def needs_new_session(self) -> bool:
         """Whether the server has evicted keys, and has room again. Without room, the next session's sync
         would make it evict again, and so on."""
-        return self.lost > 0 and (not self.evicts or self.counted <= self.target * ASK_AT)
+        return self._is_loss_measured and (not self.evicts or self.counted <= self.target * ASK_AT)
 
     @property
     def step(self) -> float:
@@ -131,6 +136,18 @@ class Room:
         self._is_asked, self._claimed_before, self._written = True, self._claimed, 0
         return _MEMORY
 
+    def evictions_request(self) -> bytes | None:
+        """Return the request for the server's evictions, if it may make its first ones at any moment."""
+        return _STATISTICS if self.evicts and self.managed is None and not self.lost else None
+
+    def note_evictions(self, reply: bytes) -> None:
+        """Take that number from a reply."""
+        if (found := _EVICTED.search(reply)) is not None:
+            self.lost += max(0, int(found[1]) - self.evicted) if self._is_known else 0
+            self.evicted, self._is_known = int(found[1]), True
+        if self.lost:
+            self.on_lost()
+
     def received(self, reply: bytes) -> None:
         """Take the reply. An error means nothing, since the user may not be allowed to call INFO."""
         self._is_asked = False
@@ -141,9 +158,8 @@ class Room:
         self.counted = self.used - int(facts.get("mem_not_counted_for_evict", 0))
         if self.managed:  # else tombstones that cannot be collected yet would displace every key
             self.counted -= max(0, self.garbage - self.limit // 2)
-        evicted = int(facts.get("evicted_keys", self.evicted))
-        self.lost += max(0, evicted - self.evicted) if self._is_known else 0
-        self.evicted, self.shortage, self._is_known = evicted, None, self._is_known or "evicted_keys" in facts
+        self.note_evictions(reply)
+        self.shortage, self._is_loss_measured = None, self.lost > 0
         self._claimed, self._claimed_before = self._claimed - self._claimed_before, 0
         self._spare = inf
         self.is_freeing = self.limit > 0 and int(facts.get("lazyfree_pending_objects", 0)) > 0

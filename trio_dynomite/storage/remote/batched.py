@@ -35,6 +35,7 @@ class BatchedStore(RemoteStore):
     """The records of one node, on a server that has transactions."""
 
     driver: ListingDriver = field(kw_only=True)
+    has_peers: bool = False
     _parcel: Parcel | None = None
     """The one that is being filled."""
     _unanswered: int = 0
@@ -48,7 +49,27 @@ class BatchedStore(RemoteStore):
         if keys:
             request, count = self.driver.read_strings(keys)
             read = partial(self.driver.strings_in, keys)
+            if (check := self._evictions_request()) is not None:
+                request, count, read = request + check, count + 1, partial(self._checked_strings, keys)
             self.connection.send_all(request, count, self._reader(read, partial(self._found_strings, keys)))
+
+    def _evictions_request(self) -> bytes | None:
+        """Return what must follow a read, so that an evicted key is not taken for one that nobody has."""
+        return self.room.evictions_request() if self.has_peers and self.room is not None else None
+
+    def _checked_strings(self, keys: list[bytes], replies: list[Reply]) -> dict[bytes, Record | None]:
+        assert self.room is not None
+        self.room.note_evictions(replies[-1])
+        return self.driver.strings_in(keys, replies[:-1])
+
+    def _found(self, key: bytes, found: Entry) -> None:
+        """As in `RemoteStore`. The server may have evicted a part since the key was read as a string."""
+        is_early = found.vanished is not None and found.vanished.expires_ms > self.now_ms()
+        check = self._evictions_request() if found.is_partial or is_early else None
+        if check is None or self.room is None or self.cache.has(key):
+            super()._found(key, found)
+        else:
+            self.ask(check, self.room.note_evictions, lambda _: RemoteStore._found(self, key, found))
 
     def _found_strings(self, keys: list[bytes], strings: dict[bytes, Record | None]) -> None:
         floors = self.floors
@@ -84,6 +105,7 @@ class BatchedStore(RemoteStore):
                 parcel = self._parcel = Parcel(self.driver.bundle())
             parcel.bundle.add(key, entry)
             entry.is_dirty, entry.is_blind, entry.is_sent = False, False, True
+            entry.is_partial = False
             parcel.entries.append(sent)
             parcel.commits += entry.commits
             entry.commits.clear()

@@ -57,6 +57,8 @@ class Entry:
     """The digest of a record that no node has written; it counts from its first change."""
     vanished: Any = None
     """The head of a record that counts as live, although the server has expired or evicted its value."""
+    is_partial: bool = False
+    """Whether the server had only some parts of the key."""
     weight: int = 0
     """The bytes with which it was last counted."""
 

@@ -141,6 +141,8 @@ class Room(Protocol):
     """Why all writes should be refused."""
     is_freeing: bool
     """Whether deleted keys still take some of it."""
+    on_lost: Callable[[], None]
+    """Called when the server has evicted keys by itself."""
 
     @property
     def step(self) -> float:
@@ -159,6 +161,16 @@ class Room(Protocol):
         """Return that request."""
 
     def received(self, reply: Reply) -> None:
+        """Take the reply."""
+
+    @property
+    def only_volatile(self) -> bool:
+        """Whether keys without an expiry time must stay."""
+
+    def evictions_request(self) -> bytes | None:
+        """Return the request for the server's evictions, if it may make its first ones at any moment."""
+
+    def note_evictions(self, reply: Reply) -> None:
         """Take the reply."""
 
     def figures(self) -> dict[str, object]:

@@ -161,7 +161,11 @@ class NativeListedStore(BodiesInCore, ListedStore):
         if found.record is not None and isinstance(found.record[COUNTS], Cells):
             found.record = self._adopted(found.record)
             is_counted = found.uncounted is None and found.vanished is None
-            if is_counted and self.cache.in_core.keep(self.slot_of(key), key, found.record):
+            if (
+                is_counted
+                and not found.is_partial
+                and self.cache.in_core.keep(self.slot_of(key), key, found.record)
+            ):
                 return
         super()._keep(key, found)
 

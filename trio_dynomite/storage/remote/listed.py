@@ -14,7 +14,7 @@ from typing import ClassVar
 from attrs import define, field
 
 from trio_dynomite.data.databases import MARK
-from trio_dynomite.data.record import ABSENT, Record, tombstone
+from trio_dynomite.data.record import ABSENT, EXPIRES, VALUE, Record, tombstone
 from trio_dynomite.data.stamp import milliseconds, pack, unpack
 from trio_dynomite.model import ENGINES, Capabilities
 from trio_dynomite.storage.contract import SLOTS, SLOTS_OPEN, hash_of
@@ -68,10 +68,14 @@ class ListedStore(BatchedStore):
     """Slots in which the server may still have flushed keys."""
     _notes: dict[bytes, bytes] = field(factory=dict)
     """Notes that are written at the end of the turn."""
+    _evicted: set[bytes] = field(factory=set)
+    """Keys whose head was found without its value. The session ends soon after the first."""
 
     def __attrs_post_init__(self) -> None:
         keys_max = self.cache_bytes // _CACHE_BYTES_A_DATE
         self.expiry_index = ServerCalendar(self.driver, self.ask, self.room, keys_max)
+        if self.room is not None:
+            self.room.on_lost = self._note_loss
         super().__attrs_post_init__()
 
     def _make_slots(self) -> list[ListedSlot]:
@@ -292,8 +296,24 @@ class ListedStore(BatchedStore):
         self.set(slot, key, left or tombstone(head.newest), head.digest)
         if left is None or head.expires_ms > self.now_ms() + SKEW_MS:
             self.forget(slot, key)
+            if self.may_forget:
+                self._evicted.add(key)
         else:
             self.on_expired("expired", key)
+
+    def _note_loss(self) -> None:
+        self.may_forget = self.has_peers
+
+    def is_lost(self, key: bytes) -> bool:
+        """As in `Store`. A policy that may take the heads of a slot leaves no trace of its keys."""
+        if not self.may_forget or self.room is None or (entry := self.cache.find(key)) is None:
+            return False
+        record, may_take_any = entry.record, not self.room.only_volatile
+        if record is None:
+            return not entry.is_blind and (may_take_any or key in self._evicted)
+        if record[VALUE] is None:
+            return record[EXPIRES] > self.now_ms()
+        return entry.is_partial and not entry.is_dirty and (may_take_any or record[EXPIRES] > 0)
 
     def drop_leftovers(self, key: bytes) -> None:
         """Delete the cells or groups of a fetched key that has no record, since the server evicted that."""
