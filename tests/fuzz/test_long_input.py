@@ -13,6 +13,7 @@ from trio_dynomite.commands.hyperloglogs import hyperloglogs
 from trio_dynomite.commands.hyperloglogs.dense import merge
 from trio_dynomite.commands.patterns import PATTERN_MAX
 from trio_dynomite.commands.scripting.declared import uses_declared_keys_only
+from trio_dynomite.commands.table import lookup
 from trio_dynomite.config import units
 
 LONG = 300_000
@@ -60,6 +61,15 @@ def test_long_doubles_just_below_their_limit_are_refused(client: Client, number:
     with watched("INCRBYFLOAT"):
         for _ in range(500):
             assert client.error("INCRBYFLOAT", "counter", number) == "ERR value is not a valid float"
+
+
+def test_a_transaction_with_many_changes_of_tracking_is_run(client: Client) -> None:
+    count, off = 45_000, [b"CLIENT", b"TRACKING", b"OFF"]
+    client("MULTI")
+    assert client.session.transaction is not None
+    client.session.transaction.requests += [(lookup(off), off)] * count
+    with watched("EXEC"):
+        assert len(client("EXEC")) == count
 
 
 def test_long_quantities_are_refused() -> None:

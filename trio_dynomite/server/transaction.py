@@ -197,6 +197,8 @@ class Execution:
     """The watched keys with their versions, which the first step on keys checks."""
     _replies: dict[int, bytes] = field(factory=dict)
     """The replies by index in the transaction."""
+    _last_read: int = -1
+    """The highest index of a read that has run."""
     _steps: deque[list[int]] = field(init=False)
     """The remaining steps: several requests on keys together, any other on its own."""
     _place: Place | None = None
@@ -320,6 +322,7 @@ class Execution:
 
     def _take(self, step: list[int], reply: bytes) -> bytes | None:
         """Note the reply to a step; the reply to the whole when it ends with this one."""
+        self._last_read = max([self._last_read, *[at for at in step if may_read(self.requests[at][0])]])
         if len(step) == 1 and not _is_on_keys(self.requests[step[0]][0]):
             self._replies[step[0]] = reply
             if reply == OK and self._has_missed_reads(step[0]):
@@ -336,10 +339,7 @@ class Execution:
 
     def _has_missed_reads(self, at: int) -> bool:
         """Whether this is a CLIENT TRACKING, and a read behind it has run already."""
-        requests = self.requests
-        if requests[at][0].name != "client|tracking":
-            return False
-        return any(later > at and may_read(requests[later][0]) for later in self._replies)
+        return self.requests[at][0].name == "client|tracking" and self._last_read > at
 
     def _has_done_something(self) -> bool:
         return any(not is_error(reply) for reply in self._replies.values())
