@@ -1,9 +1,10 @@
-"""Each error of the cluster that a client gets is counted once, whatever way its request took."""
+"""Each error that a client gets is counted once, whatever way its request took."""
 
 from collections import Counter
 
 import pytest
 
+from tests.sim.spanning import started
 from trio_dynomite.model import Level
 from trio_dynomite.testing.connection import Connection
 from trio_dynomite.testing.layouts import layout
@@ -46,3 +47,20 @@ def test_failures_are_counted_as_the_clients_get_them(is_noticed: bool, has_core
     tallies = node.front.statistics.tallies
     assert {word: count for word, count in tallies.errors.items() if word != "ERR"} == failures
     assert tallies.failures == sum(failures.values()) > 10
+
+
+def test_errors_of_commands_are_counted_once_in_wrappers_and_repeated_runs() -> None:
+    cluster = started()
+    client, unknown = cluster.client(), "a" * 40
+    strays = "EVAL return(redis.pcall('incr',ARGV[1]).err) 1 $a $b"  # its own error is no reply
+    client("MSET $a text $b text")
+
+    client(f"EVALSHA {unknown} 1 $b")
+    client("MULTI", "INCR $b", "EXEC")
+    client("MULTI", "INCR $a", strays, "EXEC")
+    client("SELECT 1", f"EVALSHA {unknown} 0")
+
+    errors: Counter[str] = Counter()
+    for node in cluster.simulation.nodes.values():
+        errors.update(node.front.statistics.tallies.errors)
+    assert errors == {"NOSCRIPT": 2, "ERR": 2}

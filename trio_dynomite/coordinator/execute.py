@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
+from functools import partial
 from typing import TYPE_CHECKING
 
 from attrs import define, field
@@ -41,7 +42,7 @@ class Executor:
     counters: Counters = field(factory=Counters)
     log: Callable[..., None] = lambda event, **facts: None
     on_failed: Callable[[Row, str], None] = lambda row, text: None
-    """Called with every request that failed here, and its error message."""
+    """Called with every request that failed here, also in a transaction or wrapper, and its error message."""
     keep_time: Callable[[], None] = field(default=lambda: None, init=False)
     """Called after each request, which may have taken long. Within one, the time stands still."""
     is_in_transaction: bool = field(default=False, init=False)
@@ -56,6 +57,8 @@ class Executor:
     found_in_turn: dict[bytes, None] = field(factory=dict, init=False)
     """Those of all requests in this turn."""
     _is_nested: bool = field(default=False, init=False)
+    _is_request: bool = field(default=True, init=False)
+    """Whether a client has sent the running command, and not a script."""
 
     def __attrs_post_init__(self) -> None:
         self.keyspace.call = self.call
@@ -136,19 +139,21 @@ class Executor:
             if not effects:
                 self.on_dirty(route)
 
-    def call(self, row: Row, args: list[bytes], resp: int, user: bytes | None = None) -> bytes:
+    def call(
+        self, row: Row, args: list[bytes], resp: int, user: bytes | None = None, *, is_request: bool = False
+    ) -> bytes:
         """Run a command within the running one, whose route and effects it shares. It never blocks.
 
         `user`: the user whose limits apply to its script; None: the same as before."""
         keyspace = self.keyspace
-        outer = keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested
-        keyspace.may_block, self._is_nested = False, True
+        outer = keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested, self._is_request
+        keyspace.may_block, self._is_nested, self._is_request = False, True, is_request
         if user is not None:
             keyspace.user = user
         try:
             return self.execute(row, args, resp, self.route)
         finally:
-            keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested = outer
+            keyspace.resp, keyspace.user, keyspace.may_block, self._is_nested, self._is_request = outer
 
     @contextmanager
     def blocking(self) -> Iterator[None]:
@@ -164,14 +169,20 @@ class Executor:
 
         `args` is None if it has read all its records before it has changed one."""
         if isinstance(error, CommandError):
-            if not self._is_nested:
-                self.on_failed(row, str(error))
+            if self._is_request:
+                self._count_failure(row, str(error))
             return replies.error(str(error))
         if isinstance(error, UnreadableError) and _may_be_half_done(row, error, args):
             self.keyspace.store.abandon_turn(error)
         if self._is_nested or isinstance(error, LongReply):
             raise error  # it ends the whole script or transaction, or is for `read`
         return self.report_bug(row.name, error)
+
+    def _count_failure(self, row: Row, text: str) -> None:
+        if (reach := self.keyspace.reach) is None:
+            self.on_failed(row, text)
+        else:  # this run may be undone and repeated
+            reach.errors.append(partial(self.on_failed, row, text))
 
     def report_bug(self, command: str, error: Exception) -> bytes:
         """Log an exception in our code or from a damaged disk, and return the error reply."""

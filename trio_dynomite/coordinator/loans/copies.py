@@ -329,6 +329,7 @@ class Copies:
         if reach.failure:
             undo.roll_back()
             return reach.failure
+        reach.count_errors()
         own.hits, own.misses = own.hits + hits, own.misses + misses
         run.events = undo.close()
         run.effects = [effects[at : at + FIELDS] for at in range(0, len(effects), FIELDS)]

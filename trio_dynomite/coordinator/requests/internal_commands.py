@@ -4,13 +4,13 @@ They carry the version of a key (WATCH), whole records (commands on keys with di
 transactions, and requests for the borrower (`loans/`).
 """
 
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from types import MappingProxyType
 from typing import Any
 
 import msgspec
-from attrs import define
+from attrs import define, field
 
 from trio_dynomite.commands.databases import MOVE
 from trio_dynomite.commands.keys.sort_options import patterns
@@ -58,6 +58,13 @@ class Reach:
     """Their places on the ring, once these are needed."""
     failure: bytes = b""
     """Its reply, once a script has used a key that it cannot have here."""
+    errors: list[Callable[[], None]] = field(factory=list)
+    """Each counts one of its commands that has failed."""
+
+    def count_errors(self) -> None:
+        """Count the failed commands, once this run is known to be the last."""
+        for count in self.errors:
+            count()
 
 
 def version(ks: Any, key: bytes) -> int:
@@ -171,6 +178,7 @@ def _try(ks: Any, args: list[bytes]) -> bytes:
     if reach.failure:
         ks.clock.last = last  # else the client's node would wait for effects with these timestamps
         return reach.failure
+    reach.count_errors()
     note_passed(ks, name)
     return reply
 
@@ -240,7 +248,7 @@ def _run(ks: Any, args: list[bytes], user: bytes | None = None) -> bytes:
     if ks.reach is not None and leads_to_loan(ks, row, args):
         ks.reach.failure = BLOCKED_BY_LOAN
         return BLOCKED_BY_LOAN
-    reply: bytes = ks.call(row, args, ks.resp, user)
+    reply: bytes = ks.call(row, args, ks.resp, user, is_request=True)
     return reply
 
 
